@@ -11,7 +11,10 @@ export interface Clock {
   wall(): Nanos;
   /** Calls `wake` once, as soon as `now() >= at` (at the next turn when that is already so). Never calls it synchronously. */
   wakeAt(at: Millis, wake: () => void): Cancel;
-  /** Calls `run` once when the input that this turn has read is handled; cheaper than `wakeAt(now())`. */
+  /**
+   * Calls `run` once when the input that this turn has read is handled; cheaper than `wakeAt(now())`. A chain of such calls
+   * does not starve I/O.
+   */
   soon(run: () => void): void;
 }
 
@@ -62,16 +65,13 @@ export function sleep(clock: Clock, duration: Millis): Promise<void> {
   return new Promise((resolve) => clock.wakeAt(clock.now() + duration, resolve));
 }
 
-/** The longest time for which long-running work may delay I/O. */
-const MAX_IO_DELAY: Millis = 20;
+/** Long-running work yields after this time. */
+const SLICE_TIME: Millis = 5;
 
-/**
- * Yields during long-running work, so that other tasks and I/O get their turn. {@link Clock.soon} alone is not enough:
- * while each turn schedules the next with it, a busy runtime may poll for I/O only once in 61 turns.
- */
+/** Yields during long-running work, so that other tasks and I/O get their turn. */
 export class Pauses {
   readonly #clock: Clock;
-  /** When the work began, or I/O was last polled. */
+  /** When the work began or last continued. */
   #since: Millis;
 
   constructor(clock: Clock) {
@@ -79,17 +79,18 @@ export class Pauses {
     this.#since = clock.now();
   }
 
-  /** Calls `goOn` when the work may continue. */
-  take(goOn: () => void): void {
-    const clock = this.#clock;
-    const now = clock.now();
-    if (now - this.#since < MAX_IO_DELAY) return clock.soon(goOn);
-    this.#since = now + 1;
-    clock.wakeAt(now + 1, goOn);
+  /** Whether the work has used up its time slice. */
+  get isDue(): boolean {
+    return this.#clock.now() - this.#since >= SLICE_TIME;
   }
 
-  /** As {@link take}. */
+  /** Resolves when the work may continue. */
   pause(): Promise<void> {
-    return new Promise((resolve) => this.take(resolve));
+    return new Promise((resolve) =>
+      this.#clock.soon(() => {
+        this.#since = this.#clock.now();
+        resolve();
+      })
+    );
   }
 }

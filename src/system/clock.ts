@@ -1,16 +1,34 @@
 /** The machine's clock. */
 import type { Cancel, Clock } from "../ports/clock.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../protocol/units.ts";
+import { PollingQueue } from "./polling_queue.ts";
 import { isCurrentRuntime } from "./runtime_version.ts";
 import { wallTime } from "./wall_time.ts";
 
 /** The longest delay of `setTimeout`, in milliseconds. A longer wait takes several timers. */
 const longestTimer = 2 ** 31 - 1;
+const DEFAULT_EVENT_INTERVAL = 61;
+
+/** All clocks share one queue, because they share one event loop. */
+let endOfTurn: ((run: () => void) => void) | undefined;
 
 /** The clock that a running server uses. */
 export function systemClock(): Clock {
+  return new SystemClock(endOfTurn ??= endOfTurnQueue());
+}
+
+function endOfTurnQueue(): (run: () => void) => void {
   // Deno before 2.9 takes over a millisecond for an immediate; a message port is faster there.
-  return new SystemClock(isCurrentRuntime ? afterThisTurn : messagePortQueue());
+  const soon = isCurrentRuntime ? afterThisTurn : messagePortQueue();
+  const turnsPerPoll = eventInterval();
+  return turnsPerPoll <= 2 ? soon : new PollingQueue({ soon, now: () => performance.now(), turnsPerPoll }).soon;
+}
+
+/** Returns the number of turns after which a busy runtime polls for I/O. */
+function eventInterval(): number {
+  const variable = "DENO_TOKIO_EVENT_INTERVAL";
+  const isReadable = Deno.permissions.querySync({ name: "env", variable }).state === "granted";
+  return (isReadable && Number(Deno.env.get(variable))) || DEFAULT_EVENT_INTERVAL;
 }
 
 /** Exported for tests. `soon` runs a function at the end of the current turn. */

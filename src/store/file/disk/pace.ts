@@ -2,19 +2,14 @@
  * Yields to the event loop while thousands of files are created, written or removed. Each system call blocks the thread
  * briefly, and together they would block it for seconds.
  */
-import { type Clock, Pauses } from "../../../ports/clock.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
 
 /** After this much file work, further work waits for the next event loop turn. */
 const TURN_TIME: Millis = 5;
-/** Work that arrives more than this long after the last turn starts a new burst: other tasks have run since. */
-const SAME_WORK: Millis = 20;
 
 export class Pace {
   readonly #clock: Clock;
-  #pauses: Pauses;
-  /** When the last turn of this burst ended. */
-  #ended: Millis = -Infinity;
   /** Time spent since the last yield. */
   #spent: Millis = 0;
   /** A FIFO queue whose head is at `#next`. */
@@ -23,16 +18,12 @@ export class Pace {
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#pauses = new Pauses(clock);
   }
 
   /** Runs `work` immediately if the turn's time budget allows it, otherwise queues it for a later turn. */
   run<T>(work: () => T): Awaitable<T> {
     if (this.#waiting.length === 0 && this.#spent < TURN_TIME) return this.#timed(work);
-    if (this.#waiting.length === 0) {
-      if (this.#clock.now() - this.#ended > SAME_WORK) this.#pauses = new Pauses(this.#clock);
-      this.#pauses.take(() => this.#goOn());
-    }
+    if (this.#waiting.length === 0) this.#clock.soon(() => this.#goOn());
     return new Promise((resolve, reject) => {
       this.#waiting.push(() => {
         try {
@@ -56,8 +47,7 @@ export class Pace {
   #goOn(): void {
     this.#spent = 0;
     while (this.#next < this.#waiting.length && this.#spent < TURN_TIME) this.#waiting[this.#next++]!();
-    this.#ended = this.#clock.now();
-    if (this.#next < this.#waiting.length) return this.#pauses.take(() => this.#goOn());
+    if (this.#next < this.#waiting.length) return this.#clock.soon(() => this.#goOn());
     this.#waiting = [];
     this.#next = 0;
   }

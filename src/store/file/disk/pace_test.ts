@@ -9,7 +9,7 @@ class BusyClock implements Clock {
   readonly looked: number[] = [];
   readonly now = () => this.time;
   readonly wall = () => 0n;
-  readonly soon = (run: () => void) => void Promise.resolve().then(run);
+  readonly soon = (run: () => void) => void this.wakeAt(this.time, run);
   readonly wakeAt = (at: number, wake: () => void) => {
     void Promise.resolve().then(() => {
       this.time = Math.max(this.time, at);
@@ -42,12 +42,12 @@ Deno.test("input is polled during long file work, whether queued at once or grad
   }
 });
 
-Deno.test("occasional small work is never deferred beyond the current turn", async () => {
+Deno.test("occasional small work never waits for a timer", async () => {
   const clock = new BusyClock();
   const pace = new Pace(clock);
   for (let i = 0; i < 1_000; i++) {
     await pace.run(() => clock.time++);
     clock.time += 30;
   }
-  assert.deepEqual(clock.looked, []);
+  assert.equal(clock.time, 31_000);
 });
