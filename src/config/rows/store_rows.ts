@@ -28,7 +28,7 @@ const compactionRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["file_compact_interval"],
     keys: ["compact_interval"],
-    help: "Minimum number of seconds between compactions of a file",
+    help: "Minimum number of seconds between compactions of a file; a subscription file above 4 MB need not wait",
     check: (value: number) => value < 1 ? "compact interval value must at least be 1 seconds" : undefined,
   },
   {

@@ -294,6 +294,29 @@ Deno.test("a file is not rewritten again within the interval", async () => {
   assert.deepEqual((await start(place.open())).channels.get("foo")!.subscriptions[0]!.pending, [500]);
 });
 
+Deno.test("a large file that is mostly dead is rewritten within the interval, once it has stopped growing", async () => {
+  const place = new Place();
+  const { store, foo, size } = await fragmented(place, { compactInterval: 300 }, 20);
+  foo.subscriptions.addPending(1, 21);
+  // These are the records of a consumer without acks.
+  const state = subscriptionOf(1, { durableName: "d".repeat(10_000), isDurable: true });
+  for (let i = 0; i < 500; i++) foo.subscriptions.update({ ...state, lastSent: 22 + i });
+  await foo.subscriptions.flush();
+  const maintain = async () => {
+    await place.clock.advance(1_000);
+    const maintained = store.maintain(place.clock.now());
+    await place.clock.advance(1);
+    await maintained;
+  };
+  await maintain();
+  assert.ok(size() > 5_000_000);
+  await maintain();
+  assert.ok(size() < 20_000, `${size()} bytes`);
+  await store.close();
+  const [recovered] = (await start(place.open())).channels.get("foo")!.subscriptions;
+  assert.deepEqual([recovered!.state.lastSent, recovered!.pending], [521, [21]]);
+});
+
 Deno.test("clients.dat is rewritten when half of it is removals", async () => {
   const place = new Place();
   const { store } = await place.withChannel({ compactMinSize: 0 });

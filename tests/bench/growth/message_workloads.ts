@@ -12,8 +12,8 @@ const STREAM_OVERHEAD = 16;
 const RAFT_LOG_MAX = 145 + 16;
 /** A standalone server's write-ahead log, in MB. */
 const WAL_MAX = 9;
-/** How long compaction may take after the last write, in seconds. Acks are compacted every five minutes. */
-const COMPACTION_TIMEOUT = 330;
+/** How long compaction may take after the last write, in seconds. */
+const COMPACTION_TIMEOUT = 60;
 const CATCH_UP_LIMIT = 256;
 /** Short requests are repeated this often, after as many that warm up the compiler. */
 const REPEATS = 100;

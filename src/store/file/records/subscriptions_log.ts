@@ -8,6 +8,12 @@ import { MAX_TYPED_PAYLOAD, VERSION_SIZE } from "../format/mod.ts";
 import { RecordLog } from "./record_log.ts";
 import { ACK, DELETE, NEW, PENDING, type SubscriptionReplay, UPDATE } from "./subscription_records.ts";
 
+/** A file above this size that is half dead is compacted without waiting for the interval. */
+const SIZE_MAX = 4 * 1024 * 1024;
+/** The same for a file that grows by more than {@link BUSY_GROWTH} between two checks. */
+const BUSY_SIZE_MAX = 64 * 1024 * 1024;
+const BUSY_GROWTH = 256 * 1024;
+
 export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
   /** The approximate number of live pending records, by subscription id. */
   readonly #pendings = new Map<number, number>();
@@ -16,6 +22,10 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
   #deleted = 0;
   #compactWanted = false;
   #compactedAt: Millis | undefined;
+  /** Whether the last compaction failed. The next one then waits for the interval. */
+  #hasFailed = false;
+  /** The size at the previous check. */
+  #sizeBefore = 0;
 
   constructor(readonly channel: string, directory: string, context: FileContext) {
     super(join(directory, "subs.dat"), context);
@@ -104,11 +114,15 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
   /** Rewrites the file once enough of it is dead. Called about once a second. */
   compactIfDue(now: Millis): Awaitable<void> {
     const { compact, compactMinSize, compactFragmentation, compactInterval } = this.context.options;
-    if (!compact || !this.#compactWanted || this.flushes.running) return;
-    if (this.#compactedAt !== undefined && now - this.#compactedAt < compactInterval * 1000) return;
     const size = this.end + this.buffer.length - VERSION_SIZE;
+    const isBusy = size - this.#sizeBefore > BUSY_GROWTH;
+    this.#sizeBefore = size;
+    if (!compact || this.flushes.running) return;
     const fragmentation = this.#records === 0 ? 100 : Math.floor(this.#deleted * 100 / this.#records);
     if (size < compactMinSize || fragmentation < compactFragmentation) return;
+    const isOversized = size > (isBusy ? BUSY_SIZE_MAX : SIZE_MAX) && fragmentation >= 50;
+    const isTooSoon = this.#compactedAt !== undefined && now - this.#compactedAt < compactInterval * 1000;
+    if (isTooSoon ? !isOversized || this.#hasFailed : !isOversized && !this.#compactWanted) return;
     this.#compactWanted = false;
     this.#compactedAt = now;
     return this.compact();
@@ -123,7 +137,9 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
       this.#records = replay.subscriptions.size;
       for (const { pending } of replay.subscriptions.values()) this.#records += pending.size;
       this.#deleted = 0;
+      this.#hasFailed = false;
     } catch (error) {
+      this.#hasFailed = true;
       this.#cutAfterCompacting();
       this.context.ports.log.error(
         `Unable to compact ${this.handle.path}: ${error instanceof Error ? error.message : error}`,
