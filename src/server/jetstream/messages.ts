@@ -7,6 +7,7 @@ import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./
 import { contentsOf } from "./contents.ts";
 import { counterAfterDeletion } from "./counter_recovery.ts";
 import { getDirectly } from "./direct_gets.ts";
+import { whyNotDurable } from "./durable_removal.ts";
 import { FollowerGets } from "./follower_gets.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
@@ -68,6 +69,9 @@ async function remove(deps: StreamDependencies, channel: StreamChannel, request:
   const { name, incarnation } = channel;
   const counter = await counterAfterDeletion(deps, channel, sequence);
   const [outcome] = await commit(deps, [{ kind: "delete message", channel: name, incarnation, sequence, ...counter }]);
-  if (!isRefusal(outcome!)) return { success: true };
-  return outcome.text === COUNTER_CHANGED ? messageNotDeleted(outcome.text) : sequenceNotFound(sequence);
+  if (isRefusal(outcome!)) {
+    return outcome.text === COUNTER_CHANGED ? messageNotDeleted(outcome.text) : sequenceNotFound(sequence);
+  }
+  const reason = await whyNotDurable(deps, name);
+  return reason === undefined ? { success: true } : messageNotDeleted(reason);
 }

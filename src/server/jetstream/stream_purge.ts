@@ -9,6 +9,7 @@ import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
+import { type RemovalDependencies, whyNotDurable } from "./durable_removal.ts";
 import { errorOf } from "./errors.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
@@ -23,7 +24,11 @@ interface PurgeRequest {
   readonly keep: number;
 }
 
-export async function purge(deps: CommitDependencies, channel: StreamChannel, request: ApiRequest): Promise<ApiReply> {
+export async function purge(
+  deps: CommitDependencies & RemovalDependencies,
+  channel: StreamChannel,
+  request: ApiRequest,
+): Promise<ApiReply> {
   const { name, incarnation, stream: { index, config } } = channel;
   if (config.sealed) return ApiErrors.streamSealed;
   if (config.deny_purge) return streamNotPurged("stream purge not permitted");
@@ -47,6 +52,8 @@ export async function purge(deps: CommitDependencies, channel: StreamChannel, re
   } else if (isLarge(channel, asked)) purged = await removeInSlices(deps, channel, asked);
   const [outcome] = await commit(deps, [operation]);
   if (isRefusal(outcome!)) return errorOf(outcome, () => ApiErrors.streamNotFound);
+  const reason = await whyNotDurable(deps, name);
+  if (reason !== undefined) return streamNotPurged(reason);
   return { success: true, purged: purged + (outcome!.kind === "purged" ? outcome!.count : 0) };
 }
 
