@@ -1,6 +1,6 @@
 /** Adds JetStream's data to the NATS server's pages, because the streaming server implements JetStream. */
 import { type Clock, Pauses } from "../ports/clock.ts";
-import { jsonPage, type Page } from "../protocol/json_page.ts";
+import { jsonPage, jsonPieces, type Page, pageOfJson } from "../protocol/json_page.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { StreamingServer } from "../server/mod.ts";
 import type { Nats } from "./registry.ts";
@@ -59,33 +59,18 @@ export function natsPage(
   return filled.then((content) => serialized(content, query.get("callback"), from.clock));
 }
 
-/** Stream details that are serialized between two pauses. */
-const STREAMS_PER_SLICE = 100;
-/** The indentation of `stream_detail` within the page. */
-const DETAILS_INDENT = " ".repeat(6);
-/** JSON strings contain no line breaks, so each one is part of the layout. */
-const DETAILS_START = `\n${DETAILS_INDENT}"stream_detail": [`;
+/** The lists of `/jsz` that can take many megabytes. */
+const LONG_LISTS = new Set(["account_details", "stream_detail", "consumer_detail"]);
 
-/** Returns the same page as `jsonPage`, but serializes long lists of streams in slices: they can take many megabytes. */
+/** Returns the same page as `jsonPage`, but serializes it in slices. */
 async function serialized(content: Content, callback: string | null, clock: Clock): Promise<Page> {
-  const accounts = content["account_details"] as Content[] | undefined ?? [];
-  const lists = accounts.map((account) => account["stream_detail"] as object[] | undefined).filter((list) => !!list);
-  if (lists.reduce((sum, { length }) => sum + length, 0) <= STREAMS_PER_SLICE) return jsonPage(content, callback);
-  const emptied = accounts.map((account) => "stream_detail" in account ? { ...account, stream_detail: [] } : account);
-  const frame = jsonPage({ ...content, account_details: emptied }, callback);
-  const [head, ...tails] = frame.body.split(`${DETAILS_START}]`);
   const pauses = new Pauses(clock);
-  let body = head!;
-  for (const [i, streams] of lists.entries()) {
-    const slices: string[] = [];
-    for (let at = 0; at < streams.length; at += STREAMS_PER_SLICE) {
-      const slice = jsonPage(streams.slice(at, at + STREAMS_PER_SLICE), null).body;
-      slices.push(slice.slice("[".length, -"\n]".length).replaceAll("\n", `\n${DETAILS_INDENT}`));
-      await pauses.pause();
-    }
-    body += `${DETAILS_START}${slices.join(",")}\n${DETAILS_INDENT}]${tails[i]}`;
+  let text = "";
+  for (const piece of jsonPieces(content, LONG_LISTS)) {
+    text += piece;
+    if (pauses.isDue) await pauses.pause();
   }
-  return { ...frame, body };
+  return pageOfJson(text, callback);
 }
 
 /**

@@ -10,7 +10,11 @@ export interface Page {
 
 /** Returns JSON with Go's escapes, indented by `indent`. With a `callback`, the response is JSONP. */
 export function jsonPage(value: unknown, callback: string | null, indent = "  ", status = 200): Page {
-  const body = escaped(JSON.stringify(value, undefined, indent));
+  return pageOfJson(escaped(JSON.stringify(value, undefined, indent)), callback, status);
+}
+
+/** As {@link jsonPage}, for a value that is serialized already. */
+export function pageOfJson(body: string, callback: string | null, status = 200): Page {
   if (callback !== null && callback !== "") {
     return { status, headers: { "Content-Type": "application/javascript" }, body: `${callback}(${body})` };
   }
@@ -19,6 +23,35 @@ export function jsonPage(value: unknown, callback: string | null, indent = "  ",
     headers: { "Content-Type": "application/json", "Access-Control-Allow-Origin": "*" },
     body,
   };
+}
+
+/**
+ * Yields the body of `jsonPage(value, null)` in pieces, so that the caller can pause between them. The arrays under the
+ * keys `lists` must hold objects, and are serialized element by element. `margin` begins each line after the first.
+ */
+export function* jsonPieces(value: object, lists: ReadonlySet<string>, margin = "\n"): Generator<string> {
+  const isList = ([key, field]: [string, unknown]) => lists.has(key) && Array.isArray(field) && field.length > 0;
+  const fields = Object.entries(value).filter(([, field]) => field !== undefined);
+  if (!fields.some(isList)) return yield indented(value, margin);
+  const inner = `${margin}  `;
+  for (const [i, [key, field]] of fields.entries()) {
+    yield `${i === 0 ? "{" : ","}${inner}${indented(key, "")}: `;
+    if (!isList([key, field])) {
+      yield indented(field, inner);
+      continue;
+    }
+    for (const [k, element] of (field as object[]).entries()) {
+      yield `${k === 0 ? "[" : ","}${inner}  `;
+      yield* jsonPieces(element, lists, `${inner}  `);
+    }
+    yield `${inner}]`;
+  }
+  yield `${margin}}`;
+}
+
+/** JSON strings contain no line breaks, so each one is part of the layout. */
+function indented(value: unknown, margin: string): string {
+  return escaped(JSON.stringify(value, undefined, "  ")).split("\n").join(margin);
 }
 
 const ESCAPES = new Map<string, string>([

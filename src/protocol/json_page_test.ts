@@ -1,7 +1,20 @@
 import assert from "node:assert/strict";
-import { jsonPage, uptimeText } from "./json_page.ts";
+import { jsonPage, jsonPieces, uptimeText } from "./json_page.ts";
 
 const SECOND = 1_000_000_000n;
+
+Deno.test("a page in pieces equals the whole page, and no piece holds two elements of a list", () => {
+  const consumers = [
+    { name: "first", config: { filter: "a.>", text: "x\ny" }, none: undefined },
+    { name: "second" },
+    {},
+  ];
+  const streams = [{ name: "<s>", consumers, state: { deleted: [1, 2], lost: null } }, { consumers: [] }];
+  const page = { id: 1, left: undefined, streams, other: [{ a: [] }] };
+  const pieces = [...jsonPieces(page, new Set(["streams", "consumers"]))];
+  assert.equal(pieces.join(""), jsonPage(page, null).body);
+  assert.ok(!pieces.some((piece) => piece.includes("first") && piece.includes("second")));
+});
 
 Deno.test("JSON is indented by two spaces, has no final newline, and is escaped as in Go", () => {
   const page = jsonPage({ a: ["<&>\u2028\u2029"], b: {} }, null);

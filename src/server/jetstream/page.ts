@@ -3,7 +3,6 @@ import { Pauses } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
 import { type AccountLimits, ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
-import type { Millis } from "../../protocol/units.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import { reservedBytes } from "../../streaming/mod.ts";
 import { usageOf } from "./account_quota.ts";
@@ -49,8 +48,6 @@ type ServerDependencies = Pick<
   "machine" | "journal" | "domain" | "outbound" | "clusterName" | "storeLimits"
 >;
 
-/** The page yields to other work after this long. */
-const SLICE: Millis = 5;
 /** Each stream's state takes a store read, and this many reads run concurrently. */
 const CONCURRENT_READS = 32;
 
@@ -145,17 +142,11 @@ async function streamDetails(
 ): Promise<object[]> {
   const { clock, mirrors, outbound } = deps;
   const pauses = new Pauses(clock);
-  let sliceEnd = clock.now() + SLICE;
-  const yieldIfDue = async () => {
-    if (clock.now() < sliceEnd) return;
-    await pauses.pause();
-    sliceEnd = clock.now() + SLICE;
-  };
   const placement = clusterInfo(cluster, deps.clusterName);
   const details: object[] = [];
   let states: (object | undefined)[] = [];
   for (const [i, channel] of channels.entries()) {
-    await yieldIfDue();
+    if (pauses.isDue) await pauses.pause();
     if (i % CONCURRENT_READS === 0) {
       states = await Promise.all(channels.slice(i, i + CONCURRENT_READS).map((each) => stateOf(deps, each)));
     }
@@ -165,7 +156,7 @@ async function streamDetails(
     const consumers = options.consumers ? consumersOf(channel) : [];
     const consumerDetails: object[] = [];
     for (const shown of consumers) {
-      await yieldIfDue();
+      if (pauses.isDue) await pauses.pause();
       if (!exists(deps, channel)) break;
       const consumer = channel.consumers.get(shown.name);
       // `useOf` would create a service for a consumer that was deleted meanwhile.

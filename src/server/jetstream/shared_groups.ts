@@ -22,6 +22,8 @@ export interface ShownConsumer extends Pick<Consumer, "name" | "config" | "creat
 
 /** Returns the durables and durable groups that have no consumer yet, by consumer name. */
 export function sharedGroups({ groups, durables, consumers, stream }: Channel): ReadonlyMap<string, ShownConsumer> {
+  // Every consumer has a group of its own.
+  if (groups.size === consumers.size && durables.size === 0) return new Map();
   const shared = [
     ...[...groups.values()].filter((group) => group.consumer === undefined && isDurable(group) && isHere(group)).map(
       (group) => ({ group, text: textOf(group.name, consumers) }),

@@ -299,7 +299,9 @@ class FileStore implements Store {
     this.#context.tick = this.#context.ports.clock.wall();
     this.#context.wal?.maintain(now);
     this.#context.blockPool.maintain();
+    const pauses = new Pauses(this.#context.ports.clock);
     for (const channel of [...this.#channels.values()]) {
+      if (pauses.isDue) await pauses.pause();
       if (this.#jobs.isDeleting(channel)) continue;
       const { messages, subscriptions, notes } = channel;
       if (this.#context.options.flushLag > 0) await this.#flushLagging(messages);
@@ -316,7 +318,7 @@ class FileStore implements Store {
       await this.#syncAll();
     }
     try {
-      this.#context.openFiles.maintain(now);
+      for (const _ of this.#context.openFiles.maintain(now)) if (pauses.isDue) await pauses.pause();
     } catch (error) {
       throw diskFailure(error);
     }

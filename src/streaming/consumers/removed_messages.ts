@@ -46,7 +46,8 @@ function skipPurged(context: Context, channel: Channel, filter: string): void {
   let firstOfFilter: Sequence | undefined;
   for (const consumer of channel.consumers.values()) {
     const { group, sub } = consumer;
-    const own = filtersOf(consumer.config);
+    // The filters make no difference if the purge has covered all subjects.
+    const own = filter === ">" ? [] : filtersOf(consumer.config);
     if (isShared(consumer) || (own.length > 0 && !own.some((each) => overlap(each, filter)))) continue;
     const isCovered = index !== undefined && own.length > 0 && own.every((each) => covers(filter, each));
     const next = isCovered ? firstOfFilter ??= index.firstOf(filter, 0) || channel.last + 1 : first;

@@ -160,7 +160,7 @@ export class Selection {
   /** The index changed in a way that was not reported message by message. */
   recount(): void {
     this.#setGap(0, 0);
-    this.#countAfter = this.#count(this.#at, Infinity);
+    this.#countAfter = this.#index.size === 0 ? 0 : this.#count(this.#at, Infinity);
   }
 
   #setGap(from: Sequence, to: Sequence): void {

@@ -31,7 +31,7 @@ export interface ConnectionView {
   readonly inBytes: number;
   readonly outBytes: number;
   readonly subscriptionCount: number;
-  readonly subscriptions: readonly SubscriptionFacts[];
+  readonly subscriptions: () => readonly SubscriptionFacts[];
   readonly name: string;
   readonly lang: string;
   readonly version: string;
@@ -49,14 +49,23 @@ const MAX_SUBSCRIPTIONS = 64;
 /** The nominal round trip of an in-process bus. */
 const BUS_ROUND_TRIP: Millis = 0.001;
 
-/** Describes a client. For a closed one, only the first subscriptions are included. */
+/** Describes a closed client, with its first subscriptions. */
 export function viewOfSession(session: Client): ConnectionView {
-  const { connection, request } = session;
   const subscriptions: SubscriptionFacts[] = [];
   for (const subscription of session.subscriptions.values()) {
-    if (session.closed && subscriptions.length >= MAX_SUBSCRIPTIONS) break;
-    subscriptions.push(factsOf(subscription));
+    if (subscriptions.push(factsOf(subscription)) === MAX_SUBSCRIPTIONS) break;
   }
+  // The function must not refer to the session, which would keep it in memory.
+  return viewWith(session, () => subscriptions);
+}
+
+/** Describes an open client. Its subscriptions are read on demand, because few pages list them. */
+export function viewOfOpenSession(session: Client): ConnectionView {
+  return viewWith(session, () => Array.from(session.subscriptions.values(), factsOf));
+}
+
+function viewWith(session: Client, subscriptions: ConnectionView["subscriptions"]): ConnectionView {
+  const { connection, request } = session;
   return {
     id: session.id,
     ip: connection.remote.host,
@@ -109,7 +118,7 @@ export function viewOfBus(
     inBytes: bus.inBytes,
     outBytes: bus.outBytes,
     subscriptionCount: subscriptions.length,
-    subscriptions,
+    subscriptions: () => subscriptions,
     name: bus.name,
     lang: "deno",
     version,

@@ -12,35 +12,32 @@ import {
   timeText,
 } from "./page_texts.ts";
 import { userTokenView } from "./account_view.ts";
-import { type ConnectionView, viewOfBus, viewOfSession } from "./connection_view.ts";
+import { type ConnectionView, viewOfBus, viewOfOpenSession } from "./connection_view.ts";
 import { GLOBAL_ACCOUNT } from "../delivery/mod.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import type { ShownServer } from "./shown_server.ts";
 import { subscriptionView } from "./subsz.ts";
 
-type AdminCommand = (a: ConnectionView, b: ConnectionView, now: Nanos) => number;
+/** Connections are listed in ascending order of this key. */
+type SortKey = (row: ConnectionView, now: Nanos) => number | bigint | string;
 
-const down = (of: (row: ConnectionView) => number | bigint): AdminCommand => (a, b) =>
-  of(a) > of(b) ? -1 : of(a) < of(b) ? 1 : 0;
-const up = (of: (row: ConnectionView) => number | bigint | string): AdminCommand => (a, b) =>
-  of(a) < of(b) ? -1 : of(a) > of(b) ? 1 : 0;
 const age = (row: ConnectionView, now: Nanos) => (row.stopped || now) - row.started;
 
-const orders = new Map<string, AdminCommand>([
-  ["cid", up((row) => row.id)],
-  ["start", up((row) => row.started)],
-  ["subs", down((row) => row.subscriptionCount)],
-  ["pending", down((row) => row.pending)],
-  ["msgs_to", down((row) => row.outMessages)],
-  ["msgs_from", down((row) => row.inMessages)],
-  ["bytes_to", down((row) => row.outBytes)],
-  ["bytes_from", down((row) => row.inBytes)],
-  ["last", down((row) => row.lastActivity)],
-  ["idle", up((row) => row.lastActivity)],
-  ["uptime", (a, b, now) => age(a, now) < age(b, now) ? -1 : age(a, now) > age(b, now) ? 1 : 0],
-  ["stop", down((row) => row.stopped)],
-  ["reason", up((row) => row.reason)],
-  ["rtt", down((row) => row.roundTrip)],
+const sortKeys = new Map<string, SortKey>([
+  ["cid", (row) => row.id],
+  ["start", (row) => row.started],
+  ["subs", (row) => -row.subscriptionCount],
+  ["pending", (row) => -row.pending],
+  ["msgs_to", (row) => -row.outMessages],
+  ["msgs_from", (row) => -row.inMessages],
+  ["bytes_to", (row) => -row.outBytes],
+  ["bytes_from", (row) => -row.inBytes],
+  ["last", (row) => -row.lastActivity],
+  ["idle", (row) => row.lastActivity],
+  ["uptime", age],
+  ["stop", (row) => -row.stopped],
+  ["reason", (row) => row.reason],
+  ["rtt", (row) => -row.roundTrip],
 ]);
 
 const states = new Map<string, "open" | "closed" | "any">([
@@ -57,16 +54,16 @@ const states = new Map<string, "open" | "closed" | "any">([
 /** The page's object. Throws BadParameter. */
 export function connz(server: ShownServer, query: URLSearchParams): unknown {
   const now = server.clock.wall();
-  const { order, state } = sorting(query);
+  const { keyOf, state } = sorting(query);
   const auth = booleanParameter(query, "auth");
   const subs = subsParameter(query);
   const { offset, limit } = pageParameters(query);
   const id = idParameter(query, "cid");
   const subject = subjectParameter(query);
   const rows = rowsOf(server, id > 0 ? "any" : state)
-    .filter((row) => id === 0 || row.id === id)
-    .filter((row) => isWanted(row, query, subject))
-    .sort((a, b) => order(a, b, now) || a.id - b.id);
+    .filter(rowFilter(query, id, subject))
+    .map((row) => ({ row, key: keyOf(row, now) }))
+    .sort((a, b) => a.key < b.key ? -1 : a.key > b.key ? 1 : a.row.id - b.row.id);
   const page = rows.slice(offset, offset + limit);
   return {
     server_id: server.serverId,
@@ -75,21 +72,21 @@ export function connz(server: ShownServer, query: URLSearchParams): unknown {
     total: rows.length,
     offset,
     limit,
-    connections: page.map((row) => view(row, now, auth, subs)),
+    connections: page.map(({ row }) => view(row, now, auth, subs)),
   };
 }
 
-function sorting(query: URLSearchParams): { readonly order: AdminCommand; readonly state: "open" | "closed" | "any" } {
+function sorting(query: URLSearchParams): { readonly keyOf: SortKey; readonly state: "open" | "closed" | "any" } {
   const name = query.get("sort") || "cid";
   const stateName = (query.get("state") ?? "").toLowerCase();
   const state = states.get(stateName);
   if (state === undefined) throw new BadParameter(`Error decoding state for ${query.get("state")}`);
-  const order = orders.get(name);
-  if (order === undefined) throw new BadParameter(`invalid sorting option: ${name}`);
+  const keyOf = sortKeys.get(name);
+  if (keyOf === undefined) throw new BadParameter(`invalid sorting option: ${name}`);
   if ((name === "stop" || name === "reason") && state !== "closed") {
     throw new BadParameter(`sort by ${name} only valid on closed connections`);
   }
-  return { order, state };
+  return { keyOf, state };
 }
 
 /** Returns the subject that listed connections must have interest in. Throws BadParameter. */
@@ -99,18 +96,20 @@ function subjectParameter(query: URLSearchParams): string {
   throw new BadParameter("filter by subject only valid with account filtering");
 }
 
-function isWanted(row: ConnectionView, query: URLSearchParams, subject: string): boolean {
+function rowFilter(query: URLSearchParams, id: number, subject: string): (row: ConnectionView) => boolean {
   const user = query.get("user") || undefined;
   const account = query.get("acc") || undefined;
-  return (user === undefined || row.user === user) && (account === undefined || row.account === account) &&
-    (subject === ">" || row.subscriptions.some((each) => overlap(readable(each.subject), subject)));
+  return (row) =>
+    (id === 0 || row.id === id) && (user === undefined || row.user === user) &&
+    (account === undefined || row.account === account) &&
+    (subject === ">" || row.subscriptions().some((each) => overlap(readable(each.subject), subject)));
 }
 
 function rowsOf(server: ShownServer, state: "open" | "closed" | "any"): ConnectionView[] {
   const rows: ConnectionView[] = [];
   if (state !== "closed") {
     for (const bus of server.localBuses.all) if (bus.id > 0) rows.push(viewOfBus(bus, server.address, server.version));
-    for (const session of server.sessions.values()) rows.push(viewOfSession(session));
+    for (const session of server.sessions.values()) rows.push(viewOfOpenSession(session));
   }
   if (state !== "open") rows.push(...server.clients.closedClients.list());
   return rows;
@@ -123,7 +122,7 @@ function view(
   subs: { readonly list: boolean; readonly detail: boolean },
 ) {
   const named = (key: string, value: string) => value !== "" ? { [key]: value } : {};
-  const listed = subs.list && row.subscriptions.length > 0;
+  const listed = subs.list && row.subscriptionCount > 0;
   return {
     cid: row.id,
     kind: "Client",
@@ -151,10 +150,10 @@ function view(
     ...(auth && row.account !== GLOBAL_ACCOUNT ? { account: row.account } : {}),
     ...(auth ? userTokenView(row.jwt) : {}),
     ...(listed && !subs.detail
-      ? { subscriptions_list: row.subscriptions.map(({ subject }) => readable(subject)) }
+      ? { subscriptions_list: row.subscriptions().map(({ subject }) => readable(subject)) }
       : {}),
     ...(listed && subs.detail
-      ? { subscriptions_list_detail: row.subscriptions.map((one) => subscriptionView(one, row.id)) }
+      ? { subscriptions_list_detail: row.subscriptions().map((one) => subscriptionView(one, row.id)) }
       : {}),
   };
 }

@@ -131,6 +131,8 @@ export class OpenFiles {
   /** The value of `#uses` at the last {@link maintain}. */
   #usesBefore = 0;
   #now: Millis = 0;
+  /** Open files and their `lastUse` at the time of sorting, the oldest last. A file that was used since is skipped. */
+  #byAge: (readonly [FileHandle, number])[] = [];
 
   /** `limit` 0: no limit. */
   constructor(files: Files, limit: number) {
@@ -234,10 +236,27 @@ export class OpenFiles {
 
   /** Closes up to `count` least recently used files. Returns `false` if none could be closed. */
   #closeOldest(count: number): boolean {
-    const candidates = [...this.#open].filter((handle) => handle.pins === 0);
-    candidates.sort((a, b) => a.lastUse - b.lastUse);
-    for (const handle of candidates.slice(0, count)) this.#retire(handle);
-    return candidates.length > 0;
+    for (let closed = 0; closed < count; closed++) {
+      let handle = this.#takeOldest();
+      if (handle === undefined) {
+        this.#sortByAge();
+        handle = this.#takeOldest();
+      }
+      if (handle === undefined) return closed > 0;
+      this.#retire(handle);
+    }
+    return true;
+  }
+
+  #takeOldest(): FileHandle | undefined {
+    while (this.#byAge.length > 0) {
+      const [handle, lastUse] = this.#byAge.pop()!;
+      if (handle.lastUse === lastUse && handle.opened !== undefined && handle.pins === 0) return handle;
+    }
+  }
+
+  #sortByAge(): void {
+    this.#byAge = [...this.#open].map((handle) => [handle, handle.lastUse] as const).sort((a, b) => b[1] - a[1]);
   }
 
   /** Closes a file after an fsync of its writes: a later fsync through another descriptor may miss their errors. */
@@ -246,16 +265,20 @@ export class OpenFiles {
     handle.close();
   }
 
-  /** Closes idle files. Called about once per second. */
-  maintain(now: Millis): void {
+  /** Closes idle files, and yields after each file. Called about once per second. */
+  *maintain(now: Millis): Generator<void> {
+    const usesBefore = this.#usesBefore;
+    this.#usesBefore = this.#uses;
     this.#now = now;
-    for (const handle of this.#open) {
-      if (handle.lastUse > this.#usesBefore) {
+    this.#byAge = [];
+    for (const handle of [...this.#open]) {
+      if (handle.opened === undefined) continue;
+      if (handle.lastUse > usesBefore) {
         handle.idleSince = now;
         this.#closeRemoved(handle);
       } else if (handle.closeWhenIdle && handle.pins === 0 && now - handle.idleSince >= IDLE_TIME) this.#retire(handle);
+      yield;
     }
-    this.#usesBefore = this.#uses;
   }
 
   /** Closes a file that was unlinked, so that its next use fails. */

@@ -8,6 +8,8 @@ import { readRun } from "./slice_reader.ts";
 
 /** Reading ahead begins with this many bytes. */
 const FIRST_AHEAD = 64 * 1024;
+/** It shrinks to this many while nothing that was read ahead is used. */
+const LEAST_AHEAD = 2 * 1024;
 /** This many readers at different positions in a channel can each keep a cached block. */
 const MAX_BLOCKS = 4;
 /** Entries without their messages (for evictions and times) are read in runs of this many. */
@@ -22,6 +24,8 @@ export class ReadCache {
   /** Most recently used first. */
   #blocks: SliceBlock[] = [];
   #ahead = FIRST_AHEAD;
+  /** Whether a cached block has been used since the last load. */
+  #wasHit = true;
   #used = false;
   #idleSince: Millis = -Infinity;
   #entries: Entries | undefined;
@@ -47,6 +51,7 @@ export class ReadCache {
       block.slice === slice && block.first <= sequence && block.last >= sequence
     );
     if (index >= 0) {
+      this.#wasHit = true;
       const block = this.#blocks[index]!;
       if (index > 0) {
         this.#blocks.splice(index, 1);
@@ -61,11 +66,13 @@ export class ReadCache {
 
   #load(slice: Slice, record: number, sequence: Sequence, to: Sequence, room: number): SliceBlock {
     const goesOn = this.#blocks.some((block) => block.last === sequence - 1);
-    this.#ahead = goesOn ? Math.min(this.#ahead * 2, this.#limit) : Math.min(FIRST_AHEAD, this.#limit);
+    const next = goesOn || this.#wasHit ? this.#ahead * 2 : Math.max(this.#ahead >> 1, LEAST_AHEAD);
+    this.#ahead = Math.min(next, goesOn ? Infinity : FIRST_AHEAD, this.#limit);
+    this.#wasHit = false;
     const average = Math.max(1, slice.bytes / slice.records);
     const wanted = this.#limit === 0
       ? to - sequence + 1
-      : Math.ceil(Math.max(this.#ahead, Math.min(room, this.#limit)) / average);
+      : Math.ceil(Math.max(this.#ahead, Math.min(room, this.#limit, (to - sequence + 1) * average)) / average);
     const entries = readEntries(slice, record, Math.max(1, Math.min(wanted, 65536)), this.#checksum);
     const block = readRun(
       slice,
