@@ -22,7 +22,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/cluster_start_test.ts",
   "tests/scenarios/nats_import_cluster_test.ts",
   "tests/scenarios/cluster_test.ts",
-  "tests/scenarios/damaged_cluster_test.ts",
+  "tests/scenarios/corrupt_cluster_test.ts",
   "tests/scenarios/dead_letters_test.ts",
   "tests/scenarios/deployment_test.ts",
   "tests/scenarios/docs_test.ts",

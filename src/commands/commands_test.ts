@@ -97,9 +97,9 @@ Deno.test("inspect reports the whole state of a Go node and changes nothing", as
 Deno.test("inspect says why a server does not start", async () => {
   const files = goClusterInMemory("single");
   writeFile(files, "/data/a/log/test-cluster/raft.log", new Uint8Array(100));
-  const damaged = await type(files, ["inspect", "--log", "/data/a/log", "/data/a/store"]);
-  assert.equal(damaged.code, 1);
-  assert.match(damaged.printed, /start: no, node a: .*raft\.log cannot be read at offset 0: it has no valid meta page/);
+  const corrupt = await type(files, ["inspect", "--log", "/data/a/log", "/data/a/store"]);
+  assert.equal(corrupt.code, 1);
+  assert.match(corrupt.printed, /start: no, node a: .*raft\.log cannot be read at offset 0: it has no valid meta page/);
   const empty = await type(files, ["inspect", "/data/a"]);
   assert.match(empty.printed, /inspect: \/data\/a is no server's store: server\.dat is missing/);
   assert.match((await type(files, ["inspect", "/nowhere"])).printed, /inspect: \/nowhere does not exist/);

@@ -7,7 +7,7 @@ import type { OptionKinds } from "./typed_options.ts";
  * The completions at one position of a command line, e.g. after `channel purge`. The empty position has the commands.
  */
 interface Place {
-  readonly behind: string;
+  readonly after: string;
   /** The words of which one must follow. */
   readonly words: readonly string[];
   readonly options: OptionKinds;
@@ -46,8 +46,8 @@ export function completionOf(commands: () => Promise<readonly Command[]>): Comma
 
 function placesOf(commands: readonly Command[]): readonly Place[] {
   return commands.flatMap(({ name, options = {}, verbs = new Map<string, OptionKinds>() }) => [
-    { behind: name, words: [...verbs.keys()], options },
-    ...[...verbs].map(([verb, own]) => ({ behind: `${name} ${verb}`, words: [], options: own })),
+    { after: name, words: [...verbs.keys()], options },
+    ...[...verbs].map(([verb, own]) => ({ after: `${name} ${verb}`, words: [], options: own })),
   ]);
 }
 
@@ -59,10 +59,10 @@ function valuedOptions(places: readonly Place[]): readonly string[] {
 
 function bashScript(commands: readonly Command[]): string {
   const places = placesOf(commands);
-  const withWords = places.filter(({ words }) => words.length > 0).map(({ behind }) => behind);
-  const offers = places.map(({ behind, words, options }) => {
+  const withWords = places.filter(({ words }) => words.length > 0).map(({ after }) => after);
+  const offers = places.map(({ after, words, options }) => {
     const names = [...Object.keys(options), "help"].map((name) => `--${name}`);
-    return `    "${behind}") words="${words.join(" ")}" options="${names.join(" ")}" ;;`;
+    return `    "${after}") words="${words.join(" ")}" options="${names.join(" ")}" ;;`;
   });
   return `_nats_streaming_server() {
   local typed="\${COMP_WORDS[COMP_CWORD]}" place="" value="" word i
@@ -103,7 +103,7 @@ ${bashScript(commands)}`;
 
 function fishScript(commands: readonly Command[]): string {
   const places = placesOf(commands);
-  const withWords = places.filter(({ words }) => words.length > 0).map(({ behind }) => behind);
+  const withWords = places.filter(({ words }) => words.length > 0).map(({ after }) => after);
   const complete = `complete -c ${PROGRAM}`;
   const at = (place: string) => `-n '${`__nats_streaming_server_at ${place}`.trim()}'`;
   const quoted = (text: string) => `'${text.replaceAll(/['\\]/g, "\\$&")}'`;
@@ -129,10 +129,10 @@ end
 ${
     [
       ...commands.map(({ name, summary }) => `${complete} ${at("")} -f -a ${name} -d ${quoted(summary)}`),
-      ...places.flatMap(({ behind, words, options }) => [
-        ...words.length === 0 ? [] : [`${complete} ${at(behind)} -f -a ${quoted(words.join(" "))}`],
+      ...places.flatMap(({ after, words, options }) => [
+        ...words.length === 0 ? [] : [`${complete} ${at(after)} -f -a ${quoted(words.join(" "))}`],
         ...Object.entries(options).map(([name, kind]) =>
-          `${complete} ${at(behind)} -l ${name}${kind === "value" ? " -r" : ""}`
+          `${complete} ${at(after)} -l ${name}${kind === "value" ? " -r" : ""}`
         ),
       ]),
       `${complete} -l help`,

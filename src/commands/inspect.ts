@@ -98,8 +98,8 @@ function storeBelow(files: Files, directory: string): string {
 /** A start that has failed early leaves a `server.dat` without a record. */
 function hasStore(files: Files, directory: string): boolean {
   if (!files.exists(`${directory}/server.dat`)) return false;
-  let isDamaged = false;
-  return inspectServer({ files, directory, damage: () => void (isDamaged = true) }) !== undefined || isDamaged;
+  let isCorrupt = false;
+  return inspectServer({ files, directory, damage: () => void (isCorrupt = true) }) !== undefined || isCorrupt;
 }
 
 /** The directory may be a `store_dir`, or its subdirectory `streaming` or `jetstream`. */

@@ -67,13 +67,13 @@ async function readNode(
   const node = withStreaming(options, {
     cluster: { ...options.streaming.cluster, clustered: true, nodeId, peers: [], bootstrap: false, forceMembers: [] },
   });
-  const troubles = {
+  const problemLog = {
     ...silentLog,
     warn: log.warn.bind(log),
     error: log.error.bind(log),
     fatal: log.fatal.bind(log),
   };
-  const found = await readStoppedServer(node, { ...system, log: troubles, natsLog: silentLog }, serve, { plugins });
+  const found = await readStoppedServer(node, { ...system, log: problemLog, natsLog: silentLog }, serve, { plugins });
   if (found === undefined) throw new StartFailed("its log could not be read to the end");
   return found;
 }

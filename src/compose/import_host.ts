@@ -39,7 +39,7 @@ export class ImportHost {
   readonly #report: Report;
   /** Set if there is a directory that this start may import. */
   readonly #root: string | undefined;
-  readonly #settled = Promise.withResolvers<void>();
+  readonly #finished = Promise.withResolvers<void>();
   #key: string | undefined;
   #decision: ImportDecision | undefined;
   #source: LocalSource | undefined;
@@ -53,12 +53,12 @@ export class ImportHost {
     this.#report = report;
     this.#root = importRoot(options);
     this.#key = this.#root === undefined ? undefined : options.streaming.encryptionKey || undefined;
-    if (this.#root === undefined || !isNatsServerStore(system.files, this.#root)) this.#settled.resolve();
+    if (this.#root === undefined || !isNatsServerStore(system.files, this.#root)) this.#finished.resolve();
   }
 
   /** Resolves when no import stands in the way of clients. It never resolves if the import fails. */
-  get settled(): Promise<void> {
-    return this.#settled.promise;
+  get finished(): Promise<void> {
+    return this.#finished.promise;
   }
 
   /** What the store must record together with its first use, if anything. */
@@ -72,14 +72,14 @@ export class ImportHost {
     const key = this.#key;
     this.#key = undefined;
     const { account } = nats;
-    if (root === undefined || account === undefined) return this.#settled.resolve();
+    if (root === undefined || account === undefined) return this.#finished.resolve();
     const decision = this.#decision = decideImport(this.#options.nats.jetstreamImport, recovered?.info);
     const imports = decision === "first start" || decision === "resumed" || decision === "asked";
     await this.#failingStart(async () => {
       if (imports) checkReadable(this.#system.files, root);
       if (imports && isNatsServerStore(this.#system.files, root)) await this.#verify(root, key);
       else await this.#warn(root, recovered?.info?.natsImport ?? "");
-      if (this.#source === undefined) return this.#settled.resolve();
+      if (this.#source === undefined) return this.#finished.resolve();
       if (decision !== "first start") return;
       // On its first start the store has only the Go server's channels. A conflict must leave it as that server wrote it.
       const { checkPlan, planImport } = await import("../nats_import/mod.ts");
@@ -111,7 +111,7 @@ export class ImportHost {
       if (outcome === "done") {
         this.#system.log.notice(`JetStream import: finished. ${this.#root} is unchanged, and is no longer needed`);
       } else this.#warnOfStreams(this.#root!, `The cluster's leader takes no part in an import. ${ASK}`);
-      this.#settled.resolve();
+      this.#finished.resolve();
     });
   }
 

@@ -101,7 +101,7 @@ export interface Nats {
   /** Returns a monitoring page such as `/varz`, or `undefined` for an unknown path. */
   page(path: string, query: URLSearchParams): NatsPage | undefined;
   /** Sets the source of pages for system requests over NATS. Their paths omit `http_base_path`. */
-  replyWith?(page: (path: string, query: URLSearchParams) => Awaitable<NatsPage | undefined>): void;
+  answerWith?(page: (path: string, query: URLSearchParams) => Awaitable<NatsPage | undefined>): void;
   /** Sets the handler of JetStream's meta step-down request in the system account. */
   onMetaStepDown?(handler: (request: string) => string | undefined): void;
   /** Serves the system request that reloads the configuration. `reload` rejects with the reason for a refusal. */

@@ -54,7 +54,7 @@ export async function serve(options: Options, host: Host): Promise<RunningServer
 }
 
 /** Official clients wait 2 to 20 s for INFO before they reconnect. */
-const GREETING_DELAY_MAX: Millis = 15_000;
+const INFO_DELAY_MAX: Millis = 15_000;
 
 class Serving implements RunningServer {
   readonly serverId: string;
@@ -140,12 +140,12 @@ class Serving implements RunningServer {
     }
     const nats = this.#lifecycle.nats = await this.#registry.get("bus", this.#choice.bus).start(this.#options, system);
     if (nats.account !== undefined) this.#report("store", "warning", storeWarnings(this.#options, this.#host));
-    nats.replyWith?.((path, query) => this.#monitoring.natsPage(path, query));
+    nats.answerWith?.((path, query) => this.#monitoring.natsPage(path, query));
     if (!isForced) this.#monitor = await this.#host.monitor((path, query, address) => this.page(path, query, address));
     nats.onMetaStepDown?.((request) => this.#lifecycle.server?.metaStepDown(this.#options.nats.cluster.name, request));
     if (this.#host.reload !== undefined) nats.onReloadRequest?.(this.#host.reload);
     nats.announce?.();
-    void this.#greetClients(nats);
+    void this.#admitClients(nats);
     const bus = await this.#connect(nats, "general");
     if (streaming.ftGroup === "") await this.#serve(bus, store, nats);
     else await this.#standBy(bus, store, nats);
@@ -200,17 +200,17 @@ class Serving implements RunningServer {
    * JetStream clients retry connections but treat a missing responder as an error, so INFO waits until the API is
    * ready. The wait is limited for the sake of other clients.
    */
-  async #greetClients(nats: Nats): Promise<void> {
+  async #admitClients(nats: Nats): Promise<void> {
     const { clock } = this.#host.system;
     const { nats: { jetstream }, streaming: { ftGroup } } = this.#options;
     // A client that saw no streams during an import would create them, so that wait has no limit.
-    const greet = () => this.#import.settled.then(() => nats.greetClients?.());
+    const admit = () => this.#import.finished.then(() => nats.greetClients?.());
     // A standby may wait for the store indefinitely.
     if (jetstream && ftGroup === "") {
-      const cancel = clock.wakeAt(clock.now() + GREETING_DELAY_MAX, () => void greet());
+      const cancel = clock.wakeAt(clock.now() + INFO_DELAY_MAX, () => void admit());
       await this.#served.promise;
       cancel();
-      await greet();
+      await admit();
     } else nats.greetClients?.();
   }
 

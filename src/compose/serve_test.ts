@@ -27,7 +27,7 @@ class Fixture {
   free = 1e12;
   monitor: Parameters<Parameters<typeof serve>[1]["monitor"]>[0] | undefined;
   server: RunningServer | undefined;
-  isGreeting = false;
+  isInfo = false;
 
   constructor(change: (options: Options) => void = () => {}) {
     change(this.options);
@@ -81,7 +81,7 @@ class Fixture {
       url: "nats://memory",
       connect: (role) => this.net.connect(`server-${role}`),
       page: (path) => path === "/healthz" ? { status: 200, headers: {}, body: '{"status":"ok"}' } : undefined,
-      greetClients: () => void (this.isGreeting = true),
+      greetClients: () => void (this.isInfo = true),
       reload() {},
       close: () => Promise.resolve(),
     };
@@ -108,11 +108,11 @@ Deno.test("streaming pages wait until the store is read", async () => {
 });
 
 Deno.test("clients get INFO when JetStream is ready, or after a timeout", async () => {
-  const greetedAt = async (jetstream: boolean, readAt: number) => {
+  const infoAt = async (jetstream: boolean, readAt: number) => {
     const fixture = new Fixture(({ nats }) => Object.assign(nats, { jetstream }));
     fixture.clock.wakeAt(readAt, () => fixture.stored.resolve(undefined));
     const started = fixture.start();
-    await fixture.clock.until(() => fixture.isGreeting, 60_000, "the greeting");
+    await fixture.clock.until(() => fixture.isInfo, 60_000, "the greeting");
     const at = fixture.clock.now();
     // Lazy imports take real time.
     while (fixture.server === undefined) await fixture.clock.advance(1);
@@ -121,10 +121,10 @@ Deno.test("clients get INFO when JetStream is ready, or after a timeout", async 
     return at;
   };
   // Loads JetStream.
-  await greetedAt(true, 0);
-  assert.equal(await greetedAt(false, 5_000), 0);
-  assert.equal(await greetedAt(true, 5_000), 5_000);
-  assert.equal(await greetedAt(true, 20_000), 15_000);
+  await infoAt(true, 0);
+  assert.equal(await infoAt(false, 5_000), 0);
+  assert.equal(await infoAt(true, 5_000), 5_000);
+  assert.equal(await infoAt(true, 20_000), 15_000);
 });
 
 function faultTolerant({ streaming }: Options): void {

@@ -56,8 +56,8 @@ export interface CommandLineIo extends ConfigIo {
 export function parseCommandLine(args: readonly string[], io: CommandLineIo): CommandLineResult {
   const flags = parseFlags(args);
   if ("mistake" in flags) return { kind: "exit", code: 0, stdout: usage(io.stores), stderr: `${flags.mistake}\n` };
-  const response = handleInfoFlags(flags, io);
-  if (response !== undefined) return response;
+  const result = handleInfoFlags(flags, io);
+  if (result !== undefined) return result;
   const parsed: ParsedOptions = { options: defaultOptions(), warnings: lostBytes(flags), stderr: "" };
   const refuse = (code: number, stdout: string, stderr: string): ExitRequest => ({
     kind: "exit",

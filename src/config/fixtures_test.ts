@@ -102,11 +102,11 @@ function checkRun(name: string, run: Run): void {
 function checkOptions(name: string, run: Run, parsed: Record<string, unknown>): void {
   const flags = parseFlags(run.args);
   assert.ok("given" in flags);
-  const gathered = { options: defaultOptions(), warnings: [], stderr: "" };
-  parseOptions(flags, ioOf(run), gathered);
+  const outcome = { options: defaultOptions(), warnings: [], stderr: "" };
+  parseOptions(flags, ioOf(run), outcome);
   const expected = overlaid(defaults, parsed) as { streaming: { cluster: { clustered: boolean } } };
   if (name === "nats-cluster-implies-clustering") expected.streaming.cluster.clustered = false;
-  assert.deepEqual(fixtureView(gathered.options), expected);
+  assert.deepEqual(fixtureView(outcome.options), expected);
 }
 
 /** Maps are merged, except those of channel names; everything else is replaced. */

@@ -1,5 +1,5 @@
 /** The NATS server's part of the options as one plain object. */
-import type { AccountExport, AccountImport } from "../protocol/account_sharing.ts";
+import type { AccountExport, AccountImport } from "../protocol/imports_exports.ts";
 import type { DeclaredStream } from "../protocol/declared_streams.ts";
 import type { SubjectMapping } from "../protocol/subject_mappings.ts";
 import type { Millis } from "../protocol/units.ts";

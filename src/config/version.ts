@@ -29,11 +29,11 @@ export const RELEASE = "1.4.0";
 const ARCHIVED = "$Format:%H$";
 
 /**
- * Returns the output of `-version`. `noted` returns the commit that git or npm recorded with the sources, or an empty
+ * Returns the output of `-version`. `recorded` returns the commit that git or npm recorded with the sources, or an empty
  * string.
  */
-export function ownVersionText(noted: () => string, jetstream = false): string {
-  return versionText(BUILD, ARCHIVED.startsWith("$") && BUILD.commit === "" ? noted() : ARCHIVED, jetstream);
+export function ownVersionText(recorded: () => string, jetstream = false): string {
+  return versionText(BUILD, ARCHIVED.startsWith("$") && BUILD.commit === "" ? recorded() : ARCHIVED, jetstream);
 }
 
 /** Scripts read the words of the first line by position, so the release and its commit come after them. */

@@ -3,15 +3,15 @@ import type { Address, Connection, Listener, ListenOptions, Network } from "../p
 import type { DiskStall } from "./disk_stall.ts";
 
 export function pausableNetwork(inner: Network, stall: DiskStall): Network {
-  const stands = (connection: Connection) => new PausableConnection(connection, stall);
+  const pausable = (connection: Connection) => new PausableConnection(connection, stall);
   return {
     addresses: () => inner.addresses(),
     certificates: (pem) => inner.certificates(pem),
     resolve: (host, options) => stall.after(inner.resolve(host, options)),
     listen: async (options: ListenOptions) => pausableListener(await inner.listen(options), stall),
-    dial: async (address, options) => stands(await stall.after(inner.dial(address, options))),
-    secureServer: async (connection, options) => stands(await inner.secureServer(bare(connection), options)),
-    secureClient: async (connection, options) => stands(await inner.secureClient(bare(connection), options)),
+    dial: async (address, options) => pausable(await stall.after(inner.dial(address, options))),
+    secureServer: async (connection, options) => pausable(await inner.secureServer(bare(connection), options)),
+    secureClient: async (connection, options) => pausable(await inner.secureClient(bare(connection), options)),
   };
 }
 

@@ -47,7 +47,7 @@ export class PausablePart {
     this.network = pausableNetwork(network, this.#stall);
     this.files = new StallTolerantFiles(files, clock, this.#stall, {
       hangs: (since, path) => this.#hangs(since, path),
-      responds: (since) => this.#responds(since),
+      resumed: (since) => this.#resumed(since),
       failed: ({ message }: FileFailed) => this.#failed(`the disk answers again, and has failed: ${message}`),
     });
   }
@@ -73,7 +73,7 @@ export class PausablePart {
     this.#stall.despite(() => this.onStall?.(since));
   }
 
-  #responds(since: Millis): void {
+  #resumed(since: Millis): void {
     if (!this.#isLogged) return;
     this.#isLogged = false;
     const took = (this.#machine.clock.now() - since) / 1000;

@@ -1,5 +1,5 @@
 /** A file whose reads reflect all requested writes, whether or not the disk has completed them. */
-import type { OpenFile, Unanswered } from "../ports/files.ts";
+import type { OpenFile, PendingCall } from "../ports/files.ts";
 import type { Millis, Offset } from "../protocol/units.ts";
 import type { StallTolerantFiles } from "./stall_tolerant_files.ts";
 
@@ -47,31 +47,31 @@ export class StallTolerantFile implements OpenFile {
     if (bytes.length === 0 && !durably) return;
     if (!this.#files.isBehind) return this.#files.change(this.path, () => this.#write(bytes, at, durably));
     const pending = { at, bytes: bytes.slice() };
-    this.#note(pending);
+    this.#track(pending);
     this.#files.change(this.path, () => this.#write(pending.bytes, at, durably, pending));
   }
 
-  #note(pending: Pending): void {
+  #track(pending: Pending): void {
     this.#pending.add(pending);
     this.#files.pending.set(this.path, this.#pending);
   }
 
-  #write(bytes: Uint8Array, at: Offset, durably: boolean, pending?: Pending): Unanswered | undefined {
+  #write(bytes: Uint8Array, at: Offset, durably: boolean, pending?: Pending): PendingCall | undefined {
     const inner = this.inner!;
     this.#files.written.add(inner);
-    const unanswered = inner.writeWithin === undefined
+    const pendingCall = inner.writeWithin === undefined
       ? void inner.writeAt(bytes, at, durably)
       : inner.writeWithin(STALL_THRESHOLD, bytes, at, durably);
-    if (unanswered === undefined) {
+    if (pendingCall === undefined) {
       if (pending !== undefined) this.#pending.delete(pending);
       return undefined;
     }
-    const noted = pending ?? { at, bytes: bytes.slice() };
-    this.#note(noted);
+    const write = pending ?? { at, bytes: bytes.slice() };
+    this.#track(write);
     return {
       isDone: (limit) => {
-        const isDone = unanswered.isDone(limit);
-        if (isDone) this.#pending.delete(noted);
+        const isDone = pendingCall.isDone(limit);
+        if (isDone) this.#pending.delete(write);
         return isDone;
       },
     };
@@ -80,7 +80,7 @@ export class StallTolerantFile implements OpenFile {
   truncate(end: Offset): void {
     this.#files.tryDisk(this.path);
     const pending = { end };
-    if (this.#files.isBehind) this.#note(pending);
+    if (this.#files.isBehind) this.#track(pending);
     this.#files.change(this.path, () => {
       this.#pending.delete(pending);
       this.inner!.truncate(end);

@@ -11,7 +11,7 @@ import {
   type Files,
   type OpenFile,
   type OpenOptions,
-  type Unanswered,
+  type PendingCall,
 } from "../ports/files.ts";
 import type { Cancel, Clock } from "../ports/clock.ts";
 import type { Millis } from "../protocol/units.ts";
@@ -25,13 +25,13 @@ const NOTHING = new Uint8Array(0);
 const SYNC_TIMEOUT: Millis = 2000;
 
 /** Performs a change. Returns the pending call if the disk did not complete it in time. */
-type Change = () => Unanswered | undefined | void;
+type Change = () => PendingCall | undefined | void;
 
 export interface StallEvents {
   /** Raised repeatedly during a stall that began at `since`, with a call for `path`. */
   hangs(since: Millis, path: string): void;
   /** The disk has completed all queued changes. */
-  responds(since: Millis): void;
+  resumed(since: Millis): void;
   /** A queued change failed after it had appeared to succeed. */
   failed(error: FileFailed): void;
 }
@@ -43,7 +43,7 @@ export class StallTolerantFiles implements Files {
   readonly #events: StallEvents;
   /** The queued changes in order. The first is in flight. */
   readonly #changes: Change[] = [];
-  #unanswered: Unanswered | undefined;
+  #pendingCall: PendingCall | undefined;
   #since: Millis = 0;
   /** The number of queued changes to directories. */
   #entries = 0;
@@ -216,9 +216,9 @@ export class StallTolerantFiles implements Files {
   /** Performs a change now, or queues it during a stall. Only an immediate change can throw. */
   change(path: string, change: Change): void {
     if (this.#changes.length > 0) return void this.#changes.push(change);
-    const unanswered = change();
-    if (!unanswered) return;
-    this.#unanswered = unanswered;
+    const pendingCall = change();
+    if (!pendingCall) return;
+    this.#pendingCall = pendingCall;
     this.#changes.push(change);
     this.#since = this.#clock.now() - STALL_THRESHOLD;
     this.stall.begin();
@@ -238,9 +238,9 @@ export class StallTolerantFiles implements Files {
     if (this.#changes.length === 0) return;
     try {
       while (this.#changes.length > 0) {
-        if (this.#unanswered?.isDone(limit) === false) return;
+        if (this.#pendingCall?.isDone(limit) === false) return;
         this.#changes.shift();
-        this.#unanswered = this.#changes[0]?.() || undefined;
+        this.#pendingCall = this.#changes[0]?.() || undefined;
       }
     } catch (error) {
       if (!(error instanceof FileFailed)) throw error;
@@ -249,6 +249,6 @@ export class StallTolerantFiles implements Files {
     }
     this.pending.clear();
     this.stall.end();
-    this.#events.responds(this.#since);
+    this.#events.resumed(this.#since);
   }
 }

@@ -18,7 +18,7 @@ class Fixture {
   constructor(disk: Files | undefined = undefined) {
     this.files = new StallTolerantFiles(disk ?? this.disk, this.clock, this.stall, {
       hangs: (_since, path) => void this.told.push(`${path} hangs`),
-      responds: () => void this.told.push("answers"),
+      resumed: () => void this.told.push("answers"),
       failed: ({ code, path }) => void this.told.push(`${code} ${path}`),
     });
   }

@@ -4,7 +4,7 @@
  */
 import type { OpenFile } from "../ports/files.ts";
 import type { Offset } from "../protocol/units.ts";
-import { GoFileDamaged } from "./damage.ts";
+import { GoFileCorrupt } from "./corruption.ts";
 
 const BRANCH = 1, LEAF = 2, META = 4;
 const PAGE_HEADER = 16;
@@ -58,7 +58,7 @@ export class BoltFile {
       (best, one) => one !== undefined && (best === undefined || one.transaction > best.transaction) ? one : best,
       undefined,
     );
-    if (newest === undefined) throw this.#damaged(0, "it has no valid meta page");
+    if (newest === undefined) throw this.#corrupt(0, "it has no valid meta page");
     this.#meta = newest;
     const isWhole = metas.every((meta) => meta !== undefined);
     if (!isWhole) this.fallback = `${file.path}: one of its two meta pages is damaged, the other one is used`;
@@ -72,7 +72,7 @@ export class BoltFile {
       const root = Number(viewOf(value).getBigUint64(0, true));
       const bytes = value.slice(PAGE_HEADER);
       const inline = root === 0 ? { bytes, view: viewOf(bytes), at: at + PAGE_HEADER } : undefined;
-      if (inline !== undefined && bytes.length < PAGE_HEADER) throw this.#damaged(at, "a bucket ends early");
+      if (inline !== undefined && bytes.length < PAGE_HEADER) throw this.#corrupt(at, "a bucket ends early");
       found.set(new TextDecoder().decode(key), { root, inline });
       return true;
     });
@@ -91,11 +91,11 @@ export class BoltFile {
     visit: (key: Uint8Array, value: Uint8Array, at: Offset, flags: number) => boolean,
   ): boolean {
     const { view, at } = page;
-    if (depth > MAX_DEPTH) throw this.#damaged(at, "its pages form a circle");
+    if (depth > MAX_DEPTH) throw this.#corrupt(at, "its pages form a circle");
     const flags = view.getUint16(8, true);
     const count = view.getUint16(10, true);
-    if (flags !== BRANCH && flags !== LEAF) throw this.#damaged(at, `a page with flags ${flags} instead of entries`);
-    if (PAGE_HEADER + count * ELEMENT > page.bytes.length) throw this.#damaged(at, `${count} entries in one page`);
+    if (flags !== BRANCH && flags !== LEAF) throw this.#corrupt(at, `a page with flags ${flags} instead of entries`);
+    if (PAGE_HEADER + count * ELEMENT > page.bytes.length) throw this.#corrupt(at, `${count} entries in one page`);
     for (let i = 0; i < count; i++) {
       const element = PAGE_HEADER + i * ELEMENT;
       if (flags === BRANCH) {
@@ -110,7 +110,7 @@ export class BoltFile {
       const start = element + view.getUint32(element + 4, true);
       const middle = start + view.getUint32(element + 8, true);
       const end = middle + view.getUint32(element + 12, true);
-      if (end > page.bytes.length) throw this.#damaged(at + element, "an entry reaches beyond its page");
+      if (end > page.bytes.length) throw this.#corrupt(at + element, "an entry reaches beyond its page");
       const key = page.bytes.subarray(start, middle);
       if (from !== undefined && compare(key, from) < 0) continue;
       if (!visit(key, page.bytes.subarray(middle, end), at + middle, view.getUint32(element, true))) return false;
@@ -121,7 +121,7 @@ export class BoltFile {
   #branchKey({ bytes, view, at }: Page, element: number): Uint8Array {
     const start = element + view.getUint32(element, true);
     const end = start + view.getUint32(element + 4, true);
-    if (end > bytes.length) throw this.#damaged(at + element, "a key reaches beyond its page");
+    if (end > bytes.length) throw this.#corrupt(at + element, "a key reaches beyond its page");
     return bytes.subarray(start, end);
   }
 
@@ -129,15 +129,15 @@ export class BoltFile {
   #page(id: number): Page {
     const { pageSize, end } = this.#meta;
     const at = id * pageSize;
-    if (id < 2 || id >= end || at + pageSize > this.#size) throw this.#damaged(at, `page ${id} is not in the file`);
+    if (id < 2 || id >= end || at + pageSize > this.#size) throw this.#corrupt(at, `page ${id} is not in the file`);
     const first = this.#read(at, pageSize);
     const view = viewOf(first);
     const found = view.getBigUint64(0, true);
-    if (found !== BigInt(id)) throw this.#damaged(at, `page ${found} stands where page ${id} should be`);
+    if (found !== BigInt(id)) throw this.#corrupt(at, `page ${found} stands where page ${id} should be`);
     const overflow = view.getUint32(12, true);
     if (overflow === 0) return { bytes: first, view, at };
     const whole = (overflow + 1) * pageSize;
-    if (at + whole > this.#size || whole > LARGEST_PAGE) throw this.#damaged(at, `page ${id} ends behind the file`);
+    if (at + whole > this.#size || whole > LARGEST_PAGE) throw this.#corrupt(at, `page ${id} ends behind the file`);
     const bytes = this.#read(at, whole);
     return { bytes, view: viewOf(bytes), at };
   }
@@ -173,12 +173,12 @@ export class BoltFile {
   #read(at: Offset, length: number): Uint8Array {
     const bytes = new Uint8Array(length);
     const read = this.#file.readAt(bytes, at);
-    if (read < length) throw this.#damaged(at + read, "the file ends early");
+    if (read < length) throw this.#corrupt(at + read, "the file ends early");
     return bytes;
   }
 
-  #damaged(at: Offset, problem: string): GoFileDamaged {
-    return new GoFileDamaged(this.#file.path, at, problem);
+  #corrupt(at: Offset, problem: string): GoFileCorrupt {
+    return new GoFileCorrupt(this.#file.path, at, problem);
   }
 }
 

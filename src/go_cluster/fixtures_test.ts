@@ -30,11 +30,11 @@ for (const name of goClusterNames()) {
 
   Deno.test(`${name}: how far each node's log goes, its term and members`, () => {
     for (const node of nodes) {
-      const { last, term, channelIds, damages } = pastOf(node);
+      const { last, term, channelIds, corruptions } = pastOf(node);
       const { last_index, last_term, current_term, channel_ids = {} } = node.raft;
       assert.deepEqual({ last, term }, { last: { index: last_index, term: last_term }, term: current_term });
       assert.deepEqual(Object.fromEntries(channelIds), channel_ids);
-      assert.deepEqual(damages, []);
+      assert.deepEqual(corruptions, []);
     }
   });
 

@@ -14,7 +14,7 @@ import { StartFailed } from "../protocol/errors.ts";
 import type { SubscriptionState } from "../protocol/stored_records.ts";
 import type { Sequence } from "../protocol/units.ts";
 import { isPublish, type MessageTaker, type Publish, readPublish } from "./commands.ts";
-import { GoFileDamaged } from "./damage.ts";
+import { GoFileCorrupt } from "./corruption.ts";
 import { EntryType } from "./log_entry.ts";
 import {
   holdsGoNode,
@@ -59,7 +59,7 @@ function openGoNode(files: Files, directory: string, options: ReadingOptions): P
   } catch (cause) {
     file?.close();
     lock.release();
-    if (!(cause instanceof GoFileDamaged || cause instanceof SealedWithAnotherKey)) throw cause;
+    if (!(cause instanceof GoFileCorrupt || cause instanceof SealedWithAnotherKey)) throw cause;
     throw new StartFailed(cause.message, 1, { cause });
   }
 }

@@ -3,7 +3,7 @@
  * Knows the bytes of its log and snapshots, and what its commands do.
  * Must not know this server's own log, or how nodes agree which state counts.
  */
-export { GoFileDamaged } from "./damage.ts";
+export { GoFileCorrupt } from "./corruption.ts";
 export { holdsGoNode, type NodePast, type ReadingOptions, readNodePast, SealedWithAnotherKey } from "./node_past.ts";
 export { type GoNodeContent, writeGoNode } from "./go_node_writer.ts";
 export { goPredecessors } from "./go_node.ts";

@@ -4,7 +4,7 @@
  */
 import type { Files } from "../ports/files.ts";
 import { Malformed } from "../protocol/varint.ts";
-import type { GoFileDamaged } from "./damage.ts";
+import type { GoFileCorrupt } from "./corruption.ts";
 import { EntryType, readConfiguration, type Server } from "./log_entry.ts";
 import { RaftLog } from "./raft_log.ts";
 import { Replay } from "./replay.ts";
@@ -33,7 +33,7 @@ export interface NodePast {
   /** The state after the last entry. */
   readonly state: State;
   /** Descriptions of the corruption that was tolerated. */
-  readonly damages: readonly string[];
+  readonly corruptions: readonly string[];
 }
 
 /** The number of entries between two calls of {@link ReadingOptions.progress}. */
@@ -52,8 +52,8 @@ export function readNodePast(files: Files, directory: string, options: ReadingOp
   const file = files.open(`${directory}/raft.log`, { mode: "read" });
   try {
     const log = new RaftLog(file);
-    const damages = log.fallback === undefined ? [] : [log.fallback];
-    const failures: GoFileDamaged[] = [];
+    const corruptions = log.fallback === undefined ? [] : [log.fallback];
+    const failures: GoFileCorrupt[] = [];
     const snapshot = newestSnapshot(files, `${directory}/snapshots`, (failure) => failures.push(failure));
     const replay = new Replay();
     const start = snapshot?.index ?? 0;
@@ -73,11 +73,11 @@ export function readNodePast(files: Files, directory: string, options: ReadingOp
       if (index % STRIDE === 0) options.progress?.(index - start);
     });
     if (last.index === 0 && failures[0] !== undefined) throw failures[0];
-    damages.push(...failures.map(({ message }) => `${message} An older state and a longer log are used.`));
+    corruptions.push(...failures.map(({ message }) => `${message} An older state and a longer log are used.`));
     const { term, votedTerm, votedFor, channelIds } = log;
     return {
       ...{ term: Math.max(term, last.term), votedTerm, votedFor, channelIds },
-      ...{ last, members, damages, snapshotIndex: start, state: replay.state },
+      ...{ last, members, corruptions, snapshotIndex: start, state: replay.state },
     };
   } finally {
     file.close();

@@ -3,7 +3,7 @@ import type { OpenFile } from "../ports/files.ts";
 import type { Offset } from "../protocol/units.ts";
 import { Malformed } from "../protocol/varint.ts";
 import { BoltFile, type Bucket } from "./bolt_file.ts";
-import { GoFileDamaged } from "./damage.ts";
+import { GoFileCorrupt } from "./corruption.ts";
 import { type LogEntry, readLogEntry } from "./log_entry.ts";
 
 export class RaftLog {
@@ -59,7 +59,7 @@ export class RaftLog {
       return run();
     } catch (error) {
       if (!(error instanceof Malformed)) throw error;
-      throw new GoFileDamaged(this.file.path, at + error.at, error.reason);
+      throw new GoFileCorrupt(this.file.path, at + error.at, error.reason);
     }
   }
 
@@ -76,7 +76,7 @@ export class RaftLog {
   #number(values: ReadonlyMap<string, Uint8Array>, key: string): number {
     const bytes = values.get(key);
     if (bytes === undefined) return 0;
-    if (bytes.length !== 8) throw new GoFileDamaged(this.file.path, 0, `${key} has ${bytes.length} bytes`);
+    if (bytes.length !== 8) throw new GoFileCorrupt(this.file.path, 0, `${key} has ${bytes.length} bytes`);
     return numberOf(bytes);
   }
 }

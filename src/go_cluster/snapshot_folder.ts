@@ -3,7 +3,7 @@ import { FileFailed, type Files } from "../ports/files.ts";
 import { Malformed } from "../protocol/varint.ts";
 import { Snapshot } from "./commands.ts";
 import { crc64 } from "./crc64.ts";
-import { GoFileDamaged } from "./damage.ts";
+import { GoFileCorrupt } from "./corruption.ts";
 import type { Server } from "./log_entry.ts";
 
 /** A snapshot's `meta.json`, as the Go server writes it. */
@@ -33,24 +33,27 @@ const LARGEST = 1024 * 1024 * 1024;
 const NAME = /^\d+-\d+-\d+$/;
 
 /**
- * Returns the newest valid snapshot, or `undefined`. `damaged` is called for each newer corrupt one. Throws FileFailed.
+ * Returns the newest valid snapshot, or `undefined`. `onCorrupt` is called for each newer corrupt one. Throws FileFailed.
  */
 export function newestSnapshot(
   files: Files,
   directory: string,
-  damaged: (failure: GoFileDamaged) => void,
+  onCorrupt: (failure: GoFileCorrupt) => void,
 ): FoundSnapshot | undefined {
   if (!files.exists(directory)) return undefined;
   const metas: { readonly path: string; readonly meta: SnapshotMeta }[] = [];
   for (const { name, isDirectory } of files.list(directory)) {
     if (!isDirectory || !NAME.test(name)) continue;
-    checked(damaged, () => metas.push({ path: `${directory}/${name}`, meta: readMeta(files, `${directory}/${name}`) }));
+    checked(
+      onCorrupt,
+      () => metas.push({ path: `${directory}/${name}`, meta: readMeta(files, `${directory}/${name}`) }),
+    );
   }
   metas.sort((a, b) =>
     b.meta.Term - a.meta.Term || b.meta.Index - a.meta.Index || (b.path < a.path ? -1 : b.path > a.path ? 1 : 0)
   );
   for (const { path, meta } of metas) {
-    const content = checked(damaged, () => readContent(files, `${path}/state.bin`, meta));
+    const content = checked(onCorrupt, () => readContent(files, `${path}/state.bin`, meta));
     if (content === undefined) continue;
     const members = meta.Configuration.Servers.map(({ ID, Address, Suffrage }) => ({
       id: ID,
@@ -62,12 +65,12 @@ export function newestSnapshot(
   return undefined;
 }
 
-function checked<T>(damaged: (failure: GoFileDamaged) => void, read: () => T): T | undefined {
+function checked<T>(onCorrupt: (failure: GoFileCorrupt) => void, read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {
-    if (!(error instanceof GoFileDamaged)) throw error;
-    damaged(error);
+    if (!(error instanceof GoFileCorrupt)) throw error;
+    onCorrupt(error);
     return undefined;
   }
 }
@@ -79,29 +82,29 @@ function readMeta(files: Files, folder: string): SnapshotMeta {
   try {
     meta = JSON.parse(text) as SnapshotMeta;
   } catch (cause) {
-    throw new GoFileDamaged(path, 0, (cause as Error).message);
+    throw new GoFileCorrupt(path, 0, (cause as Error).message);
   }
   const isMeta = Number.isSafeInteger(meta?.Index) && Number.isSafeInteger(meta.Term) && meta.Version === 1 &&
     Array.isArray(meta.Configuration?.Servers) && typeof meta.CRC === "string";
-  if (!isMeta) throw new GoFileDamaged(path, 0, "it does not describe a snapshot of version 1");
+  if (!isMeta) throw new GoFileCorrupt(path, 0, "it does not describe a snapshot of version 1");
   return meta;
 }
 
 function readContent(files: Files, path: string, meta: SnapshotMeta): Snapshot {
   const bytes = readAll(files, path);
   if (bytes.length !== meta.Size) {
-    throw new GoFileDamaged(path, Math.min(bytes.length, meta.Size), `${bytes.length} bytes instead of ${meta.Size}`);
+    throw new GoFileCorrupt(path, Math.min(bytes.length, meta.Size), `${bytes.length} bytes instead of ${meta.Size}`);
   }
   if (btoa(String.fromCharCode(...crc64(bytes))) !== meta.CRC) {
-    throw new GoFileDamaged(path, 0, "its checksum does not fit");
+    throw new GoFileCorrupt(path, 0, "its checksum does not fit");
   }
   const length = bytes.length < 4 ? -1 : new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true);
-  if (length !== bytes.length - 4) throw new GoFileDamaged(path, 0, "it ends early");
+  if (length !== bytes.length - 4) throw new GoFileCorrupt(path, 0, "it ends early");
   try {
     return Snapshot.decode(bytes, 4);
   } catch (error) {
     if (!(error instanceof Malformed)) throw error;
-    throw new GoFileDamaged(path, error.at, error.reason);
+    throw new GoFileCorrupt(path, error.at, error.reason);
   }
 }
 
@@ -111,11 +114,11 @@ function readAll(files: Files, path: string): Uint8Array {
     file = files.open(path, { mode: "read" });
   } catch (error) {
     if (!(error instanceof FileFailed) || error.code !== "not-found") throw error;
-    throw new GoFileDamaged(path, 0, "it is missing");
+    throw new GoFileCorrupt(path, 0, "it is missing");
   }
   try {
     const size = file.size();
-    if (size > LARGEST) throw new GoFileDamaged(path, LARGEST, `${size} bytes are too many`);
+    if (size > LARGEST) throw new GoFileCorrupt(path, LARGEST, `${size} bytes are too many`);
     const bytes = new Uint8Array(size);
     return bytes.subarray(0, file.readAt(bytes, 0));
   } finally {

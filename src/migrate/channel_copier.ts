@@ -191,7 +191,7 @@ export class ChannelCopier {
       }
       await fill(row.next);
     }
-    await publishing.settled();
+    await publishing.drain();
     if (gaps > 0) await target.removeGaps(destination);
   }
 

@@ -22,7 +22,7 @@ export interface Copied {
   readonly failed: readonly string[];
 }
 
-interface Behind {
+interface Lagging {
   readonly copier: ChannelCopier;
   readonly channel: ChannelView;
 }
@@ -43,7 +43,7 @@ export class Copying {
   readonly #stopped = new Set<string>();
   readonly #busy = new Set<string>();
   readonly #retryAt = new Map<string, Millis>();
-  #waiting: Behind[] = [];
+  #waiting: Lagging[] = [];
   /** A bug. */
   #failure: { readonly error: unknown } | undefined;
 
@@ -59,7 +59,7 @@ export class Copying {
     const wanted = new Map(channels.map(({ name, last_seq }) => [name, last_seq]));
     let isTold = false;
     for (let reportAt = clock.now() + REPORT;;) {
-      this.#waiting = this.#behindIn(channels);
+      this.#waiting = this.#laggingIn(channels);
       const isBehind = this.#waiting.length + this.#busy.size > 0;
       this.#startMore();
       await sleep(clock, ROUND);
@@ -100,13 +100,13 @@ export class Copying {
   }
 
   /** Returns the channels that are ahead of their streams and not being copied. */
-  #behindIn(channels: readonly ChannelView[]): Behind[] {
+  #laggingIn(channels: readonly ChannelView[]): Lagging[] {
     const { planned, tell, clock } = this.#deps;
     const byName = new Map(channels.map((channel) => [channel.name, channel]));
     for (const plan of planned(channels)) {
       if (!this.#copiers.has(plan.channel)) this.#copiers.set(plan.channel, this.#copierFor(plan));
     }
-    const behind: Behind[] = [];
+    const lagging: Lagging[] = [];
     for (const [name, copier] of this.#copiers) {
       if (this.#stopped.has(name) || this.#busy.has(name)) continue;
       const channel = byName.get(name);
@@ -114,10 +114,10 @@ export class Copying {
         this.#stopped.add(name);
         tell(`channel ${JSON.stringify(name)} is not there; stream ${copier.plan.stream} stays as it is`);
       } else if (copier.last !== channel.last_seq && clock.now() >= (this.#retryAt.get(name) ?? -Infinity)) {
-        behind.push({ copier, channel });
+        lagging.push({ copier, channel });
       }
     }
-    return behind;
+    return lagging;
   }
 
   #hasCopied(wanted: ReadonlyMap<string, Sequence>): boolean {
@@ -155,7 +155,7 @@ export class Copying {
     }
   }
 
-  async #copy({ copier, channel }: Behind): Promise<void> {
+  async #copy({ copier, channel }: Lagging): Promise<void> {
     const { name } = channel;
     try {
       await copier.copy(channel);

@@ -171,12 +171,12 @@ export class Handover {
         throw new CopyFailed("again", `consumer ${name} does not receive the messages up to its position`);
       }
     }
-    await this.#isSettled(waiting.length);
+    await this.#waitForAcks(waiting.length);
     return waiting;
   }
 
   /** Acks get no reply. They have all arrived when only the pending messages are unacknowledged. */
-  async #isSettled(pending: number): Promise<void> {
+  async #waitForAcks(pending: number): Promise<void> {
     for (let looks = 0; looks < LOOKS; looks++) {
       if ((await this.#info())?.num_ack_pending === pending) return;
       await sleep(this.#clock, PAUSE);

@@ -56,7 +56,7 @@ export async function restoreHistory(
       sent.last = sequence;
     }
     await sending.send(uncompressed([...archive.endMessages(), ...archive.end()]));
-    await sending.settled();
+    await sending.drain();
   } catch (cause) {
     throw cause instanceof BadArchive ? new CopyFailed("impossible", cause.message, { cause }) : cause;
   } finally {
@@ -122,7 +122,7 @@ class Sending {
   }
 
   /** Resolves when every chunk is acknowledged. */
-  async settled(): Promise<void> {
+  async drain(): Promise<void> {
     this.close();
     await this.#sendAll(this.#rest);
     await Promise.all(this.#open.splice(0));

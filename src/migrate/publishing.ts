@@ -61,7 +61,7 @@ export class Publishing {
   }
 
   /** Resolves when everything is stored; rejects with CopyFailed. */
-  settled(): Promise<void> {
+  drain(): Promise<void> {
     return this.#until(() => this.#window.isEmpty);
   }
 

@@ -78,8 +78,8 @@ export class Target {
       } catch (cause) {
         const { code, message } = failureOf(cause);
         // A cluster that has just started is silent for a while, whereas a server without JetStream fails at once.
-        const maySpeak = code === "again" && (cause as Error).name !== "JetStreamNotEnabled";
-        if (maySpeak && tries < OPENING_TRIES) continue;
+        const mayBeStarting = code === "again" && (cause as Error).name !== "JetStreamNotEnabled";
+        if (mayBeStarting && tries < OPENING_TRIES) continue;
         throw new CopyFailed("impossible", `there is no JetStream at ${connection.getServer()}: ${message}`, { cause });
       }
     }

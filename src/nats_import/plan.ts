@@ -9,7 +9,7 @@ import { shellWord } from "../protocol/shell_word.ts";
 import { SubjectMap } from "../protocol/subject_map.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import { type Inventory, isSkipped, type StreamCopy } from "./inventory.ts";
-import { bestConsumers, bestReplica, divergentReplica, remainingDamage, type Replica } from "./replicas.ts";
+import { bestConsumers, bestReplica, divergentReplica, remainingCorruption, type Replica } from "./replicas.ts";
 
 /** What this server's store holds. */
 export interface ExistingData {
@@ -131,7 +131,7 @@ class Planner {
   }
 
   #checkReplicas(label: string, config: StreamConfig, best: Replica, replicas: readonly Replica[]): void {
-    for (const { replica, text } of remainingDamage(best, replicas)) {
+    for (const { replica, text } of remainingCorruption(best, replicas)) {
       const damage = `${label} is damaged: ${placeOf(replica)}/${text}`;
       if (this.#mayHaveOtherCopies && config.num_replicas > 1) {
         this.#warnings.push(`${damage}; another copy must serve`);

@@ -32,8 +32,8 @@ Deno.test("the highest sequence wins, then the intact copy, then the one with th
 });
 
 Deno.test("a damaged copy that alone has the newest messages is a problem", () => {
-  const damaged = copy("A", { damage: ["msgs/1.blk: corrupt"] });
-  const { problems } = planImport([node("a", [copy("A", { last: 9 })]), node("b", [damaged])], EMPTY);
+  const corrupt = copy("A", { damage: ["msgs/1.blk: corrupt"] });
+  const { problems } = planImport([node("a", [copy("A", { last: 9 })]), node("b", [corrupt])], EMPTY);
   assert.match(problems.join(), /damaged: node b: A\/msgs\/1.blk/);
 });
 

@@ -19,7 +19,7 @@ const CLOCK_SKEW: Nanos = 1_000_000_000n;
 /** Returns the most advanced copy. Of equally advanced ones an intact one wins, then the one with the most deletions. */
 export function bestReplica(replicas: readonly Replica[]): Replica {
   return replicas.toSorted(({ content: a }, { content: b }) =>
-    b.last - a.last || messageDamageOf(a).length - messageDamageOf(b).length || a.count - b.count
+    b.last - a.last || messageCorruptionOf(a).length - messageCorruptionOf(b).length || a.count - b.count
   )[0]!;
 }
 
@@ -48,7 +48,7 @@ function byProgress({ state: a }: StoredConsumer, { state: b }: StoredConsumer):
 }
 
 /** Returns the damage that the import would carry over: that of the chosen messages, and of consumers without a good copy. */
-export function remainingDamage(best: Replica, replicas: readonly Replica[]): { replica: Replica; text: string }[] {
+export function remainingCorruption(best: Replica, replicas: readonly Replica[]): { replica: Replica; text: string }[] {
   const readable = new Set(replicas.flatMap(({ content }) => content.consumers.map(({ name }) => name)));
   return replicas.flatMap((replica) =>
     replica.content.damage.filter((text) => {
@@ -58,7 +58,7 @@ export function remainingDamage(best: Replica, replicas: readonly Replica[]): { 
   );
 }
 
-function messageDamageOf({ damage }: Replica["content"]): string[] {
+function messageCorruptionOf({ damage }: Replica["content"]): string[] {
   return damage.filter((text) => consumerOf(text) === undefined);
 }
 

@@ -88,7 +88,7 @@ export function* openStream(
 function messageReader(files: BlockFiles, blocks: readonly SurveyedBlock[]): StoredStream["messages"] {
   return function* (after = 0) {
     const buffers = new BlockBuffers();
-    for (const { number, live, isDamaged, size, tail } of blocks) {
+    for (const { number, live, isCorrupt, size, tail } of blocks) {
       if (live.at(-1)! <= after) continue;
       const bytes = naming(files.pathOf(number), () => files.block(number, buffers));
       if (bytes.length !== size || !areEqual(tailOf(bytes), tail)) {
@@ -96,7 +96,7 @@ function messageReader(files: BlockFiles, blocks: readonly SurveyedBlock[]): Sto
       }
       const reader = new BlockReader(bytes, files.stream, number);
       let range = 0;
-      for (let kind = reader.next(isDamaged); kind !== undefined; kind = reader.next(isDamaged)) {
+      for (let kind = reader.next(isCorrupt); kind !== undefined; kind = reader.next(isCorrupt)) {
         if (kind !== "message" || reader.sequence <= after) continue;
         while (range < live.length && live[range + 1]! < reader.sequence) range += 2;
         if (range === live.length) break;

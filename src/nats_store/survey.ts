@@ -23,7 +23,7 @@ export interface SurveyedBlock {
   /** The live messages, as ascending pairs of the first and last sequence of each range. */
   readonly live: Float64Array;
   /** Whether the block has records with a wrong checksum. */
-  readonly isDamaged: boolean;
+  readonly isCorrupt: boolean;
   /** The size and last eight bytes of the plain block, which show whether it has changed since. */
   readonly size: number;
   readonly tail: Uint8Array;
@@ -89,7 +89,7 @@ export class Survey {
     if (live.length === 0) return bytes.length;
     if (live.at(-1)! >= this.first) this.damage.push(`${path}: its sequences overlap those of a later block`);
     this.first = Math.min(this.first, live[0]!);
-    this.blocks.push({ number, live: Float64Array.from(live), isDamaged: flaws.length > 0, size: bytes.length, tail });
+    this.blocks.push({ number, live: Float64Array.from(live), isCorrupt: flaws.length > 0, size: bytes.length, tail });
     return bytes.length;
   }
 

@@ -19,7 +19,7 @@ export class FileFailed extends Error {
 }
 
 /** A disk call that is still in flight after its caller stopped waiting. */
-export interface Unanswered {
+export interface PendingCall {
   /** Waits up to `limit` longer, and returns whether the call has completed. Throws FileFailed if it failed. */
   isDone(limit: Millis): boolean;
 }
@@ -44,7 +44,7 @@ export interface OpenFile {
    * As {@link writeAt}, but blocks for at most `limit` where the platform allows. Returns `undefined` if the write has
    * completed. The caller may reuse `bytes` either way. Absent if no real disk is involved.
    */
-  writeWithin?(limit: Millis, bytes: Uint8Array, at: Offset, durably?: boolean): Unanswered | undefined;
+  writeWithin?(limit: Millis, bytes: Uint8Array, at: Offset, durably?: boolean): PendingCall | undefined;
   /** Idempotent. Does not sync. */
   close(): void;
 }

@@ -41,8 +41,8 @@ export interface Replica extends StandaloneReplica {
   /** Applies the leader's delivery reports. Never called with this node's own. */
   learn(facts: readonly DeliveryFact[]): void;
 
-  /** The role or the leader has changed. `attentive` is false while another node leads, so no client waits for this one. */
-  attend(attentive: boolean): void;
+  /** The role or the leader has changed. `mayLead` is false while another node leads, so no client waits for this one. */
+  attend(mayLead: boolean): void;
 
   /** While `skipsPublishes`, this follower does not buffer publishes; the preferred successor does. */
   spare(skipsPublishes: boolean): void;

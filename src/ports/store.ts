@@ -106,7 +106,7 @@ export interface MessageLog {
    * Evicts every message below `sequence`, which may be `last + 1`. `ordered` is true if neither limits nor age cause
    * the eviction, so that the store must persist it across a restart.
    */
-  evictBefore(sequence: Sequence, ordered?: boolean): void;
+  evictBefore(sequence: Sequence, durably?: boolean): void;
 
   /** Replaces a message with an empty one, also for servers that read the store later. A failure is logged. */
   erase(sequence: Sequence): Awaitable<void>;
@@ -171,7 +171,7 @@ export interface SubscriptionLog {
 }
 
 /** A channel's metadata records: short texts by key, stored with its subscriptions. Buffered until `flush`. */
-export interface NoteLog {
+export interface MetadataLog {
   set(key: string, text: string): void;
   delete(key: string): void;
   flush(): Awaitable<void>;
@@ -182,7 +182,7 @@ export interface ChannelStore {
   readonly messages: MessageLog;
   readonly subscriptions: SubscriptionLog;
   /** Absent if the store keeps no metadata records. */
-  readonly notes?: NoteLog;
+  readonly notes?: MetadataLog;
 }
 
 export interface RecoveredSubscription {

@@ -59,13 +59,13 @@ export class PubMsgOffsets {
         if (at < 0) return false;
       }
       if (length < 0 || at + length > end) return false;
-      this.#note(tag >> 3, at, at + length);
+      this.#setField(tag >> 3, at, at + length);
       at += length;
     }
     return true;
   }
 
-  #note(field: number, start: Offset, end: Offset): void {
+  #setField(field: number, start: Offset, end: Offset): void {
     if (field === 1) {
       this.clientStart = start;
       this.clientEnd = end;

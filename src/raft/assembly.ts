@@ -25,7 +25,7 @@ import {
   BulkClient,
   BulkService,
   ChannelLifetimes,
-  recall,
+  fetchFromPeers,
   SnapshotTransfer,
   type WantedMessages,
 } from "./snapshots/mod.ts";
@@ -87,7 +87,7 @@ export interface Assembly {
   readonly membershipWatch: MembershipWatch;
   readonly digests: StateDigests;
   readonly divergence: Divergence;
-  recall(wanted: WantedMessages, visit: MessageVisitor): Promise<FetchResult>;
+  fetchFromPeers(wanted: WantedMessages, visit: MessageVisitor): Promise<FetchResult>;
   readonly alarms: Alarms;
   /** Another process has announced its presence. */
   heard(other: Presence): void;
@@ -119,7 +119,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
     firstMembership(summary, member.founders),
     {
       applied(entry, count, bytes) {
-        digests.note(entry.index, replica.digest);
+        digests.record(entry.index, replica.digest);
         node.applied(entry);
         // A snapshot spares the next start from importing the state again.
         if (entry.kind === "inheritance") void snapshotter.take(entry.index);
@@ -175,7 +175,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
   return {
     ...{ node, transport, applier, readIndex, snapshotter, digests },
     ...{ bulkService, membershipService, leaderProbe, membershipWatch, divergence, alarms },
-    recall: (wanted, visit) => recall(client, wanted, visit),
+    fetchFromPeers: (wanted, visit) => fetchFromPeers(client, wanted, visit),
     heard(other) {
       divergence.heard(other);
       if (!roster.has(other.nodeId, other.incarnation)) return;
@@ -229,7 +229,7 @@ function makeMembershipWatch(context: AssemblyContext, node: RaftNode, snapshott
   return new MembershipWatch({
     ...{ bus, clock, log, discovery, node, directory, boot, stopped: end.stopped },
     isMember: () => roster.hasThisNode,
-    endDoubt: () => snapshotter.endDoubt(),
+    dropUnverified: () => snapshotter.dropUnverified(),
     die: end.die,
   });
 }

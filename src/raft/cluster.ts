@@ -205,10 +205,10 @@ export class Cluster {
     };
   }
 
-  async recall(
+  async fetchFromPeers(
     ...[channel, incarnation, from, to, visit]: Parameters<ClusterJournal["recall"]>
   ): Promise<FetchResult> {
-    return await this.#running?.recall({ channel, incarnation, from, to }, visit) ?? { kind: "unknown" };
+    return await this.#running?.fetchFromPeers({ channel, incarnation, from, to }, visit) ?? { kind: "unknown" };
   }
 
   changeMembers(what: MemberChange, nodeId: string, force: boolean): Promise<string | undefined> {
@@ -216,7 +216,7 @@ export class Cluster {
   }
 
   /** See {@link ClusterJournal.standsStill}. */
-  standsStill(since: Millis): void {
+  diskStalled(since: Millis): void {
     const lasting = this.#ports.clock.now() - since >= Math.min(MAX_STALL, this.#options.leaseTimeout / 2);
     if (!this.#stopped) this.#running?.node.diskStalled(lasting);
   }

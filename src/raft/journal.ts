@@ -93,10 +93,10 @@ export class RaftJournal implements ClusterJournal {
     this.#reports.join();
     const result = this.#cluster.propose("operations", payloads);
     if (result.kind === "refused") return Promise.reject(refusal(result.reason));
-    const response = new PendingCommit(batches.length);
-    batches.forEach((batch, i) => this.#proposals.add(result.first + i, result.term, batch, response));
+    const pending = new PendingCommit(batches.length);
+    batches.forEach((batch, i) => this.#proposals.add(result.first + i, result.term, batch, pending));
     this.#cluster.endBatch();
-    return response.promise;
+    return pending.promise;
   }
 
   async commitReplies(keys: readonly RequestKey[]): Promise<void> {
@@ -106,9 +106,9 @@ export class RaftJournal implements ClusterJournal {
       if (result.reason === "disk full" && this.#cluster.areAllDisksFull) return;
       throw refusal(result.reason);
     }
-    const response = new PendingCommit(1);
-    this.#proposals.add(result.first, result.term, [], response);
-    await response.promise;
+    const pending = new PendingCommit(1);
+    this.#proposals.add(result.first, result.term, [], pending);
+    await pending.promise;
   }
 
   observe(observer: DecisionObserver): void {
@@ -160,7 +160,7 @@ export class RaftJournal implements ClusterJournal {
   }
 
   standsStill(since: Millis): void {
-    this.#cluster.standsStill(since);
+    this.#cluster.diskStalled(since);
   }
 
   get clocksAgree(): boolean {
@@ -173,7 +173,7 @@ export class RaftJournal implements ClusterJournal {
   }
 
   recall(...wanted: Parameters<ClusterJournal["recall"]>): Promise<FetchResult> {
-    return this.#cluster.recall(...wanted);
+    return this.#cluster.fetchFromPeers(...wanted);
   }
 
   changeMembers(what: MemberChange, nodeId: string, force: boolean): Promise<string | undefined> {

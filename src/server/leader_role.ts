@@ -33,7 +33,7 @@ export interface LeaderRoleDependencies {
   /** Receives admin commands; absent if they are disabled. */
   readonly administration: { open(): void; close(): void } | undefined;
   /** Serves JetStream clients; absent if JetStream is disabled. */
-  readonly jetstream: Pick<JetStream, "lead" | "follow" | "restored" | "spare"> | undefined;
+  readonly jetstream: Pick<JetStream, "lead" | "follow" | "restored" | "skipPublishes"> | undefined;
   readonly info: () => ServerInfo;
   readonly clustered: boolean;
 }
@@ -109,13 +109,13 @@ export class LeaderRole implements ReplicaListener {
     if (wasLeading && clustered) log.notice("finished leader stepdown actions");
   }
 
-  attend(attentive: boolean): void {
-    this.#deps.buffers?.attend(attentive);
+  setMayLead(mayLead: boolean): void {
+    this.#deps.buffers?.setMayLead(mayLead);
   }
 
-  spare(skipsPublishes: boolean): void {
-    this.#deps.buffers?.spare(skipsPublishes);
-    this.#deps.jetstream?.spare(skipsPublishes);
+  skipPublishes(skipsPublishes: boolean): void {
+    this.#deps.buffers?.skipPublishes(skipsPublishes);
+    this.#deps.jetstream?.skipPublishes(skipsPublishes);
   }
 
   /**

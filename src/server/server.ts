@@ -150,16 +150,16 @@ export class StreamingServer {
     if (this.#deps.settings.clustered) this.#jetstream?.listen();
     const { clustered } = this.#deps.settings;
     if (!clustered && this.#info.nodeId !== "" && this.#info.mode !== "apart") {
-      beforeFirstPublish(this.journal, () => this.#note({ mode: "apart" }));
+      beforeFirstPublish(this.journal, () => this.#updateInfo({ mode: "apart" }));
     }
     if (!clustered && this.#info.nodeId !== "") {
       // Without a node id the store is refused by every clustered start.
-      const leave = () => this.#note({ mode: "apart", nodeId: "" });
+      const leave = () => this.#updateInfo({ mode: "apart", nodeId: "" });
       beforeFirstPublish(this.journal, leave, (operation) => isBeyondCluster(this.machine.state, operation));
     }
     await this.journal.start(this.#replica);
     // The messages that were stored in standalone mode now belong to the cluster.
-    if (clustered && this.#info.mode === "apart") await this.#note({ mode: "clustered" });
+    if (clustered && this.#info.mode === "apart") await this.#updateInfo({ mode: "clustered" });
   }
 
   /** Identity and subjects, as they are stored. */
@@ -174,7 +174,7 @@ export class StreamingServer {
 
   /** Durably records how far the import of a nats-server's directory has come. */
   async recordImport(natsImport: string): Promise<void> {
-    await this.#note({ natsImport });
+    await this.#updateInfo({ natsImport });
   }
 
   /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */
@@ -241,10 +241,10 @@ export class StreamingServer {
 
   /** Records the cluster's identity in the store too, because the Raft log may get lost. */
   #belongTo(identity: string): Awaitable<void> {
-    if (this.#info.clusterIdentity !== identity) return this.#note({ clusterIdentity: identity });
+    if (this.#info.clusterIdentity !== identity) return this.#updateInfo({ clusterIdentity: identity });
   }
 
-  #note(changes: Partial<ServerInfo>): Awaitable<void> {
+  #updateInfo(changes: Partial<ServerInfo>): Awaitable<void> {
     this.#info = { ...this.#info, ...changes };
     return this.#deps.store.init(this.#info);
   }

@@ -35,16 +35,16 @@ export class SoloJournal implements BaseJournal {
   /** Settles when all commits so far are applied; `undefined` while none is in flight. */
   #tail: Promise<unknown> | undefined;
   #stopped = false;
-  readonly #gathers: boolean;
+  readonly #batchesPublishes: boolean;
   #openBatch: Batch | undefined;
 
   /**
-   * `firstIndex` exceeds every index used before a restart, so that channel incarnations never repeat. `gathers`
+   * `firstIndex` exceeds every index used before a restart, so that channel incarnations never repeat. `batchesPublishes`
    * combines waiting publishes, for stores whose writes are slow regardless of their size.
    */
-  constructor(options: { firstIndex: number; gathers?: boolean; onFatal: (failure: StoreFailed) => void }) {
+  constructor(options: { firstIndex: number; batchesPublishes?: boolean; onFatal: (failure: StoreFailed) => void }) {
     this.#index = options.firstIndex;
-    this.#gathers = options.gathers ?? false;
+    this.#batchesPublishes = options.batchesPublishes ?? false;
     this.#onFatal = options.onFatal;
   }
 
@@ -63,7 +63,7 @@ export class SoloJournal implements BaseJournal {
 
   commit(operations: readonly Operation[]): Awaitable<readonly Outcome[]> {
     if (this.#tail === undefined) return this.#track(this.#apply(operations));
-    if (this.#gathers && operations.every(({ kind }) => kind === "publish")) {
+    if (this.#batchesPublishes && operations.every(({ kind }) => kind === "publish")) {
       return this.#addToBatch(operations, this.#tail);
     }
     // Later publishes must not join a batch that precedes this commit.

@@ -29,8 +29,8 @@ class Noting {
 const create: Operation = { kind: "create channel", channel: "foo" };
 const leave: Operation = { kind: "disconnect", clientId: "me" };
 
-async function started(replica: Noting, fatal: StoreFailed[] = [], gathers = false): Promise<SoloJournal> {
-  const journal = new SoloJournal({ firstIndex: 100, gathers, onFatal: (failure) => fatal.push(failure) });
+async function started(replica: Noting, fatal: StoreFailed[] = [], batchesPublishes = false): Promise<SoloJournal> {
+  const journal = new SoloJournal({ firstIndex: 100, batchesPublishes, onFatal: (failure) => fatal.push(failure) });
   assert.equal(journal.mayServe, false);
   await journal.start(replica as unknown as Replica);
   return journal;

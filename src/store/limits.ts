@@ -19,7 +19,7 @@ export interface StoreLimits {
   /** By channel name or pattern (`a.*`, `a.>`). */
   readonly channels?: ReadonlyMap<string, ConfiguredLimits>;
   /** Returns the limits of a recovered channel, whose metadata records may override the configured ones. */
-  readonly noted?: (limits: ChannelLimits, notes: ReadonlyMap<string, string>) => ChannelLimits;
+  readonly recorded?: (limits: ChannelLimits, metadata: ReadonlyMap<string, string>) => ChannelLimits;
 }
 
 /** The limits of a server without configuration. */
@@ -36,20 +36,20 @@ export interface ResolvedLimits {
   readonly maxChannels: number;
   readonly global: ChannelLimits;
   /** Returns a channel's limits. `notes`: its recovered metadata records. */
-  of(channel: string, notes?: ReadonlyMap<string, string>): ChannelLimits;
+  of(channel: string, metadata?: ReadonlyMap<string, string>): ChannelLimits;
 }
 
 /** Resolves `limits`. Throws StoreFailed `refused` with the Go server's text. */
 export function resolveLimits(limits: StoreLimits = defaultLimits): ResolvedLimits {
   checkLimits(limits);
-  const { maxChannels, global, noted } = limits;
+  const { maxChannels, global, recorded } = limits;
   const lookup = limitsLookup(resolve(configured(limits)));
   return {
     maxChannels,
     global,
-    of(channel, notes) {
+    of(channel, metadata) {
       const own = lookup(channel);
-      return notes === undefined || noted === undefined ? own : noted(own, notes);
+      return metadata === undefined || recorded === undefined ? own : recorded(own, metadata);
     },
   };
 }

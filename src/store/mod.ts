@@ -24,7 +24,7 @@ export {
   type OpenFileStoreOptions,
 } from "./file/mod.ts";
 export {
-  type Damage,
+  type Corruption,
   hasWriteAheadLog,
   type Inspection,
   inspectNode,

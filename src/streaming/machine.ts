@@ -45,7 +45,7 @@ import {
   Context,
   type Effect,
   emptyState,
-  isSettled,
+  isQuiescent,
   type KnownPublishes,
   type MachineSettings,
   type State,
@@ -311,7 +311,7 @@ export class Machine {
    */
   checkpoint(channel: Channel): boolean {
     checkpoint(this.#changing.channel(channel), channel);
-    return isSettled(channel.stream!);
+    return isQuiescent(channel.stream!);
   }
 
   /** Begins a dispatch pass: returns the messages to offer to the consumer's receivers. See `dispatch.ts`. */

@@ -87,8 +87,8 @@ function recoverChannel(work: Work, stored: StoredChannel): void {
   channel.lastTimestamp = stored.lastTimestamp;
   channel.lastSubscriptionId = stored.highestSubscriptionId;
   addChannel(work.state, channel);
-  const { notes = NO_NOTES } = stored;
-  if (notes.has(STREAM_KEY)) recoverStream(work.state, channel, notes);
+  const { notes: metadata = NO_METADATA } = stored;
+  if (metadata.has(STREAM_KEY)) recoverStream(work.state, channel, metadata);
   channel.limits = channelLimits(work.state, channel);
   const groups = new Map<string, Stored[]>();
   for (const each of [...stored.subscriptions].sort((a, b) => a.state.id - b.state.id)) {
@@ -97,35 +97,35 @@ function recoverChannel(work: Work, stored: StoredChannel): void {
     if (queueGroup === "") recoverSingle(work, channel, each);
     else groups.set(queueGroup, [...groups.get(queueGroup) ?? [], each]);
   }
-  for (const [name, records] of groups) recoverGroup(work, channel, name, records, notes);
-  recoverRedeliveries(channel, notes);
+  for (const [name, records] of groups) recoverGroup(work, channel, name, records, metadata);
+  recoverRedeliveries(channel, metadata);
 }
 
-function recoverStream(state: State, channel: Channel, notes: ReadonlyMap<string, string>): void {
-  const note = notes.get(STREAM_KEY)!;
+function recoverStream(state: State, channel: Channel, metadata: ReadonlyMap<string, string>): void {
+  const streamRecord = metadata.get(STREAM_KEY)!;
   // A store without messages does not know the sequence that the stream starts or continues with.
-  const { first_seq: firstSequence = 1 } = (JSON.parse(note) as Pick<Stream, "config">).config;
-  const lastKnown = channel.last > 0 ? 0 : Math.max(firstSequence - 1, latestCheckpoint(notes)?.last ?? 0);
+  const { first_seq: firstSequence = 1 } = (JSON.parse(streamRecord) as Pick<Stream, "config">).config;
+  const lastKnown = channel.last > 0 ? 0 : Math.max(firstSequence - 1, latestCheckpoint(metadata)?.last ?? 0);
   if (lastKnown > 0) channel.expiredBefore = (channel.last = lastKnown) + 1;
-  const stream = restoreStream(state, channel, note);
-  restoreDeleted(stream, notes, channel.last);
-  restoreExhausted(stream, notes);
-  restoreOrigins(stream, notes);
-  const checkpoints = readCheckpoints(stream.checkpoints, notes);
+  const stream = restoreStream(state, channel, streamRecord);
+  restoreDeleted(stream, metadata, channel.last);
+  restoreExhausted(stream, metadata);
+  restoreOrigins(stream, metadata);
+  const checkpoints = readCheckpoints(stream.checkpoints, metadata);
   if (stream.index === undefined) return stream.contents.removeBefore(stream.checkpoints.latest?.first ?? 0);
-  stream.recorded = { ...checkpoints, legacy: new LegacyRemovals(notes), schedules: readScheduleRecords(notes) };
+  stream.recorded = { ...checkpoints, legacy: new LegacyRemovals(metadata), schedules: readScheduleRecords(metadata) };
   stream.index.isComplete = false;
 }
 
-const NO_NOTES: ReadonlyMap<string, string> = new Map();
+const NO_METADATA: ReadonlyMap<string, string> = new Map();
 
 /** Restores the redelivery counts of pending messages. */
-function recoverRedeliveries(channel: Channel, notes: ReadonlyMap<string, string>): void {
-  if (notes.size === 0) return;
+function recoverRedeliveries(channel: Channel, metadata: ReadonlyMap<string, string>): void {
+  if (metadata.size === 0) return;
   for (const subscription of channel.subscriptions.values()) {
     if (!isCounted(subscription)) continue;
     for (const sequence of subscription.pending.keys()) {
-      const count = Number(notes.get(redeliveriesKey(subscription, sequence)) ?? 0);
+      const count = Number(metadata.get(redeliveriesKey(subscription, sequence)) ?? 0);
       if (count > 0) recordRedeliveries(subscription, sequence, count);
     }
   }
@@ -174,9 +174,9 @@ function recoverGroup(
   channel: Channel,
   name: string,
   records: readonly Stored[],
-  notes: ReadonlyMap<string, string>,
+  metadata: ReadonlyMap<string, string>,
 ): void {
-  if (notes.has(consumerKey({ name }))) return recoverConsumer(work, channel, name, records, notes);
+  if (metadata.has(consumerKey({ name }))) return recoverConsumer(work, channel, name, records, metadata);
   const { clients } = work.state;
   const members = records.filter(({ state }) => clients.has(state.clientId));
   const placeholders = records.filter(({ state }) => state.clientId === "" && state.isDurable);
@@ -214,7 +214,7 @@ function recoverConsumer(
   channel: Channel,
   name: string,
   records: readonly Stored[],
-  notes: ReadonlyMap<string, string>,
+  metadata: ReadonlyMap<string, string>,
 ): void {
   const members = records.filter(({ state }) => work.state.clients.has(state.clientId));
   const consumerRecords = furthest(records.filter(({ state }) => state.clientId === "")) ?? [];
@@ -227,7 +227,7 @@ function recoverConsumer(
   }
   const sub = group.placeholder ?? newConsumerSub(channel, group);
   if (consumerRecords.length === 0) work.repairs.push({ kind: "update", channel: channel.name, state: recordOf(sub) });
-  restoreConsumer(channel, group, sub, notes);
+  restoreConsumer(channel, group, sub, metadata);
   const left = records.filter((each) => !kept.includes(each));
   reassign(work, channel, name, left);
   for (const { state } of left) forget(work, channel, state.id);

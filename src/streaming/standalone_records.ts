@@ -10,7 +10,7 @@ import {
   type State,
   storeConsumer,
 } from "./core/mod.ts";
-import { recordAllDeleted, recordOrigins, removeAcked, streamNote } from "./streams/mod.ts";
+import { encodeStreamRecord, recordAllDeleted, recordOrigins, removeAcked } from "./streams/mod.ts";
 
 const STANDALONE = { heartbeatInterval: 0, heartbeatTimeout: 0, heartbeatFailCount: 0, clustered: false };
 
@@ -20,7 +20,7 @@ export function standaloneRecords(state: State, channel: Channel): Map<string, s
   const stream = channel.stream!;
   const { index, schedules, exhausted, origins } = stream;
   const context = new Context(state, STANDALONE);
-  const records = new Map([[STREAM_KEY, streamNote(stream)]]);
+  const records = new Map([[STREAM_KEY, encodeStreamRecord(stream)]]);
   for (const consumer of consumers.values()) {
     storeConsumer(context, consumer);
     for (const [sequence, count] of consumer.group.redeliveries) {
@@ -43,7 +43,7 @@ export function standaloneRecords(state: State, channel: Channel): Map<string, s
   }
   restateAll(context, channel);
   for (const effect of context.take()) {
-    if (effect.kind !== "note") continue;
+    if (effect.kind !== "metadata") continue;
     if (effect.text === undefined) records.delete(effect.key);
     else records.set(effect.key, effect.text);
   }

@@ -39,6 +39,7 @@ import {
 import {
   channelLimits,
   enableSchedules,
+  encodeStreamRecord,
   goneAt,
   isLeft,
   loadCounter,
@@ -50,7 +51,6 @@ import {
   scheduleOf,
   setStream,
   sizeOf,
-  streamNote,
   trim,
 } from "./streams/mod.ts";
 
@@ -81,7 +81,7 @@ function begin(context: Context, { channel: name, config: text, created, indexed
   const record = { config, created: String(created), apart: indexed, version, sizing: config.storage };
   const stream = restoreStream(state, channel, JSON.stringify(record));
   enableSchedules(context, stream, channel.last);
-  context.emit({ kind: "note", channel: name, key: STREAM_KEY, text: streamNote(stream) });
+  context.emit({ kind: "metadata", channel: name, key: STREAM_KEY, text: encodeStreamRecord(stream) });
   channel.limits = channelLimits(state, channel);
   return DONE;
 }

@@ -19,11 +19,11 @@ import { resumeConsumers } from "./consumers/mod.ts";
 import {
   addSchedule,
   type Arrival,
+  encodeStreamRecord,
   limit,
   recordOrigins,
   resume,
   retainArrival,
-  streamNote,
   type StreamSummary,
   take,
   trim,
@@ -149,9 +149,9 @@ export class Replay {
     const { name: channel } = this.#channel;
     const { keys, formerLimits } = this.#recorded.legacy;
     restateAll(this.#context, this.#channel);
-    for (const key of keys) this.#context.emit({ kind: "note", channel, key, text: undefined });
+    for (const key of keys) this.#context.emit({ kind: "metadata", channel, key, text: undefined });
     if (formerLimits.length === 0) return;
-    this.#context.emit({ kind: "note", channel, key: STREAM_KEY, text: streamNote(this.#stream) });
+    this.#context.emit({ kind: "metadata", channel, key: STREAM_KEY, text: encodeStreamRecord(this.#stream) });
   }
 }
 

@@ -34,7 +34,7 @@ export class DiskCall {
   readonly #list = new Uint8Array(new BigUint64Array([addressOf(this.#block)]).buffer);
   /** The timeout, in seconds and nanoseconds. */
   readonly #timeout = new BigInt64Array(2);
-  readonly #patienceBytes = new Uint8Array(this.#timeout.buffer);
+  readonly #timeoutBytes = new Uint8Array(this.#timeout.buffer);
   #isInFlight = false;
   /** The errno of the finished call; 0 on success. */
   error = 0;
@@ -66,7 +66,7 @@ export class DiskCall {
       if (left <= 0) return false;
       this.#timeout[0] = BigInt(Math.floor(left / 1000));
       this.#timeout[1] = BigInt(Math.floor(left % 1000 * 1e6));
-      this.#library.aio_suspend(this.#list, 1, this.#patienceBytes);
+      this.#library.aio_suspend(this.#list, 1, this.#timeoutBytes);
     }
     return true;
   }

@@ -8,7 +8,7 @@ import {
   type Files,
   type OpenFile,
   type OpenOptions,
-  type Unanswered,
+  type PendingCall,
 } from "../ports/files.ts";
 import type { Millis, Offset } from "../protocol/units.ts";
 import { type DiskCall, diskCalls } from "./disk_calls.ts";
@@ -268,7 +268,7 @@ class SystemFile implements OpenFile {
     });
   }
 
-  writeWithin(limit: Millis, bytes: Uint8Array, at: Offset, durably = false): Unanswered | undefined {
+  writeWithin(limit: Millis, bytes: Uint8Array, at: Offset, durably = false): PendingCall | undefined {
     // A write goes to the page cache at once, even if the disk hangs.
     if (bytes.length > 0) this.writeAt(bytes, at);
     if (bytes.length > 0 && !durably) return;
@@ -280,13 +280,13 @@ class SystemFile implements OpenFile {
     }
     const started = performance.now();
     const call = calls.ask(descriptor, durably ? "sync" : "write", limit);
-    const replied = () => {
+    const onDone = () => {
       if (!durably) return;
       if (call.error !== 0) throw failed("sync", this.path, new Error(`error ${call.error} of the system`));
       this.#onSync(performance.now() - started);
     };
-    if (!call.isDone(0)) return unanswered(call, replied);
-    replied();
+    if (!call.isDone(0)) return pendingCall(call, onDone);
+    onDone();
   }
 
   close(): void {
@@ -303,14 +303,14 @@ class SystemFile implements OpenFile {
   }
 }
 
-/** `replied` is called once, when the call has finished. */
-function unanswered(call: DiskCall, replied: () => void): Unanswered {
+/** `onDone` is called once, when the call has finished. */
+function pendingCall(call: DiskCall, onDone: () => void): PendingCall {
   let isTold = false;
   return {
     isDone(limit) {
       if (!isTold && call.isDone(limit)) {
         isTold = true;
-        replied();
+        onDone();
       }
       return isTold;
     },

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { TEST_TIMEOUT } from "../../tests/support/deadline.ts";
-import { authority, clientIdentity, serverIdentity, strangerIdentity } from "../../tests/support/certificates.ts";
+import { authority, clientIdentity, serverIdentity, untrustedIdentity } from "../../tests/support/certificates.ts";
 import type { Connection } from "../ports/network.ts";
 import { systemNetwork } from "./network.ts";
 import { secureNatively } from "./native_tls.ts";
@@ -58,10 +58,10 @@ Deno.test(
 
 Deno.test("secureNatively() names the remedy for a certificate that is its own authority", () =>
   pair(async (plainServer, plainClient) => {
-    const server = network.secureServer(plainServer, { ...strangerIdentity, timeout: TEST_TIMEOUT }).catch(() =>
+    const server = network.secureServer(plainServer, { ...untrustedIdentity, timeout: TEST_TIMEOUT }).catch(() =>
       undefined
     );
-    const options = { authorities: strangerIdentity.certificate, serverName: "localhost", timeout: TEST_TIMEOUT };
+    const options = { authorities: untrustedIdentity.certificate, serverName: "localhost", timeout: TEST_TIMEOUT };
     const message = /own authority \(CA:TRUE\) needs Deno 2\.9/;
     await assert.rejects(secureNatively(plainClient, options), { code: "ENOTSUP", message });
     (await server)?.close();

@@ -103,12 +103,12 @@ Deno.test("spliced TLS: version and suite are those that the client sees", { ign
 Deno.test("openTlsPair() refuses other connections, and listens only briefly", async () => {
   const listenTls = Deno.listenTls;
   let port = 0;
-  let stranger: Promise<Deno.TcpConn> | undefined;
+  let outsider: Promise<Deno.TcpConn> | undefined;
   Deno.listenTls = (options) => {
     const listener = listenTls(options);
     port = listener.addr.port;
     // This connection is first in the accept queue.
-    stranger = Deno.connect({ hostname: "127.0.0.1", port });
+    outsider = Deno.connect({ hostname: "127.0.0.1", port });
     return listener;
   };
   try {
@@ -116,7 +116,7 @@ Deno.test("openTlsPair() refuses other connections, and listens only briefly", a
     const { local } = pair.encrypted;
     assert.deepEqual({ ...pair.plain.remoteAddr }, { transport: "tcp", hostname: local.host, port: local.port });
     await assert.rejects(Deno.connect({ hostname: "127.0.0.1", port }), Deno.errors.ConnectionRefused);
-    (await stranger!).close();
+    (await outsider!).close();
     pair.encrypted.close();
     pair.plain.close();
   } finally {

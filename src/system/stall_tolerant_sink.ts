@@ -1,5 +1,5 @@
 /** A log sink for a file whose disk may stall. Lines are queued in memory meanwhile, so that no caller blocks. */
-import type { Unanswered } from "../ports/files.ts";
+import type { PendingCall } from "../ports/files.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
 import { diskCalls } from "./disk_calls.ts";
 import type { LogSink } from "./log.ts";
@@ -15,7 +15,7 @@ const LINES_MAX = 10_000;
 type Line = Parameters<LogSink["write"]>;
 
 /** Writes zero bytes to an open file, which blocks whenever a real write would. */
-export function tryDiskOf(descriptor: () => number): Unanswered | undefined {
+export function tryDiskOf(descriptor: () => number): PendingCall | undefined {
   const calls = diskCalls();
   const known = calls === undefined ? -1 : descriptor();
   const call = known < 0 ? undefined : calls!.ask(known, "write", TIMEOUT);
@@ -24,15 +24,15 @@ export function tryDiskOf(descriptor: () => number): Unanswered | undefined {
 
 export class StallTolerantSink implements LogSink {
   readonly #inner: LogSink;
-  readonly #tryDisk: () => Unanswered | undefined;
+  readonly #tryDisk: () => PendingCall | undefined;
   readonly #lines: Line[] = [];
   #lost = 0;
   /** Whether the file must be reopened. */
   #isMoved = false;
-  #probe: Unanswered | undefined;
+  #probe: PendingCall | undefined;
 
   /** `tryDisk` returns `undefined` if the disk under `inner` responds. */
-  constructor(inner: LogSink, tryDisk: () => Unanswered | undefined) {
+  constructor(inner: LogSink, tryDisk: () => PendingCall | undefined) {
     this.#inner = inner;
     this.#tryDisk = tryDisk;
   }

@@ -7,7 +7,7 @@ import {
   type Identity,
   oddAuthority,
   serverIdentity,
-  strangerIdentity,
+  untrustedIdentity,
   version1Identity,
 } from "../../tests/support/certificates.ts";
 import type { Connection, TlsOptions } from "../ports/network.ts";
@@ -115,7 +115,7 @@ for (const kind of kinds) {
 
   const refused: readonly [name: string, identity: Identity | Record<string, never>, reason: RegExp][] = [
     ["no certificate", {}, /the client has shown no certificate$/],
-    ["a stranger's certificate", strangerIdentity, /no authority in the CA file vouches for .*"CN=stranger"/],
+    ["a stranger's certificate", untrustedIdentity, /no authority in the CA file vouches for .*"CN=stranger"/],
     ["an expired certificate", expiredIdentity, /certificate "CN=odd" has expired on Jan +1 /],
     ["a certificate of version 1", version1Identity, /certificate "CN=odd" is of X\.509 version 1/],
   ];
@@ -154,7 +154,7 @@ for (const kind of kinds) {
     name: `${way}: the client refuses a server that its authorities do not know`,
     ignore,
     fn: () =>
-      handshake({ server: strangerIdentity, client: trusting, ...kind }, async (sides) => {
+      handshake({ server: untrustedIdentity, client: trusting, ...kind }, async (sides) => {
         assert.ok(sides.client instanceof Error);
         assert.equal(sides.client.name, "NetworkFailed");
         if (!(sides.server instanceof Error)) {

@@ -162,13 +162,13 @@ async function throughputOf(server: Server, { publishers, subscribers, count, si
 
 async function roundTripsOf(server: Server, requesters: number): Promise<RoundTrips> {
   const count = Math.floor(share * (requesters === 1 ? 20_000 : 60_000));
-  const answering = client(server, "answer");
-  await answering.line();
+  const responding = client(server, "answer");
+  await responding.line();
   const cpu = cpuOf(server.pid);
   const asking = client(server, "ask", count, requesters);
   const [seconds, middle, p99, max] = (await asking.line()).split(" ").map(Number);
   const used = cpuOf(server.pid) - cpu;
-  await finished(asking, answering);
+  await finished(asking, responding);
   return { perSecond: count / seconds!, median: middle!, p99: p99!, max: max!, cpu: used * 1_000 / count };
 }
 

@@ -34,7 +34,7 @@ export function storeConformance(name: string, place: () => StorePlace): void {
   if (place().persistent) restarting(scenario);
   if (place().keepsClients) rememberingSubscriptions(scenario);
   if (place().keepsClients) rememberingClients(scenario);
-  if (place().keepsClients) rememberingNotes(scenario);
+  if (place().keepsClients) rememberingMetadata(scenario);
 }
 
 function refused(text: string): (error: unknown) => boolean {
@@ -174,7 +174,7 @@ function restarting(scenario: Scenario): void {
     const again = place.open({
       ...limitsWith({ maxMessages: 4 }),
       // Below the encryption wrapper the records are opaque.
-      noted: (limits, notes) => ({ ...limits, maxMessages: notes.size > 0 ? 12 : limits.maxMessages }),
+      recorded: (limits, notes) => ({ ...limits, maxMessages: notes.size > 0 ? 12 : limits.maxMessages }),
     });
     const { channels } = await start(again);
     for (const [name, count] of [["own", 12], ["usual", 4]] as const) {
@@ -242,7 +242,7 @@ function rememberingSubscriptions(scenario: Scenario): void {
   });
 }
 
-function rememberingNotes(scenario: Scenario): void {
+function rememberingMetadata(scenario: Scenario): void {
   scenario(
     "notes outlive the store, the last one of a key counts, and they go with their channel",
     async (place, store) => {

@@ -183,12 +183,12 @@ for (const whose of ["follower", "leader"] as const) {
   faultScenario(`NATS, the pages and the cluster go on while the disk of a ${whose} hangs`, async (fixture) => {
     const site = await Site.make(fixture);
     const { leader, others: [follower, healthy] } = await site.leader();
-    const troubled = whose === "leader" ? leader : follower;
-    const hosts = [troubled, healthy];
+    const victim = whose === "leader" ? leader : follower;
+    const hosts = [victim, healthy];
     const publishers = await Promise.all(hosts.map((host) => Publisher.start(site, host)));
-    await site.disks.get(troubled)!.hang();
-    const longest = await longestReply(site, troubled, pause(8_000));
-    await site.disks.get(troubled)!.respond();
+    await site.disks.get(victim)!.hang();
+    const longest = await longestReply(site, victim, pause(8_000));
+    await site.disks.get(victim)!.respond();
     await pause(2_000);
     for (const publisher of publishers) await publisher.stop();
     await mustBeStoredOnce(site, publishers);

@@ -21,7 +21,7 @@ export class Publisher {
   /** The highest latency before the first fault. */
   #usual = 0;
   /** Publishes that began while their host was faulty do not count. */
-  #troubles = 0;
+  #faults = 0;
   #isEnding = false;
   readonly #work: Promise<unknown>;
 
@@ -42,11 +42,11 @@ export class Publisher {
 
   /** Marks the start or the end of a fault on its host. */
   set isFaulty(value: boolean) {
-    if (this.#isFaulty !== value) this.#troubles++;
+    if (this.#isFaulty !== value) this.#faults++;
   }
 
   get #isFaulty(): boolean {
-    return this.#troubles % 2 === 1;
+    return this.#faults % 2 === 1;
   }
 
   /** Stops publishing, and resolves when every publish has a reply. */
@@ -76,14 +76,14 @@ export class Publisher {
   }
 
   async #one(text: string): Promise<void> {
-    const [began, troubles] = [performance.now(), this.#troubles];
+    const [began, faults] = [performance.now(), this.#faults];
     try {
       await this.client.publish(CHANNEL, text);
       this.acked.add(text);
     } catch (error) {
       this.#failed.push(`${text}: ${(error as Error).message}`);
     }
-    if (this.#isFaulty || troubles !== this.#troubles) return;
+    if (this.#isFaulty || faults !== this.#faults) return;
     this.#longest = Math.max(this.#longest, Math.round(performance.now() - began));
   }
 }

@@ -4,7 +4,7 @@ import { eventually } from "../support/deadline.ts";
 import { startEmbedded, withEmbedded } from "../support/embedded_nats.ts";
 import { connectBus } from "../../src/nats/client/mod.ts";
 import { goServer, ports, routed, routeTo, talks, versions } from "../support/go_mesh.ts";
-import { busesHearEachOther, bytes, closeAll, gather, responds, serve, startMember } from "../support/mesh.ts";
+import { busesHearEachOther, bytes, closeAll, collect, responds, serve, startMember } from "../support/mesh.ts";
 import { authority, certificatePath, clientIdentity, serverIdentity } from "../support/certificates.ts";
 import { makeCredentials, makeUserKey } from "../support/nats_credentials.ts";
 import { scenario } from "../support/scenario.ts";
@@ -159,7 +159,7 @@ for (const [version, path] of Object.entries(versions)) {
     const here = leaf.openBus("here");
     try {
       await leafed(leaf);
-      const [above, below] = [gather(there, ">"), gather(here, ">")];
+      const [above, below] = [collect(there, ">"), collect(here, ">")];
       serve(there, "up.service", "yes");
       await responds(here, "up.service");
       for (const subject of ["up.own", "other", "up.a"]) here.publish(bytes(subject), bytes(subject));

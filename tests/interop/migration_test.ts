@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
 import { Cluster } from "../support/cluster.ts";
-import { spoil } from "../support/damage.ts";
+import { spoil } from "../support/corruption.ts";
 import { eventually } from "../support/deadline.ts";
 import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
 import { order } from "../support/admin_client.ts";
@@ -130,12 +130,12 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     const { url, target, run, client } = await begin(fixture);
     await publish(client, "orders", 1, 10);
     await run("copy", "--once");
-    const stranger = await connect({ servers: target.url });
-    fixture.finally(() => stranger.close());
+    const outsider = await connect({ servers: target.url });
+    fixture.finally(() => outsider.close());
     const { subjects } =
-      (await stranger.request("$JS.API.STREAM.INFO.orders")).json<{ config: { subjects: string[] } }>()
+      (await outsider.request("$JS.API.STREAM.INFO.orders")).json<{ config: { subjects: string[] } }>()
         .config;
-    await stranger.request(subjects[0]!, "not the channel's");
+    await outsider.request(subjects[0]!, "not the channel's");
     const ahead = await run("verify");
     assert.deepEqual([ahead.code, /the stream has message 11, the channel ends before it/.test(ahead.output)], [
       1,

@@ -154,8 +154,8 @@ for (const [name, client] of Object.entries(clients)) {
     await connected(client, server, { authenticator: client.nkeyAuthenticator(key.getSeed()) }, async (connection) => {
       await connection.flush();
     });
-    const stranger = client.nkeyAuthenticator(createUser().getSeed());
-    const refused = client.connect({ servers: server.url, authenticator: stranger, reconnect: false });
+    const outsider = client.nkeyAuthenticator(createUser().getSeed());
+    const refused = client.connect({ servers: server.url, authenticator: outsider, reconnect: false });
     await assert.rejects(refused, /authorization/i);
   }, { authorization: { nkeys: [{ nkey: key.getPublicKey() }] } });
 

@@ -1,7 +1,7 @@
 /** Checks the route protocol line by line in a mesh with every installed version of nats-server. */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
-import { closeAll, gather, routePort, serve, startMember } from "../support/mesh.ts";
+import { closeAll, collect, routePort, serve, startMember } from "../support/mesh.ts";
 import { goServer, routed, routeTo, talks, versions } from "../support/go_mesh.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
@@ -163,7 +163,7 @@ for (const version of Object.keys(versions)) {
     const ours = await startMember("ours", []);
     const bus = ours.openBus("here");
     serve(bus, "at.ours", "here");
-    const got = gather(bus, "from.theirs");
+    const got = collect(bus, "from.theirs");
     const begun = performance.now();
     for (let round = 0; round < 20; round++) {
       const theirs = await goServer(versions[version]!, "go", { port, routes: [routeTo(ours)] });

@@ -127,8 +127,8 @@ for (const kind of kinds) {
       await refusal(fixture, elsewhere),
       `cannot reach the database at 127.0.0.1:${port}: connection refused`,
     );
-    const stranger = withSource(args, (source) => source.replace("p@ss:w/rd", "another-secret"));
-    const denied = await refusal(fixture, stranger);
+    const outsider = withSource(args, (source) => source.replace("p@ss:w/rd", "another-secret"));
+    const denied = await refusal(fixture, outsider);
     assert.match(denied, /password authentication failed for user "nss"|Access denied for user 'nss'/);
     assert.ok(!denied.includes("another-secret"));
     const missing = await refusal(fixture, withSource(args, (source) => source.replace(/store\d+/, "nowhere")));
@@ -278,8 +278,8 @@ encrypted.postgres("TLS is checked as the source says", async (fixture, args, at
     );
     assert.ok(Number(found) > 0);
   }
-  const stranger = secured(`sslmode=verify-ca sslrootcert=${certificatePath("odd_authority.pem")}`);
-  assert.match(await refusal(fixture, stranger), /certificate/i);
+  const outsider = secured(`sslmode=verify-ca sslrootcert=${certificatePath("odd_authority.pem")}`);
+  assert.match(await refusal(fixture, outsider), /certificate/i);
 });
 
 encrypted.mysql("TLS is checked as the source says", async (fixture, args, at) => {

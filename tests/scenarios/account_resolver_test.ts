@@ -48,8 +48,8 @@ Deno.test("accounts are pushed, found by other servers, kept across a restart, u
   assert.deepEqual([await isIn(one), await isIn(two)], [true, true]);
   assert.match(await ask(system, "$SYS.REQ.CLAIMS.LIST", ""), new RegExp(shop.getPublicKey()));
 
-  const stranger = new Operator().account(createAccount());
-  assert.match(await ask(system, "$SYS.REQ.CLAIMS.UPDATE", stranger), /"code":500.*not signed by a trusted operator/);
+  const outsider = new Operator().account(createAccount());
+  assert.match(await ask(system, "$SYS.REQ.CLAIMS.UPDATE", outsider), /"code":500.*not signed by a trusted operator/);
   assert.match(await ask(system, "$SYS.REQ.CLAIMS.UPDATE", "../../x"), /"code":500/);
 
   // A connected client is disconnected once the account's JWT no longer admits it.

@@ -6,8 +6,8 @@ import type { NatsServer } from "../../src/nats/embedded/mod.ts";
 import {
   bytes,
   closeAll,
+  collect,
   everybodyHearsEverybody,
-  gather,
   meshed,
   responds,
   routePort,
@@ -85,7 +85,7 @@ Deno.test("two servers that know each other by gossip only find each other again
 Deno.test("a peer that restarts again and again leaves nothing behind", async () => {
   const a = await startMember("a", []);
   const here = a.openBus("here");
-  const seen = gather(here, "from.b");
+  const seen = collect(here, "from.b");
   serve(here, "at.a", "a");
   for (let round = 0; round < 20; round++) {
     const b = await startMember("b", [routePort(a)]);
@@ -106,7 +106,7 @@ Deno.test("a peer that restarts again and again leaves nothing behind", async ()
 
 Deno.test("a connection cut in the middle of a message delivers nothing of it", async () => {
   const a = await startMember("a", []);
-  const seen = gather(a.openBus("here"), "cut");
+  const seen = collect(a.openBus("here"), "cut");
   const first = await joinMesh(routePort(a), { server_id: "NX", server_name: "x" });
   assert.equal(first.burst, "RS+ $G cut\r\n");
   await first.peer.ask("RS+ $G over.there\r\n");
@@ -312,10 +312,10 @@ Deno.test("TLS on routes: handshake first, with certificates on both sides", asy
   assert.ok(read === null || response[0] === 0x15, "something but a TLS alert came to a plain peer");
   plain.close();
   const log = new RecordingLog();
-  const stranger = await startMember("stranger", [routePort(a)], {}, {}, { log });
+  const outsider = await startMember("stranger", [routePort(a)], {}, {}, { log });
   await log.untilLines(/Router connection closed/);
-  assert.equal(stranger.routes.list().length, 0);
-  await closeAll(a, b, c, stranger);
+  assert.equal(outsider.routes.list().length, 0);
+  await closeAll(a, b, c, outsider);
 });
 
 Deno.test("a silent route resumes on another connection, with everything that was in flight", async () => {
@@ -326,7 +326,7 @@ Deno.test("a silent route resumes on another connection, with everything that wa
   const b = await startMember("b", [], { ...security, routes: [`nats-route://u:p@127.0.0.1:${tap.port}`] });
   await meshed(a, b);
   const [busA, busB] = [a.openBus("test"), b.openBus("test")];
-  const [heardA, heardB] = [gather(busA, "to.a"), gather(busB, "to.b")];
+  const [heardA, heardB] = [collect(busA, "to.a"), collect(busB, "to.b")];
   await everybodyHearsEverybody(a, b);
   const said: string[] = [];
   const tell = (count: number) => {

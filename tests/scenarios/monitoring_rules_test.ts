@@ -1,7 +1,7 @@
 /** HTTP behaviour that all monitoring pages share. */
 import assert from "node:assert/strict";
 import { connect } from "node:tls";
-import { authority, serverIdentity, strangerIdentity } from "../support/certificates.ts";
+import { authority, serverIdentity, untrustedIdentity } from "../support/certificates.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { freePorts } from "../support/ports.ts";
 
@@ -150,8 +150,8 @@ scenario("monitoring pages over HTTPS", async (fixture) => {
       }).on("error", reject);
     });
   assert.equal(await named(), "server");
-  Deno.writeTextFileSync(`${fixture.folder}/cert.pem`, strangerIdentity.certificate);
-  Deno.writeTextFileSync(`${fixture.folder}/key.pem`, strangerIdentity.key);
+  Deno.writeTextFileSync(`${fixture.folder}/cert.pem`, untrustedIdentity.certificate);
+  Deno.writeTextFileSync(`${fixture.folder}/key.pem`, untrustedIdentity.key);
   server.signal("SIGHUP");
   await server.line(/Reloaded server configuration/);
   assert.equal(await named(), "stranger");

@@ -6,7 +6,7 @@ import {
   certificatePath,
   clientIdentity,
   type Identity,
-  strangerIdentity,
+  untrustedIdentity,
 } from "../support/certificates.ts";
 import { eventually } from "../support/deadline.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
@@ -81,7 +81,7 @@ Deno.test("pinned_certs: only listed keys are admitted, whichever CA signed them
     `tls { ${files}, verify: true, handshake_first: true, pinned_certs: ${JSON.stringify(pins)} }`;
   await withConfigured(block([noKey, clientKey.toUpperCase()]), async (server) => {
     assert.equal(await passes(server, credentials(clientIdentity)), true);
-    assert.equal(await passes(server, credentials(strangerIdentity)), false);
+    assert.equal(await passes(server, credentials(untrustedIdentity)), false);
     // A reload may unpin the key of a connected client.
     const client = (await tlsClient(server, credentials(clientIdentity)))!;
     await client.ask(quietConnect());

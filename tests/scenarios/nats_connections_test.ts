@@ -241,24 +241,24 @@ Deno.test("client port: subjects of too many tokens are refused where that is li
 
 Deno.test("client port: a client that ignores pings is stale; one that sends data is not pinged", async () => {
   await withStillTime({ pingInterval: 1_000, pingMax: 2 }, async (server, clock) => {
-    const [mute, busy] = [
+    const [silent, busy] = [
       await RawNatsClient.connect(server.address.port),
       await RawNatsClient.connect(server.address.port),
     ];
-    mute.repliesToPings = false;
-    for (const client of [mute, busy]) await client.ask(quietConnect());
+    silent.repliesToPings = false;
+    for (const client of [silent, busy]) await client.ask(quietConnect());
     for (let half = 0; half < 6; half++) {
-      assert.equal(mute.closed, false);
+      assert.equal(silent.closed, false);
       await busy.ask("PUB a 1\r\nx\r\n");
       await clock.advance(500);
     }
     await busy.ask("PUB a 1\r\nx\r\n");
     await clock.advance(500);
-    assert.equal(await mute.untilClosed(), "-ERR 'Stale Connection'\r\n");
+    assert.equal(await silent.untilClosed(), "-ERR 'Stale Connection'\r\n");
     assert.equal(await busy.ask(""), "");
     // The first ping measures the round-trip time.
-    assert.deepEqual([mute.pings, busy.pings], [2, 1]);
-    for (const client of [mute, busy]) await client.close();
+    assert.deepEqual([silent.pings, busy.pings], [2, 1]);
+    for (const client of [silent, busy]) await client.close();
   });
 });
 

@@ -151,9 +151,9 @@ Deno.test("security: nkeys sign the nonce of their own connection", async () => 
     assert.equal(await attempt(() => ({ nkey, sig: sign(key, "AAAAAAAAAAAAAAA").toString("base64url") })), violation);
     assert.equal(await attempt(() => ({ nkey, sig: "" })), violation);
     assert.equal(await attempt((nonce) => ({ nkey, sig: sign(other, nonce).toString("base64url") })), violation);
-    const stranger = other.getPublicKey();
+    const outsider = other.getPublicKey();
     const signed = (nonce: string) => sign(other, nonce).toString("base64url");
-    assert.equal(await attempt((nonce) => ({ nkey: stranger, sig: signed(nonce) })), violation);
+    assert.equal(await attempt((nonce) => ({ nkey: outsider, sig: signed(nonce) })), violation);
     assert.equal(await attempt(() => ({ user: "u", pass: "p" })), "");
     // The nkey decides, even if the other credentials are valid.
     assert.equal(await attempt(() => ({ nkey, sig: "", user: "u", pass: "p" })), violation);

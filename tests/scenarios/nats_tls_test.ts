@@ -1,6 +1,6 @@
 /** TLS between clients and the embedded NATS server. */
 import assert from "node:assert/strict";
-import { authority, clientIdentity, serverIdentity, strangerIdentity } from "../support/certificates.ts";
+import { authority, clientIdentity, serverIdentity, untrustedIdentity } from "../support/certificates.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
 import { eventually } from "../support/deadline.ts";
 import { pipeOf, quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
@@ -99,7 +99,7 @@ Deno.test("security: a client certificate is demanded where `verify` says so", a
     assert.equal(client.info["tls_verify"], true);
     assert.equal(await client.ask(quietConnect()), "");
     await client.close();
-    for (const wrong of [{}, strangerIdentity]) {
+    for (const wrong of [{}, untrustedIdentity]) {
       // Under TLS 1.3 the client may learn of the refusal after its own handshake.
       const refused = await overTls(server, wrong, true).catch(() => undefined);
       if (refused === undefined) continue;

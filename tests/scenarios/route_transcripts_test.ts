@@ -1,6 +1,6 @@
 /** Replays each side of recorded route sessions between nats-server versions 2.9 to 2.15 against this server. */
 import assert from "node:assert/strict";
-import { gather, routePort, startMember } from "../support/mesh.ts";
+import { collect, routePort, startMember } from "../support/mesh.ts";
 import { RawNatsClient } from "../support/raw_nats_client.ts";
 
 const folder = new URL("../../../shared/fixtures/routes/", import.meta.url);
@@ -64,7 +64,7 @@ async function replay(text: string): Promise<void> {
   const info = JSON.parse(line ?? "{}") as { server_id?: string; cluster?: string; route_account?: string };
   const ours = await startMember("ours", [], { name: info.cluster ?? "c1" });
   const bus = ours.openBus("listener");
-  const messages = gather(bus, ">");
+  const messages = collect(bus, ">");
   const peer = await RawNatsClient.connect(routePort(ours));
   await peer.send(text);
   const response = await peer.ask("");

@@ -102,7 +102,7 @@ export function hasRoom(sim: RaftSimulation): boolean {
 /** Returns whether `node` follows a leader that all members hear, and no node is about to campaign. */
 function isRestorable(sim: RaftSimulation, node: RaftNode): boolean {
   const leader = sim.leader();
-  if (!sim.troubled || sim.restored !== undefined || leader === undefined || leader === node) return false;
+  if (!sim.injectsFaults || sim.restored !== undefined || leader === undefined || leader === node) return false;
   if (!leader.serves || someoneIsWeak(sim) || !hasRoom(sim) || sim.queue.now < sim.hintedUntil) return false;
   if (sim.network.inFlight("vote") + sim.network.inFlight("timeout now") > 0) return false;
   const { peers, membership, commit } = leader.raft!.status();

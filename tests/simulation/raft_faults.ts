@@ -12,7 +12,7 @@ export function planFaults(sim: RaftSimulation): void {
   const favourites = named.length > 0 ? named : Array.from({ length: 4 }, () => random.pick(FAULTS));
   const pause = random.pick([20, 40, 80, 160]);
   const next = () => {
-    if (!sim.troubled) return;
+    if (!sim.injectsFaults) return;
     const fault = random.chance(named.length > 0 ? 0.8 : 0.5) ? random.pick(favourites) : random.pick(FAULTS);
     if (sim.restored === undefined) {
       sim.note(() => `FAULT ${fault.name}`);

@@ -70,7 +70,7 @@ export class RaftSimulation {
   /** Until this time a node may campaign because of a hint. */
   hintedUntil = 0;
   readonly openFiles: OpenFiles | undefined;
-  troubled = true;
+  injectsFaults = true;
   /** Whether disks are currently slow. */
   slowDisks = false;
   events = 0;
@@ -295,7 +295,7 @@ export class RaftSimulation {
     }
     if (notice.kind !== "removed" || this.random.chance(0.5)) return;
     this.queue.after(1, () => {
-      if (this.troubled && node.up) node.crash();
+      if (this.injectsFaults && node.up) node.crash();
     });
   }
 
@@ -364,7 +364,7 @@ export class RaftSimulation {
 
   #heal(): void {
     this.note(() => "everything heals");
-    this.troubled = false;
+    this.injectsFaults = false;
     for (const twin of this.twins) this.#endTwin(twin);
     this.slowDisks = false;
     this.network.heal();

@@ -128,7 +128,7 @@ const TRIED_BOTH_WAYS: readonly Message[] = [
 type Request = readonly [
   by: string,
   asker: readonly [string, string],
-  answerer: readonly [string, string],
+  responder: readonly [string, string],
   responses: number,
 ];
 
@@ -218,11 +218,11 @@ async function tryMessages({ senders, listeners }: Servers, messages: readonly M
 
 async function tryRequests({ senders, listeners }: Servers): Promise<Request[]> {
   const results: Request[] = [];
-  for (const [by, [asker, to], [answerer, wanted]] of TRIED_REQUESTS) {
+  for (const [by, [asker, to], [responder, wanted]] of TRIED_REQUESTS) {
     const pair = new Pair();
-    const there = await pair.client(listeners, answerer);
+    const there = await pair.client(listeners, responder);
     const here = await pair.client(senders, asker);
-    const [near, far] = [await pair.client(senders, answerer), await pair.client(listeners, asker)];
+    const [near, far] = [await pair.client(senders, responder), await pair.client(listeners, asker)];
     await there.ask(`SUB ${wanted} 1\r\n`);
     await here.ask("SUB inbox 1\r\n");
     await pair.crossed(near, there);
@@ -234,7 +234,7 @@ async function tryRequests({ senders, listeners }: Servers): Promise<Request[]> 
     const reply = /MSG \S+ 1 (\S+) \d+ ?\d*\r\n/.exec(there.received)?.[1];
     if (reply !== undefined) await there.ask(`PUB ${reply} 1\r\nx\r\n`.repeat(3));
     await pair.crossed(far, here);
-    results.push([by, [asker, to], [answerer, wanted], here.received.split("MSG inbox 1 1\r\n").length - 1]);
+    results.push([by, [asker, to], [responder, wanted], here.received.split("MSG inbox 1 1\r\n").length - 1]);
     await pair.close();
   }
   return results;

@@ -4,7 +4,7 @@ import { systemWith } from "../../src/process/mod.ts";
 import { readText, systemFiles } from "../../src/system/mod.ts";
 import { deadline } from "./deadline.ts";
 
-export interface Ordered {
+export interface CommandResult {
   readonly code: number;
   readonly output: string;
   /** Bytes on standard output. */
@@ -16,7 +16,7 @@ export interface Ordered {
 }
 
 /** `input` is the standard input. */
-export async function order(args: readonly string[], input: readonly Uint8Array[] = []): Promise<Ordered> {
+export async function order(args: readonly string[], input: readonly Uint8Array[] = []): Promise<CommandResult> {
   let output = "";
   let errors = "";
   const written: Uint8Array[] = [];
@@ -47,7 +47,7 @@ export async function order(args: readonly string[], input: readonly Uint8Array[
 }
 
 /** Returns a function that runs admin commands against the servers at `url`, and throws if one fails. */
-export function adminClientOf(url: string): (...args: string[]) => Promise<Ordered> {
+export function adminClientOf(url: string): (...args: string[]) => Promise<CommandResult> {
   return async (...args) => {
     const done = await order([...args, "-nats_server", url]);
     if (done.code !== 0) throw new Error(`${args.join(" ")}: ${done.errors}`);

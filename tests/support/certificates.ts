@@ -15,7 +15,7 @@ export const serverIdentity = identity("server");
 /** `OU=test, CN=client`, with the names client.test, client@test.example and urn:client. */
 export const clientIdentity = identity("client");
 /** Self-signed. */
-export const strangerIdentity = identity("stranger");
+export const untrustedIdentity = identity("stranger");
 
 /** The CA of the three certificates below. */
 export const oddAuthority = text("odd_authority.pem");

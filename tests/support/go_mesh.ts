@@ -1,6 +1,6 @@
 /** Real `nats-server` processes as members of a mesh with ours. */
 import assert from "node:assert/strict";
-import { bytes, gather, responds, routePort, serve } from "./mesh.ts";
+import { bytes, collect, responds, routePort, serve } from "./mesh.ts";
 import { connectBus } from "../../src/nats/client/mod.ts";
 import { eventually } from "./deadline.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
@@ -45,7 +45,7 @@ export async function talks(ours: NatsServer, theirs: RealNatsServer): Promise<v
   // On a busy machine, connecting may exceed the bus's default timeout.
   const options = { servers: [`nats://127.0.0.1:${theirs.port}`], name: "there" };
   const there = await eventually(() => connectBus(options, ports).catch(() => undefined), "a connection");
-  const [gotHere, gotThere] = [gather(here, "to.here"), gather(there, "to.there")];
+  const [gotHere, gotThere] = [collect(here, "to.here"), collect(there, "to.there")];
   serve(here, "service.here", "here");
   serve(there, "service.there", "there");
   await responds(here, "service.there");

@@ -12,7 +12,7 @@ import { optionsFrom } from "./configured_nats.ts";
 import { eventually } from "./deadline.ts";
 import { startEmbedded } from "./embedded_nats.ts";
 import type { HttpProxy } from "./http_proxy.ts";
-import { bytes, gather, responds, serve } from "./mesh.ts";
+import { bytes, collect, responds, serve } from "./mesh.ts";
 import { SeededRandom } from "./seeded_random.ts";
 
 export interface Transport {
@@ -87,7 +87,7 @@ const MESSAGES = [
 /** Sends messages of many sizes in both directions and checks them. Returns the bytes of their payloads. */
 export async function exchange(one: MessageBus, other: MessageBus): Promise<number> {
   for (const [from, to, subject] of [[one, other, "there"], [other, one, "back"]] as const) {
-    const received = gather(to, subject);
+    const received = collect(to, subject);
     serve(to, `${subject}.ready`, "yes");
     await responds(from, `${subject}.ready`);
     for (const message of MESSAGES) from.publish(bytes(subject), bytes(message));

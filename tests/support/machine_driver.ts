@@ -478,7 +478,7 @@ export class MachineDriver {
       case "acked":
         this.#note(effect);
         break;
-      case "note":
+      case "metadata":
         this.#keep(effect.channel, effect.key, effect.text);
         break;
       case "repeated":

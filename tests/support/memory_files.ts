@@ -10,7 +10,7 @@ import {
   type Files,
   type OpenFile,
   type OpenOptions,
-  type Unanswered,
+  type PendingCall,
 } from "../../src/ports/files.ts";
 import type { Millis } from "../../src/protocol/units.ts";
 import { DiskDirectory, DiskFile, type DiskNode, type Survival } from "./memory_disk.ts";
@@ -283,7 +283,7 @@ export class MemoryFiles implements Files {
   }
 
   /** For {@link MemoryFile}: makes a call that can time out. */
-  within(limit: Millis, call: () => void): Unanswered | undefined {
+  within(limit: Millis, call: () => void): PendingCall | undefined {
     if (!this.hangs || limit === Infinity) return void call();
     if (limit > 0) this.onWait(limit);
     let isDone = false;
@@ -391,7 +391,7 @@ class MemoryFile implements OpenFile {
     end();
   }
 
-  writeWithin(limit: Millis, bytes: Uint8Array, at: number, durably = false): Unanswered | undefined {
+  writeWithin(limit: Millis, bytes: Uint8Array, at: number, durably = false): PendingCall | undefined {
     this.#mustBeWritable();
     const own = this.#files.hangs ? bytes.slice() : bytes;
     return this.#files.within(limit, () => this.writeAt(own, at, durably));

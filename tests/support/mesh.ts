@@ -48,7 +48,7 @@ export function bytes(text: string): Uint8Array {
 }
 
 /** Subscribes and keeps the payloads. */
-export function gather(bus: MessageBus, subject: string): string[] {
+export function collect(bus: MessageBus, subject: string): string[] {
   const seen: string[] = [];
   bus.subscribe(subject, (message) => {
     seen.push(decoder.decode(message.buffer.slice(message.payloadStart, message.payloadEnd)));
@@ -78,7 +78,7 @@ export async function everybodyHearsEverybody(...servers: NatsServer[]): Promise
 
 /** The same check for the servers of these buses. Closes the buses. */
 export async function busesHearEachOther(buses: readonly MessageBus[]): Promise<void> {
-  const heard = buses.map((bus) => gather(bus, "to.all"));
+  const heard = buses.map((bus) => collect(bus, "to.all"));
   buses.forEach((bus, i) => serve(bus, `at.${i}`, "here"));
   const allRespond = async () => {
     for (const bus of buses) for (let i = 0; i < buses.length; i++) await responds(bus, `at.${i}`);

@@ -61,7 +61,7 @@ export class RawStan {
   }
 
   /** Everything that arrives on `inbox` from now on, in order. */
-  gather(inbox: string): Arrivals<Uint8Array> {
+  collect(inbox: string): Arrivals<Uint8Array> {
     const payloads = new Arrivals<Uint8Array>(`messages on ${inbox}`);
     this.#carrier.subscribe(inbox, (payload) => payloads.push(payload));
     return payloads;

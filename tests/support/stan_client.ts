@@ -56,10 +56,10 @@ export class StanClient {
   /** Rejects with the server's or the library's error. Retries while there is no reply, unless a timeout is given. */
   static connect(url: string, clientId: string, options: ClientOptions = {}): Promise<StanClient> {
     if (options.connectTimeout !== undefined) return StanClient.#connect(url, clientId, options);
-    const patient = { ...options, connectTimeout: CONNECT_TIMEOUT };
+    const slowOptions = { ...options, connectTimeout: CONNECT_TIMEOUT };
     return eventually(
       () =>
-        StanClient.#connect(url, clientId, patient).catch((error: Error) => {
+        StanClient.#connect(url, clientId, slowOptions).catch((error: Error) => {
           if (!/timeout|timed out/i.test(error.message)) throw error;
           return undefined;
         }),

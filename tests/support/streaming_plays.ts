@@ -269,7 +269,7 @@ const plays: Readonly<Record<string, Play>> = {
 
   "what was published before a close is stored": async (stan, name) => {
     await stan.connect(name);
-    const responses = stan.gather(`${name}.acks`);
+    const responses = stan.collect(`${name}.acks`);
     for (let i = 0; i < 1_000; i++) {
       stan.send(`_STAN.pub.test-cluster.${name}`, pubMsg(name, name, `g${i}`), `${name}.acks`);
     }
@@ -284,7 +284,7 @@ const plays: Readonly<Record<string, Play>> = {
   "messages come before the acks of their publishers": async (stan, name) => {
     await stan.connect(name);
     const inbox = stan.inbox();
-    const arrived = stan.gather(inbox);
+    const arrived = stan.collect(inbox);
     await stan.request("_STAN.sub.test-cluster", subscriptionRequest(name, name, inbox));
     for (const guid of ["g1", "g2", "g3"]) stan.send(`_STAN.pub.test-cluster.${name}`, pubMsg(name, name, guid), inbox);
     await arrived.atLeast(6);
@@ -300,7 +300,7 @@ const plays: Readonly<Record<string, Play>> = {
     const variants = [{}, { durableName: "d" }, { queueGroup: "g" }, { queueGroup: "g", durableName: "d" }];
     for (const [i, subOptions] of variants.entries()) {
       const inbox = stan.inbox();
-      const arrived = stan.gather(inbox);
+      const arrived = stan.collect(inbox);
       stan.send("_STAN.sub.test-cluster", subscriptionRequest(name, name, inbox, subOptions), inbox);
       stan.send(`_STAN.pub.test-cluster.${name}`, pubMsg(name, name, `g${i}`));
       await stan.publish(name, name);

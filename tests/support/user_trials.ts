@@ -21,7 +21,7 @@ interface Trial {
   readonly denied: readonly string[] | undefined;
 }
 
-const [operator, operatorSigner, stranger] = [createOperator(), createOperator(), createOperator()];
+const [operator, operatorSigner, outsider] = [createOperator(), createOperator(), createOperator()];
 const trials: Trial[] = [];
 const accounts: Record<string, string> = {};
 
@@ -78,7 +78,7 @@ user("from here", plain, [], { nats: { ...FREE, src: ["10.0.0.0/8", "127.0.0.0/8
 user("at no time", plain, undefined, { nats: { ...FREE, times: [{ start: "00:00:00", end: "00:00:00" }] } });
 
 user("of an operator's signing key", account({}, { by: operatorSigner }), []);
-user("of an account that another operator has signed", account({}, { by: stranger }), undefined);
+user("of an account that another operator has signed", account({}, { by: outsider }), undefined);
 user("of an account that has expired", account({}, { more: { exp: now - 10 } }), undefined);
 user("with the account's permissions", account({ default_permissions: permissions }), limited);
 user(

@@ -135,14 +135,14 @@ class Copying {
       from = next;
       if (this.#call.option("fast") === undefined) {
         const share = Math.min(1, bytes.length / FULL_PIECE);
-        await this.#spare(Math.max(busy, took * share));
+        await this.#throttle(Math.max(busy, took * share));
       }
     }
     this.#channels++;
   }
 
   /** Pauses in proportion to the time that the server was busy. */
-  async #spare(busy: Millis): Promise<void> {
+  async #throttle(busy: Millis): Promise<void> {
     this.#pause += busy * (1 / BUSY_SHARE - 1);
     if (this.#pause < PAUSE_MIN) return;
     const pause = this.#pause;

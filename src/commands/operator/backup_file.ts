@@ -115,11 +115,11 @@ export function* readBackup(read: (into: Uint8Array) => number): Generator<Backu
     const view = new DataView(head.buffer);
     const kind = KINDS[view.getUint8(0)];
     const length = view.getUint32(1, true);
-    const damaged = new CommandFailed(`the backup is damaged between byte ${start} and ${start + HEAD + length}`);
-    if (kind === undefined || length > CONTENT_MAX) throw damaged;
+    const corrupt = new CommandFailed(`the backup is damaged between byte ${start} and ${start + HEAD + length}`);
+    if (kind === undefined || length > CONTENT_MAX) throw corrupt;
     const content = take(length);
     sum = sumAfter(sum, head, content);
-    if (sum !== view.getUint32(5, true)) throw damaged;
+    if (sum !== view.getUint32(5, true)) throw corrupt;
     yield recordOf(kind, content);
     if (kind !== "end") continue;
     if (fill(new Uint8Array(1)) > 0) throw new CommandFailed(`the backup ends at byte ${at - 1}, the file does not`);

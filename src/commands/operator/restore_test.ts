@@ -23,14 +23,14 @@ function backupOfEmptyChannels(): Uint8Array {
  * be read.
  */
 async function failing(
-  answer: (what: string, channel: string, restoring: Restoring) => object,
+  reply: (what: string, channel: string, restoring: Restoring) => object,
   readable = Infinity,
 ) {
   const asked: string[] = [];
   const admin = {
     ask: async (what: string, { channel }: { channel: string }) => {
       asked.push(`${what} ${channel}`);
-      return answer(what, channel, restoring);
+      return reply(what, channel, restoring);
     },
   };
   const plan = new Map(NAMES.map((name) => {

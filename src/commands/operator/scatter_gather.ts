@@ -28,7 +28,7 @@ export class ScatterGather {
   readonly #options: ScatterGatherOptions;
   readonly #responders: Responders;
   /** The replies to each attempt. Late replies count too. */
-  readonly #rounds: Gathered[] = [];
+  readonly #rounds: Round[] = [];
   #askAt: Millis;
   #wake = () => {};
 
@@ -52,7 +52,7 @@ export class ScatterGather {
       if (clock.now() >= this.#askAt) {
         if (this.#rounds.length > 0 && clock.now() >= end) break;
         const reply = encoder.encode(`${inbox}.${this.#rounds.length}`);
-        this.#rounds.push(new Gathered());
+        this.#rounds.push(new Round());
         const isSent = bus.publishRequest(encoder.encode(subject), reply, request);
         this.#askAt = clock.now() + (isSent ? timeout : PAUSE);
       }
@@ -87,7 +87,7 @@ export class ScatterGather {
 }
 
 /** Reassembles multi-part replies. Lists are concatenated across parts. */
-class Gathered {
+class Round {
   readonly #parts = new Map<string, ReplyHead[]>();
 
   /** Returns a server's complete reply when its last part arrives. */

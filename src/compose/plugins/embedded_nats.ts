@@ -84,7 +84,7 @@ export const embeddedNats: BusPlugin = {
       serveOwner: (owner) => streaming.serveOwner(owner),
       onReloadRequest: (reload) => server.onReloadRequest(reload),
       onMetaStepDown: (handler) => void (server.metaStepDown = handler),
-      replyWith: (page) => void (server.pages = page),
+      answerWith: (page) => void (server.pages = page),
       page: (path, query) => monitoringPage(server, options.nats, path, query),
       reload: async (changed) => {
         for (const warning of warningsOf(changed.nats, system)) log.warn(warning);

@@ -1,7 +1,7 @@
 /** Options → encryption at rest. */
 import type { Options } from "../../config/mod.ts";
-import type { NoteOpener } from "../../protocol/sealed_notes.ts";
-import { encrypted, type EncryptionOptions, logSeal, noteOpener } from "../../store/encryption/mod.ts";
+import type { MetadataDecryptor } from "../../protocol/sealed_metadata.ts";
+import { encrypted, type EncryptionOptions, logSeal, metadataDecryptor } from "../../store/encryption/mod.ts";
 import type { EncryptionPlugin, System } from "../registry.ts";
 
 export const encryption: EncryptionPlugin = {
@@ -14,8 +14,8 @@ export const encryption: EncryptionPlugin = {
 };
 
 /** Decrypts channel metadata records. Must be called before `wrap`, which erases the key. */
-export function noteOpenerOf(options: Options, system: System): NoteOpener {
-  return noteOpener(settingsOf(options, system));
+export function metadataDecryptorOf(options: Options, system: System): MetadataDecryptor {
+  return metadataDecryptor(settingsOf(options, system));
 }
 
 function settingsOf({ streaming }: Options, { random }: System): EncryptionOptions {

@@ -96,7 +96,7 @@ export async function connectMysql(
   };
   const ssl = { ...files, rejectUnauthorized: tls?.verify !== "nothing", verifyIdentity: tls?.verify === "host" };
   let pool = open(tls === undefined ? {} : { ssl });
-  if (tls?.optional === true && !await speaksTls(pool)) {
+  if (tls?.optional === true && !await supportsTls(pool)) {
     await pool.end();
     pool = open({});
   }
@@ -133,7 +133,7 @@ function firstStatements(settings: DatabaseSource["settings"]): string[] {
 }
 
 /** Ignores other failures, which the next user of the pool will see. */
-async function speaksTls(pool: Pool): Promise<boolean> {
+async function supportsTls(pool: Pool): Promise<boolean> {
   try {
     (await pool.getConnection()).release();
     return true;

@@ -59,9 +59,9 @@ export class PooledDatabase<C> implements Database {
   async #inTransaction<T>(connection: C, run: () => Promise<T>, timeout?: Millis): Promise<T> {
     await this.#run(connection, { text: "BEGIN" }, timeout);
     try {
-      const response = await run();
+      const result = await run();
       await this.#run(connection, { text: "COMMIT" }, timeout);
-      return response;
+      return result;
     } catch (error) {
       // A broken connection has already rolled back.
       if (!(error instanceof DatabaseFailed) || error.code !== "away") {
@@ -81,9 +81,9 @@ export class PooledDatabase<C> implements Database {
     }
     let isBroken = true;
     try {
-      const response = await run(connection);
+      const result = await run(connection);
       isBroken = false;
-      return response;
+      return result;
     } catch (error) {
       isBroken = !(error instanceof DatabaseFailed) || error.code === "away";
       throw error;

@@ -6,6 +6,10 @@ export const soloJournal: JournalPlugin = {
   check() {},
   wrap: (store) => store,
   open({ gathers, onFatal }) {
-    return new SoloJournal({ firstIndex: 1, gathers, onFatal: (failure) => onFatal(failure.message, 1) });
+    return new SoloJournal({
+      firstIndex: 1,
+      batchesPublishes: gathers,
+      onFatal: (failure) => onFatal(failure.message, 1),
+    });
   },
 };

@@ -3,20 +3,25 @@ import { type Options, parseDuration } from "../../config/mod.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { checkLimits, committedLimits, type StoreLimits } from "../../store/limits.ts";
 import type { ChannelLimits, ConfiguredLimits } from "../../protocol/limits.ts";
-import { notedLimits } from "../../protocol/jetstream/mod.ts";
-import { type NoteOpener, SEALED_NOTE } from "../../protocol/sealed_notes.ts";
+import { recordedLimits } from "../../protocol/jetstream/mod.ts";
+import { type MetadataDecryptor, SEALED_METADATA } from "../../protocol/sealed_metadata.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { System } from "../registry.ts";
 
 /** The configured limits in the stores' form. */
 export function storeLimits(
   { streaming: { limits, cluster } }: Options,
-  openNotes: NoteOpener = withoutKey,
+  decryptMetadata: MetadataDecryptor = withoutKey,
 ): StoreLimits {
   const { channels, ...global } = configuredLimits(limits);
   // The state machine enforces the channel count before a channel's store is created.
   if (!cluster.clustered) {
-    return { maxChannels: 0, global, channels, noted: (own, notes) => notedLimits(own, openNotes(notes)) };
+    return {
+      maxChannels: 0,
+      global,
+      channels,
+      recorded: (own, metadata) => recordedLimits(own, decryptMetadata(metadata)),
+    };
   }
   // A cluster's limits are committed through Raft, so that no node refuses or evicts what the others keep.
   checkLimits({ maxChannels: 0, global, channels });
@@ -26,13 +31,13 @@ export function storeLimits(
 /** The same for a store that reads each stream's limits from its metadata records during recovery, which may be encrypted. */
 export async function durableStoreLimits(options: Options, system: System): Promise<StoreLimits> {
   if (!options.streaming.encrypt) return storeLimits(options);
-  const { noteOpenerOf } = await import("./encryption.ts");
-  return storeLimits(options, noteOpenerOf(options, system));
+  const { metadataDecryptorOf } = await import("./encryption.ts");
+  return storeLimits(options, metadataDecryptorOf(options, system));
 }
 
 /** Recovery must end before it takes an encrypted stream for a channel and evicts its messages. */
-function withoutKey(notes: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
-  if (![...notes.values()].some((text) => text.startsWith(SEALED_NOTE))) return notes;
+function withoutKey(metadata: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  if (![...metadata.values()].some((text) => text.startsWith(SEALED_METADATA))) return metadata;
   throw new StoreFailed(
     "refused",
     "the store holds encrypted streams: give -encrypt and the key that it was written with",

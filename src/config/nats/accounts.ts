@@ -2,7 +2,7 @@
 import { readMappings } from "./mappings.ts";
 import type { NatsAccount, NatsOptions } from "../nats_options.ts";
 import { readPermissions } from "./permissions.ts";
-import { checkSharing, readExports, readImports, type Shared } from "./sharing.ts";
+import { checkImportsAndExports, readExports, readImports, type Shared } from "./imports_exports.ts";
 import { addUsers, readUsers, type Users } from "./users.ts";
 import type { NatsProblems } from "./problems.ts";
 import { isPublicKey } from "./nkeys.ts";
@@ -19,7 +19,7 @@ export function readAccounts(entry: Entry, nats: NatsOptions, problems: NatsProb
   if (!(entry.value instanceof ConfigMap)) return;
   const shared: Shared[] = [];
   for (const account of entry.value.entries.values()) readAccount(account, nats, problems, shared);
-  checkSharing(entry, shared, nats.accounts, problems);
+  checkImportsAndExports(entry, shared, nats.accounts, problems);
 }
 
 function readAccountNames(entry: Entry, nats: NatsOptions, problems: NatsProblems): void {

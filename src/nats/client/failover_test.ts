@@ -118,7 +118,7 @@ class Pair {
 
 const [first, second, third, fourth] = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"] as const;
 
-const troubles: Record<string, (pair: Pair, acquaintance: Acquaintance) => Promise<void>> = {
+const faults: Record<string, (pair: Pair, acquaintance: Acquaintance) => Promise<void>> = {
   async "is down at the start"(pair, acquaintance) {
     if (acquaintance === "listed") {
       await pair.start("b", second);
@@ -164,7 +164,7 @@ const troubles: Record<string, (pair: Pair, acquaintance: Acquaintance) => Promi
 
 for (const acquaintance of ["listed", "learned by name", "learned by address"] as const) {
   for (const [admitted, admission] of Object.entries(admissions)) {
-    for (const [failure, run] of Object.entries(troubles)) {
+    for (const [failure, run] of Object.entries(faults)) {
       Deno.test(`a server ${acquaintance} that admits ${admitted} ${failure}`, async () => {
         const pair = new Pair(admission, acquaintance);
         try {

@@ -39,7 +39,7 @@ export class ServerHandshake {
   readonly #connections = new Set<Connection>();
   #isGivenUp = false;
   /** The server has sent INFO before TLS, so a failure of the TLS-first attempt is irrelevant. */
-  #speaksFirst = false;
+  #sendsInfoFirst = false;
 
   constructor(server: Server, deps: ServerHandshakeDependencies) {
     this.#server = server;
@@ -47,12 +47,12 @@ export class ServerHandshake {
   }
 
   /** Rejects with NetworkFailed or NatsFailed. */
-  async greeted(): Promise<HandshakeResult> {
+  async run(): Promise<HandshakeResult> {
     try {
-      const greeted = await this.#greeted();
-      this.#connections.delete(greeted.connection);
-      if (this.#isGivenUp) greeted.connection.close();
-      return greeted;
+      const result = await this.#negotiate();
+      this.#connections.delete(result.connection);
+      if (this.#isGivenUp) result.connection.close();
+      return result;
     } finally {
       this.giveUp();
     }
@@ -65,24 +65,24 @@ export class ServerHandshake {
     this.#connections.clear();
   }
 
-  async #greeted(): Promise<HandshakeResult> {
+  async #negotiate(): Promise<HandshakeResult> {
     if (tlsFirst.has(this.#server)) {
       // The server's configuration may have changed.
       tlsFirst.delete(this.#server);
-      const greeted = await this.#encryptedFirst();
+      const result = await this.#encryptedFirst();
       tlsFirst.add(this.#server);
-      return greeted;
+      return result;
     }
     const spoken = this.#spokenFirst();
     if (await this.#isSettled(spoken)) return await spoken;
-    const encrypted = this.#encryptedFirst().then((greeted) => {
+    const encrypted = this.#encryptedFirst().then((result) => {
       tlsFirst.add(this.#server);
-      return greeted;
+      return result;
     });
     try {
       return await Promise.any([encrypted, spoken]);
     } catch (error) {
-      throw (error as AggregateError).errors[this.#speaksFirst ? 1 : 0];
+      throw (error as AggregateError).errors[this.#sendsInfoFirst ? 1 : 0];
     }
   }
 
@@ -102,16 +102,16 @@ export class ServerHandshake {
   async #spokenFirst(): Promise<HandshakeResult> {
     let isUpgradable = this.#deps.tls !== undefined;
     let connection = await this.#reach(isUpgradable);
-    let greeting = await readInfoLine(connection);
-    this.#speaksFirst = true;
-    if (greeting.info.tls_required === true && !isUpgradable) {
+    let infoLine = await readInfoLine(connection);
+    this.#sendsInfoFirst = true;
+    if (infoLine.info.tls_required === true && !isUpgradable) {
       // Upgradable streams are slower, so they are used only if the server wants TLS.
       connection.close();
       isUpgradable = true;
       connection = await this.#reach(isUpgradable);
-      greeting = await readInfoLine(connection);
+      infoLine = await readInfoLine(connection);
     }
-    const { info, received, length } = greeting;
+    const { info, received, length } = infoLine;
     if (!isUpgradable) return { connection, received };
     if (info.tls_required !== true && info.tls_available !== true) {
       throw new NatsFailed("SECURE_NOT_AVAILABLE", "nats: secure connection not available");

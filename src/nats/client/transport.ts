@@ -68,7 +68,7 @@ export class NatsTransport implements Transport {
 
   async connect(server: Server, _options: ConnectionOptions): Promise<void> {
     this.#handshake = new ServerHandshake(server, this.#deps);
-    const { connection, received } = await this.#handshake.greeted();
+    const { connection, received } = await this.#handshake.run();
     this.#connection = connection;
     if (this.isClosed) {
       connection.close();

@@ -1,12 +1,12 @@
 /** Applies the limits, mappings, imports and exports of accounts, from the options or from JWTs. */
-import type { AccountExport } from "../../protocol/account_sharing.ts";
+import type { AccountExport } from "../../protocol/imports_exports.ts";
 import { SubjectMappings } from "../../protocol/subject_mappings.ts";
 import type { Account } from "./delivery/mod.ts";
 import type { AccountOptions } from "./embedded_nats_options.ts";
-import { Sharing, type SharingHost } from "./sharing/mod.ts";
+import { AccountImports, type ImportHost } from "./imports/mod.ts";
 import { systemImports } from "./system_imports.ts";
 
-export interface AccountSetupHost extends SharingHost {
+export interface AccountSetupHost extends ImportHost {
   readonly accounts: ReadonlyMap<string, Account>;
   /** Empty outside a cluster. */
   clusterName(): string;
@@ -18,14 +18,14 @@ const SYSTEM_EXPORTS: readonly AccountExport[] = ["CONNZ", "STATZ"].map((page) =
 
 export class AccountSetup {
   readonly #host: AccountSetupHost;
-  readonly #sharing: Sharing;
+  readonly #imports: AccountImports;
   readonly #system: () => string | undefined;
 
   /** `system` returns the name of the system account, whose services every other account imports. */
   constructor(host: AccountSetupHost, system: () => string | undefined) {
     this.#host = host;
     this.#system = system;
-    this.#sharing = new Sharing(host);
+    this.#imports = new AccountImports(host);
   }
 
   /** Replaces the settings of all accounts. An account that is not listed loses its settings. */
@@ -46,12 +46,12 @@ export class AccountSetup {
       account.map = mappings.length === 0 ? undefined : (subject) => rules.apply(subject, this.#host.clusterName());
     }
     const system = this.#system();
-    if (system === undefined) return this.#sharing.change(changed, (name) => all.get(name));
+    if (system === undefined) return this.#imports.change(changed, (name) => all.get(name));
     const withSystem = changed.map((account) => {
       const { name, imports = [] } = account;
       return name === system ? account : { name, imports: [...imports, ...systemImports(name, system, imports)] };
     });
-    this.#sharing.change(withSystem, (name) => {
+    this.#imports.change(withSystem, (name) => {
       const account = all.get(name);
       return name === system ? { name, exports: [...account?.exports ?? [], ...SYSTEM_EXPORTS] } : account;
     });

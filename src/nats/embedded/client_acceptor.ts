@@ -145,14 +145,14 @@ export class ClientAcceptor {
   async #secure(id: number, connection: Connection, nonce: string): Promise<void> {
     this.#arriving.add(connection);
     try {
-      const greeted = await greet(connection, {
+      const handshake = await greet(connection, {
         network: this.#server.network,
         clock: this.#server.clock,
         tls: this.#server.options.tls!,
         info: () => infoFrame(this.#server.clientPorts.infoFor({ id, connection, nonce })),
       });
-      if (this.#closed) greeted.connection.close();
-      else this.#begin(new ClientSession(id, greeted.connection, this.#server, nonce), greeted.informed);
+      if (this.#closed) handshake.connection.close();
+      else this.#begin(new ClientSession(id, handshake.connection, this.#server, nonce), handshake.informed);
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       const session = new ClientSession(id, connection, this.#server, nonce);

@@ -1,7 +1,7 @@
 /** The options of the embedded NATS server, and their defaults. */
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import type { Address, TlsOptions } from "../../ports/network.ts";
-import type { SharingAccount } from "../../protocol/account_sharing.ts";
+import type { ImportingAccount } from "../../protocol/imports_exports.ts";
 import type { SubjectMapping } from "../../protocol/subject_mappings.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
@@ -103,7 +103,7 @@ export interface RouteTlsOptions extends TlsOptions, TlsRules {
 }
 
 /** An account other than the global one. An absent limit means unlimited. All imports must be valid. */
-export interface AccountOptions extends SharingAccount {
+export interface AccountOptions extends ImportingAccount {
   /** Each must pass `mappingFault`. */
   readonly mappings?: readonly SubjectMapping[];
   readonly maxConnections?: number;

@@ -19,7 +19,7 @@ import { effectiveOptions, expireAll, notReloadable, reauthorizeAll, reloadSessi
 import type { RouteTable } from "./routes/mod.ts";
 import type { OwnLogin } from "./security/mod.ts";
 import { type NatsServerPorts, ServerComponent } from "./server_component.ts";
-import { RemoteLatency } from "./sharing/mod.ts";
+import { RemoteLatency } from "./imports/mod.ts";
 import { leafView, requesterView, type SystemHost } from "./system_account/mod.ts";
 
 export class NatsServer extends ServerComponent implements SystemHost {

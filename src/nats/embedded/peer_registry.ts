@@ -11,7 +11,7 @@ import type { LocalBuses } from "./local_buses.ts";
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import { noRoutes, openRoutes, type RouteHost, type RouteTable } from "./routes/mod.ts";
 import { ServerComponent } from "./server_component.ts";
-import type { RemoteLatency } from "./sharing/mod.ts";
+import type { RemoteLatency } from "./imports/mod.ts";
 
 export interface PeerRegistryDependencies {
   readonly accounts: AccountRegistry;

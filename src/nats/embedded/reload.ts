@@ -113,8 +113,8 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
   if (name !== "" && !host.clientPorts.knowsUser(name, session)) {
     return part(`there is no user ${JSON.stringify(name)} any more`);
   }
-  const response = session.connected ? host.clientPorts.authenticate(session) : host.clientPorts.anonymous(session);
-  const admission = isLater(response) ? await response : response;
+  const attempt = session.connected ? host.clientPorts.authenticate(session) : host.clientPorts.anonymous(session);
+  const admission = isLater(attempt) ? await attempt : attempt;
   if (session.closed) return;
   if (admission === undefined) return session.refuse();
   if (admission.account !== session.account) return part("its user belongs to another account now");

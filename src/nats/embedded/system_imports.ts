@@ -1,5 +1,5 @@
 /** The services that every account implicitly imports from the system account. */
-import type { AccountImport } from "../../protocol/account_sharing.ts";
+import type { AccountImport } from "../../protocol/imports_exports.ts";
 
 /** Each account may request its own data. An explicit import of the same subject takes precedence. */
 export function systemImports(

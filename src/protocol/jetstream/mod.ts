@@ -51,7 +51,7 @@ export {
 export { type RepublishRule, type SubjectRule, transformOf } from "./stream_additions.ts";
 export { readTtl } from "./message_ttl.ts";
 export { Names } from "./unique_names.ts";
-export { notedLimits, STREAM_KEY, streamLimits } from "./stream_limits.ts";
+export { recordedLimits, STREAM_KEY, streamLimits } from "./stream_limits.ts";
 export { ScheduleErrors, scheduleProblem } from "./schedule_admission.ts";
 export { producedHeaders, PURGE, readScheduleHeaders, type ScheduleHeaders } from "./schedule_headers.ts";
 export { firstDueTime, nextDueTime, parseSchedulePattern, parseScheduleTime } from "./schedule_pattern.ts";

@@ -21,15 +21,15 @@ export function streamLimits(limits: ChannelLimits, config: StreamConfig, isInde
 }
 
 /** Returns the limits with which a store opens a channel that has these metadata records. */
-export function notedLimits(limits: ChannelLimits, notes: ReadonlyMap<string, string>): ChannelLimits {
-  const note = notes.get(STREAM_KEY);
-  if (note === undefined) return limits;
-  const { config, apart = !isChannel(config), version = JETSTREAM_VERSION } = JSON.parse(note) as {
+export function recordedLimits(limits: ChannelLimits, metadata: ReadonlyMap<string, string>): ChannelLimits {
+  const text = metadata.get(STREAM_KEY);
+  if (text === undefined) return limits;
+  const { config, apart: indexed = !isChannel(config), version = JETSTREAM_VERSION } = JSON.parse(text) as {
     config: StreamConfig;
     apart?: boolean;
     version?: number;
   };
-  const own = streamLimits(limits, config, apart);
+  const own = streamLimits(limits, config, indexed);
   // An earlier release left eviction to the store and did not record it, so the store must repeat it once.
   return version < STRICT_STREAMS_VERSION ? own : { ...own, maxMessages: 0, maxBytes: 0 };
 }

@@ -194,7 +194,7 @@ export class NodeState {
   }
 
   #send(to: NodeId, expected: string, body: Body): void {
-    const settled = this.identity !== "";
+    const hasIdentity = this.identity !== "";
     this.outbox.send({
       ...body,
       from: this.id,
@@ -202,8 +202,8 @@ export class NodeState {
       to,
       expected,
       term: this.term,
-      identity: settled ? this.identity : this.log.identityInLog,
-      founders: settled ? "" : this.founders,
+      identity: hasIdentity ? this.identity : this.log.identityInLog,
+      founders: hasIdentity ? "" : this.founders,
     } as Message);
   }
 

@@ -431,9 +431,9 @@ export class Raft {
     const { log, limits, outbox, switching } = this.#state;
     if (log.snapshot === undefined || switching) return;
     const trailingAfter = Math.max(log.lastIndex - limits.trailingEntries, this.#trailingAfter);
-    const spare = Math.min(log.snapshot.index, trailingAfter, log.applied, log.durable);
-    if (spare <= log.baseIndex) return;
-    const through = this.#leader?.neededFrom(spare) ?? spare;
+    const compactable = Math.min(log.snapshot.index, trailingAfter, log.applied, log.durable);
+    if (compactable <= log.baseIndex) return;
+    const through = this.#leader?.neededFrom(compactable) ?? compactable;
     if (through <= log.baseIndex) return;
     // Each compaction costs an fsync, so small ones are skipped.
     const isWorthIt = through === log.snapshot.index || through === this.#trailingAfter ||

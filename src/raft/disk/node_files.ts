@@ -75,18 +75,18 @@ function holdsSnapshot(files: Files, directory: string): boolean {
 }
 
 function checkTogether(wal: Wal, snapshot: Snapshot | undefined, directory: string): void {
-  if (wal.damage !== undefined) {
-    const { path, offset, reason } = wal.damage;
+  if (wal.corruption !== undefined) {
+    const { path, offset, reason } = wal.corruption;
     throw new CorruptState(`cluster log ${path} is damaged at offset ${offset}: ${reason}`);
   }
-  const behind = snapshot?.mark.index ?? 0;
-  if (wal.baseIndex > behind) {
+  const snapshotIndex = snapshot?.mark.index ?? 0;
+  if (wal.baseIndex > snapshotIndex) {
     throw new CorruptState(
       `cluster log ${wal.directory} begins after entry ${wal.baseIndex}, but no snapshot up to there can be read in ` +
         `${directory}/snapshots`,
     );
   }
-  if (wal.lastIndex < wal.commitHint && wal.lastIndex < behind) {
+  if (wal.lastIndex < wal.commitHint && wal.lastIndex < snapshotIndex) {
     throw new CorruptState(
       `cluster log ${wal.directory} ends at entry ${wal.lastIndex} although entry ${wal.commitHint} was committed`,
     );

@@ -32,9 +32,9 @@ export async function findFounders(deps: FoundingDependencies): Promise<readonly
   while (!deps.stopped()) {
     const isEnough = (found: ReadonlyMap<string, Presence>) => donorAmong(self, found).missing.length === 0;
     const found = await discovery.survey(SURVEY_DURATION, isEnough);
-    const settled = [...found.values()].filter(({ identity }) => identity !== "");
-    if (settled.some(({ inheritance }) => inheritance !== 0)) return [];
-    const other = settled.find(({ nodeId, leader }) => leader === nodeId);
+    const established = [...found.values()].filter(({ identity }) => identity !== "");
+    if (established.some(({ inheritance }) => inheritance !== 0)) return [];
+    const other = established.find(({ nodeId, leader }) => leader === nodeId);
     if (other !== undefined) throw new StartFailed(otherClusterText(other.nodeId));
     const donor = donorAmong(self, found);
     const hasWaited = clock.now() >= end;

@@ -7,7 +7,7 @@ import type { Address, Connection, Listener, Network } from "../../ports/network
 import type { Random } from "../../ports/random.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { greet, welcome } from "./handshake.ts";
+import { dialerHandshake, listenerHandshake } from "./handshake.ts";
 import { IncomingLink } from "./incoming_link.ts";
 import { addressesOf, LINK_VERSION, LinkOffer, readOffer } from "./link_offer.ts";
 import { LinkKey, LinkSecret } from "./link_secret.ts";
@@ -222,7 +222,7 @@ export class DirectLinks {
       isEarly = secret === undefined;
       return secret;
     };
-    const proved = await this.#inTime(connection, welcome(connection, secretOf, random));
+    const proved = await this.#inTime(connection, listenerHandshake(connection, secretOf, random));
     this.#unauthenticated--;
     // A peer that is not known yet will dial again.
     if (proved === undefined && !isEarly) this.#refuse(connection, "it did not prove to be a node of this cluster");
@@ -319,7 +319,7 @@ export class DirectLinks {
     try {
       const secret = this.#secretWith(peer, true);
       const connection = await dialInsistently({ network, clock }, address, { timeout: DIAL_TIMEOUT });
-      const proved = await this.#inTime(connection, greet(connection, secret, boot, random));
+      const proved = await this.#inTime(connection, dialerHandshake(connection, secret, boot, random));
       if (proved !== undefined) return { connection, ...proved };
       void connection.close();
     } catch {

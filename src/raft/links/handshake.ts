@@ -11,9 +11,9 @@ import type { Connection } from "../../ports/network.ts";
 import type { Random } from "../../ports/random.ts";
 import { type LinkSecret, NONCE_BYTES, PROOF_BYTES } from "./link_secret.ts";
 
-const GREETING = new TextEncoder().encode("NSSLINK1");
+const MAGIC = new TextEncoder().encode("NSSLINK1");
 const BOOT_BYTES = 8;
-const HELLO_BYTES = GREETING.length + BOOT_BYTES + NONCE_BYTES + PROOF_BYTES;
+const HELLO_BYTES = MAGIC.length + BOOT_BYTES + NONCE_BYTES + PROOF_BYTES;
 
 /** An authenticated connection, with its cipher if the link is encrypted. */
 export interface Proved {
@@ -21,7 +21,7 @@ export interface Proved {
 }
 
 /** The dialler's side. Returns `undefined` if the peer fails to authenticate. Rejects with NetworkFailed. */
-export async function greet(
+export async function dialerHandshake(
   connection: Connection,
   secret: LinkSecret,
   boot: string,
@@ -29,29 +29,29 @@ export async function greet(
 ): Promise<Proved | undefined> {
   const nonce = drawNonce(random);
   const hello = new Uint8Array(HELLO_BYTES);
-  hello.set(GREETING);
-  hello.set(Uint8Array.from(boot.match(/../g)!, (digits) => parseInt(digits, 16)), GREETING.length);
-  hello.set(nonce, GREETING.length + BOOT_BYTES);
+  hello.set(MAGIC);
+  hello.set(Uint8Array.from(boot.match(/../g)!, (digits) => parseInt(digits, 16)), MAGIC.length);
+  hello.set(nonce, MAGIC.length + BOOT_BYTES);
   hello.set(secret.proof("hello", nonce), HELLO_BYTES - PROOF_BYTES);
   await connection.write(hello);
-  const welcome = await readExactly(connection, NONCE_BYTES + PROOF_BYTES);
-  if (welcome === undefined) return undefined;
-  const theirs = welcome.subarray(0, NONCE_BYTES);
-  if (!secret.isProof(welcome.subarray(NONCE_BYTES), "welcome", nonce, theirs)) return undefined;
+  const listenerHandshake = await readExactly(connection, NONCE_BYTES + PROOF_BYTES);
+  if (listenerHandshake === undefined) return undefined;
+  const theirs = listenerHandshake.subarray(0, NONCE_BYTES);
+  if (!secret.isProof(listenerHandshake.subarray(NONCE_BYTES), "welcome", nonce, theirs)) return undefined;
   await connection.write(secret.proof("go", nonce, theirs));
   return { sealingKey: secret.sealingKey(nonce, theirs) };
 }
 
 /** The listener's side. `secretWith` returns a secret only for a known boot id. Rejects with NetworkFailed. */
-export async function welcome(
+export async function listenerHandshake(
   connection: Connection,
   secretWith: (boot: string) => LinkSecret | undefined,
   random: Random,
 ): Promise<(Proved & { readonly boot: string }) | undefined> {
-  const hello = await readExactly(connection, HELLO_BYTES, GREETING);
+  const hello = await readExactly(connection, HELLO_BYTES, MAGIC);
   if (hello === undefined) return undefined;
-  const nonceAt = GREETING.length + BOOT_BYTES;
-  const boot = Array.from(hello.subarray(GREETING.length, nonceAt), (byte) => byte.toString(16).padStart(2, "0")).join(
+  const nonceAt = MAGIC.length + BOOT_BYTES;
+  const boot = Array.from(hello.subarray(MAGIC.length, nonceAt), (byte) => byte.toString(16).padStart(2, "0")).join(
     "",
   );
   const secret = secretWith(boot);

@@ -24,7 +24,7 @@ export interface IncomingLinkDependencies {
 export class IncomingLink {
   readonly #deps: IncomingLinkDependencies;
   #isClosed = false;
-  #isAnswering = false;
+  #isResponding = false;
 
   constructor(deps: IncomingLinkDependencies) {
     this.#deps = deps;
@@ -76,9 +76,9 @@ export class IncomingLink {
   }
 
   #respond(): void {
-    if (this.#isAnswering) return;
-    this.#isAnswering = true;
-    const done = () => this.#isAnswering = false;
+    if (this.#isResponding) return;
+    this.#isResponding = true;
+    const done = () => this.#isResponding = false;
     // The read loop reports a broken connection.
     this.#deps.connection.write(REPLY).then(done, done);
   }

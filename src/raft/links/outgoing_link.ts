@@ -85,9 +85,9 @@ export class OutgoingLink {
 
   /** Any byte counts as the reply to a ping. Never rejects. */
   async #read(): Promise<void> {
-    const responses = new Uint8Array(16);
+    const acks = new Uint8Array(16);
     try {
-      while (await this.#deps.connection.read(responses) > 0) this.#askedAt = undefined;
+      while (await this.#deps.connection.read(acks) > 0) this.#askedAt = undefined;
     } catch {
       // A read error ends the link just as a close does.
     }

@@ -14,7 +14,7 @@ const bytes = (message: string) => new TextEncoder().encode(message);
 class Fixture {
   readonly clock = new VirtualClock();
   readonly sockets = new SocketNet(this.clock);
-  readonly stranger = this.sockets.process("stranger", new ProcessClock(this.clock));
+  readonly outsider = this.sockets.process("stranger", new ProcessClock(this.clock));
   readonly a: Process;
   readonly b: Process;
 
@@ -33,7 +33,7 @@ class Fixture {
   }
 
   dialB(): Promise<Connection> {
-    return this.done(this.stranger.dial(addressesOf(LinkOffer.decode(this.b.links.offer))[0]!));
+    return this.done(this.outsider.dial(addressesOf(LinkOffer.decode(this.b.links.offer))[0]!));
   }
 
   async done<T>(promise: Promise<T>, limit = 10_000): Promise<T> {

@@ -132,7 +132,7 @@ export class LogWriter {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#retry?.();
-    if (this.#wal.damage !== undefined) return;
+    if (this.#wal.corruption !== undefined) return;
     this.#wal.syncNow();
     this.#wal.mark(0);
     this.#wal.trimPreallocation();

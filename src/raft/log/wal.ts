@@ -30,7 +30,7 @@ const BUFFER_BYTES = 64 * 1024, MAX_IDLE_BUFFER_BYTES = 1024 * 1024;
 const NO_PAYLOAD = new Uint8Array(0);
 
 export class Wal {
-  readonly damage: WalCorruption | undefined;
+  readonly corruption: WalCorruption | undefined;
   /**
    * Set if the log is readable but may have lost its newest synced records. The caller must persist that fact before it
    * writes to the log, because the next sync moves the watermark.
@@ -61,7 +61,7 @@ export class Wal {
   #commit: number;
   #slab = new Uint8Array(BUFFER_BYTES);
 
-  /** Opens or creates the log in `directory`. Throws FileFailed; corruption is reported in {@link damage}. */
+  /** Opens or creates the log in `directory`. Throws FileFailed; corruption is reported in {@link corruption}. */
   constructor(files: Files, readonly directory: string, readonly options: WalOptions) {
     makeDurableDirectory(files, directory);
     this.#watermark = new SyncWatermark(files, directory);
@@ -70,14 +70,14 @@ export class Wal {
     this.#chain = recovered.chain;
     this.#commit = recovered.commit;
     this.#identity = options.identity;
-    this.damage = recovered.damage;
+    this.corruption = recovered.corruption;
     this.loss = lossOf(directory, recovered, this.#watermark);
     this.torn = recovered.torn;
     const last = recovered.segments.at(-1);
     this.endedInZeros = last !== undefined && last.end > last.size;
     this.#cache = new WalCache(options.cacheEntries ?? 512);
     this.#segments = new WalSegments(files, directory, recovered.segments);
-    if (this.damage === undefined) this.#syncRecovered();
+    if (this.corruption === undefined) this.#syncRecovered();
   }
 
   get baseIndex(): number {
@@ -239,7 +239,7 @@ export class Wal {
 
   /** See {@link WalSegments.preallocate}. Throws FileFailed, except for a full disk. */
   preallocate(): void {
-    if (this.damage === undefined && this.#failed === undefined) this.#segments.preallocate();
+    if (this.corruption === undefined && this.#failed === undefined) this.#segments.preallocate();
   }
 
   /** Truncates the preallocated space, without an fsync. Throws FileFailed. */
@@ -260,7 +260,7 @@ export class Wal {
   }
 
   #usable(): Segment {
-    if (this.damage !== undefined) throw new Error(`log damaged: ${this.damage.path}`);
+    if (this.corruption !== undefined) throw new Error(`log damaged: ${this.corruption.path}`);
     if (this.#failed !== undefined) throw new Error("log failed before", { cause: this.#failed });
     return this.#segments.active ?? this.#newSegment();
   }

@@ -46,7 +46,7 @@ export interface RecoveredWal {
   readonly torn: number;
   /** Whether the last segment says that the log has a sync watermark. */
   readonly hasWatermark: boolean;
-  readonly damage: WalCorruption | undefined;
+  readonly corruption: WalCorruption | undefined;
 }
 
 const NAME = /^(\d{8})\.wal$/;
@@ -82,7 +82,7 @@ class Recovery {
   #pruned = false;
   /** The index of the newest base or restart record. */
   #told = 0;
-  #damage: WalCorruption | undefined;
+  #corruption: WalCorruption | undefined;
 
   constructor(readonly files: Files, readonly directory: string) {}
 
@@ -92,10 +92,10 @@ class Recovery {
       .sort((a, b) => a - b);
     if (numbers.length > 0 && this.#isUnfinished(numbers[numbers.length - 1]!)) numbers.pop();
     this.#pruned = (numbers[0] ?? 1) > 1;
-    for (let i = 0; i < numbers.length && this.#damage === undefined; i++) {
+    for (let i = 0; i < numbers.length && this.#corruption === undefined; i++) {
       this.#readSegment(numbers[i]!, i > 0 && numbers[i]! !== numbers[i - 1]! + 1, i === numbers.length - 1);
     }
-    if (this.#index.baseIndex !== this.#told && this.#damage === undefined) {
+    if (this.#index.baseIndex !== this.#told && this.#corruption === undefined) {
       this.#fail(
         segmentPath(this.directory, numbers[0]!),
         0,
@@ -109,7 +109,7 @@ class Recovery {
       commit: this.#commit,
       torn: this.#torn,
       hasWatermark: this.#hasWatermark,
-      damage: this.#damage,
+      corruption: this.#corruption,
     };
   }
 
@@ -128,7 +128,9 @@ class Recovery {
     const size = this.#readRecords(path, number, bytes);
     const isFilled = isZero(bytes, size);
     if (!isFilled) this.#badRecord(path, bytes, size, isLast);
-    if (this.#damage === undefined) this.#segments.push({ number, path, size, end: isFilled ? bytes.length : size });
+    if (this.#corruption === undefined) {
+      this.#segments.push({ number, path, size, end: isFilled ? bytes.length : size });
+    }
   }
 
   /**
@@ -190,7 +192,7 @@ class Recovery {
   }
 
   #badRecord(path: string, bytes: Uint8Array, at: number, isLast: boolean): void {
-    if (this.#damage !== undefined) return;
+    if (this.#corruption !== undefined) return;
     if (!isLast) return this.#fail(path, at, "record damaged, and the log goes on after it");
     const proof = provenDurable(bytes, at);
     if (proof !== undefined) {
@@ -211,7 +213,7 @@ class Recovery {
   }
 
   #fail(path: string, offset: number, reason: string): void {
-    this.#damage ??= { path, offset, reason };
+    this.#corruption ??= { path, offset, reason };
   }
 
   #read(path: string, most = Infinity): Uint8Array {

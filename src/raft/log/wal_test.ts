@@ -37,7 +37,7 @@ Deno.test("the log returns the appended entries, also after it is reopened", () 
   const before = texts(wal);
   wal.close();
   const again = open(files, { cacheEntries: 0 });
-  assert.equal(again.damage, undefined);
+  assert.equal(again.corruption, undefined);
   assert.deepEqual(texts(again), before);
   assert.equal(again.commitHint, 3);
   assert.equal(again.term(3), 2);
@@ -131,7 +131,7 @@ Deno.test("a torn tail is truncated and the synced entries survive", () => {
       return random.below(2);
     });
     const again = open(left, { segmentBytes: 2000 });
-    assert.equal(again.damage, undefined, `seed ${seed}: ${JSON.stringify(again.damage)}`);
+    assert.equal(again.corruption, undefined, `seed ${seed}: ${JSON.stringify(again.corruption)}`);
     const found = texts(again);
     const base = wal.baseIndex;
     assert.equal(again.baseIndex, base, `seed ${seed}`);
@@ -162,10 +162,13 @@ Deno.test("a flipped bit in synced records is corruption, not a torn tail", () =
     file.readAt(byte, at);
     const good = byte[0]!;
     file.writeAt(Uint8Array.of(good ^ 0x10), at);
-    const damaged = open(files);
-    const harmless = damaged.damage === undefined && damaged.lastIndex === 20;
-    assert.ok(damaged.damage !== undefined || harmless, `byte ${at} flipped, and the log ends at ${damaged.lastIndex}`);
-    damaged.close();
+    const corrupt = open(files);
+    const harmless = corrupt.corruption === undefined && corrupt.lastIndex === 20;
+    assert.ok(
+      corrupt.corruption !== undefined || harmless,
+      `byte ${at} flipped, and the log ends at ${corrupt.lastIndex}`,
+    );
+    corrupt.close();
     assert.equal(file.size(), size, "nothing was cut");
     file.writeAt(Uint8Array.of(good), at);
   }
@@ -186,7 +189,7 @@ Deno.test("space is preallocated for a steadily growing log and reused after a c
   assert.equal(sizeOf(files), filled, "there was room");
   const left = files.afterCrash(() => 0);
   const again = open(left);
-  assert.deepEqual([again.damage, again.torn, again.lastIndex, again.endedInZeros], [undefined, 0, 2, true]);
+  assert.deepEqual([again.corruption, again.torn, again.lastIndex, again.endedInZeros], [undefined, 0, 2, true]);
   again.append([entry(3, 1)]);
   again.syncNow();
   assert.equal(sizeOf(left), filled);
@@ -213,7 +216,7 @@ Deno.test("no space is preallocated for a burst or on a full disk, and none rema
   assert.ok(files.tree("/raft/log/00000001.wal")[0]!.size < 100_000);
   wal.syncNow();
   const again = open(files.afterCrash(() => 0));
-  assert.deepEqual([again.damage, again.lastIndex], [undefined, 4]);
+  assert.deepEqual([again.corruption, again.lastIndex], [undefined, 4]);
 });
 
 Deno.test("a full disk refuses the whole batch, and the log continues once there is space", () => {
@@ -339,7 +342,7 @@ Deno.test("the remains of a write to a full disk do not reappear after a finishe
   wal.syncNow();
   assert.equal(segmentCount(files), 2);
   const again = open(files.afterCrash(writesOnly));
-  assert.equal(again.damage, undefined);
+  assert.equal(again.corruption, undefined);
   assert.equal(again.lastIndex, 3);
 });
 
@@ -355,7 +358,7 @@ Deno.test("a segment that cannot be created on a full disk leaves the previous o
   const left = files.afterCrash(writesOnly);
   assert.equal(segmentCount(left), 2);
   const again = open(left);
-  assert.equal(again.damage, undefined);
+  assert.equal(again.corruption, undefined);
   assert.equal(again.lastIndex, 2);
 });
 

@@ -20,10 +20,10 @@ Deno.test("a corrupt presence is ignored", async () => {
   const { clock, net, heard, a } = pair();
   let bit = 0;
   net.fate = (_from, _to, _subject, payload) => {
-    const damaged = payload.slice();
-    damaged[(bit >> 3) % damaged.length]! ^= 1 << (bit & 7);
+    const corrupt = payload.slice();
+    corrupt[(bit >> 3) % corrupt.length]! ^= 1 << (bit & 7);
     bit++;
-    return [{ payload: damaged, delay: 0, inOrder: true }];
+    return [{ payload: corrupt, delay: 0, inOrder: true }];
   };
   for (let i = 0; i < 800; i++) a.ask("_INBOX.x");
   await clock.settle();

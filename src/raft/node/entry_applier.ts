@@ -111,7 +111,7 @@ export class EntryApplier {
   }
 
   /** As {@link push}, on a follower. No client waits for it, so entries are applied in batches. */
-  gather(entries: readonly Entry[]): void {
+  enqueue(entries: readonly Entry[]): void {
     for (const entry of entries) {
       this.#queue.push(entry);
       this.#batchedBytes += entryBytes(entry);

@@ -101,10 +101,10 @@ Deno.test("later entries are not added to a run that is retried", async () => {
 Deno.test("a follower applies at most eight entries at once, and the rest within 50 ms", async () => {
   const { applier, clock, applied } = applyingOf(new ListReplica());
   applier.release();
-  for (let index = 1; index <= 19; index++) applier.gather([messages(index)]);
+  for (let index = 1; index <= 19; index++) applier.enqueue([messages(index)]);
   assert.deepEqual(applied, [8, 16]);
   await clock.advance(50);
-  applier.gather([messages(20)]);
+  applier.enqueue([messages(20)]);
   await clock.advance(50);
   assert.deepEqual(applied, [8, 16, 19, 20]);
 });

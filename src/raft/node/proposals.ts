@@ -12,7 +12,7 @@ export function leadershipLost(): NotCommitted {
 interface Waiting {
   readonly term: number;
   readonly operations: readonly Operation[];
-  readonly response: PendingCommit;
+  readonly commit: PendingCommit;
 }
 
 /** Collects the outcomes of the entries that one commit was split into. */
@@ -46,8 +46,8 @@ export class Proposals {
   /** The terms of this node's own delivery reports, by index. It does not apply them again. */
   readonly #reports = new Map<number, number>();
 
-  add(index: number, term: number, operations: readonly Operation[], response: PendingCommit): void {
-    this.#operations.set(index, { term, operations, response });
+  add(index: number, term: number, operations: readonly Operation[], commit: PendingCommit): void {
+    this.#operations.set(index, { term, operations, commit });
   }
 
   addReport(index: number, term: number): void {
@@ -65,14 +65,14 @@ export class Proposals {
     const waiting = this.#operations.get(index);
     if (waiting === undefined) return;
     this.#operations.delete(index);
-    if (waiting.term === term) waiting.response.applied(outcomes);
-    else waiting.response.failed(leadershipLost());
+    if (waiting.term === term) waiting.commit.applied(outcomes);
+    else waiting.commit.failed(leadershipLost());
   }
 
   /** A snapshot covers the entry, so it is committed but its outcome is unknown here. */
   replaced(index: number, term: number): void {
     this.isOwnReport(index, term);
-    this.#operations.get(index)?.response.failed(leadershipLost());
+    this.#operations.get(index)?.commit.failed(leadershipLost());
     this.#operations.delete(index);
   }
 
@@ -87,6 +87,6 @@ export class Proposals {
   abandon(error: NotCommitted): void {
     const waiting = [...this.#operations.values()];
     this.#operations.clear();
-    for (const { response } of waiting) response.failed(error);
+    for (const { commit } of waiting) commit.failed(error);
   }
 }

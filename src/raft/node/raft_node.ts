@@ -345,7 +345,7 @@ export class RaftNode {
   /** A leader or candidate applies entries at once; a follower batches them. */
   #apply(committed: readonly Entry[]): void {
     if (this.raft.role !== "follower") this.#applier!.push(committed);
-    else if (committed.length > 0) this.#applier!.gather(committed);
+    else if (committed.length > 0) this.#applier!.enqueue(committed);
   }
 
   #send(messages: readonly Outgoing[]): void {

@@ -136,7 +136,7 @@ export class Snapshotter {
    * Deletes the unverified data once this node has caught up, because whatever the state does not know then is not this
    * cluster's. Until that is done, every start verifies the store again.
    */
-  async endDoubt(): Promise<void> {
+  async dropUnverified(): Promise<void> {
     if (this.#isVerifying) return;
     this.#isVerifying = true;
     await this.#exclusively(async () => {
@@ -189,7 +189,7 @@ export class Snapshotter {
       if (this.#deps.stopped()) return;
       node.update((raft) => raft.snapshotTaken(mark, this.#trailingAfter()));
       // A state that this node built from the log contains no unverified channel.
-      if (directory.member.doubtful) void this.endDoubt();
+      if (directory.member.doubtful) void this.dropUnverified();
     } catch (error) {
       log.error(`Unable to take a snapshot: ${(error as Error).message}`);
       this.#retryAfter = Math.min(Math.max(RETRY_INTERVAL, 2 * this.#retryAfter), MAX_RETRY_INTERVAL);
@@ -266,7 +266,7 @@ export class Snapshotter {
   #recordDigest({ index }: SnapshotMark): void {
     const { digests, replica } = this.#deps;
     digests.clear();
-    digests.note(index, replica.digest);
+    digests.record(index, replica.digest);
   }
 
   #giveUp(): void {

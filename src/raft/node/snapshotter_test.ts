@@ -63,7 +63,7 @@ function node() {
     backfill: {
       interrupt: () => waiting.get("state 10")?.reject(new Abandoned("newer")),
     },
-    digests: { clear() {}, note() {} },
+    digests: { clear() {}, record() {} },
     clock: new VirtualClock(),
     random: new SeededRandom(1),
     log: silentLog,
@@ -117,7 +117,7 @@ Deno.test("verification does not end while the state is being replaced", async (
   void snapshotter.install("b", snapshotOf(50).mark);
   await settle();
   assert.equal(member.doubtful, true);
-  void snapshotter.endDoubt();
+  void snapshotter.dropUnverified();
   await settle();
   assert.ok(!events.includes("end of doubt"));
   waiting.get("state 50")!.resolve();
@@ -125,7 +125,7 @@ Deno.test("verification does not end while the state is being replaced", async (
   assert.equal(member.doubtful, false);
   assert.ok(!events.includes("end of doubt"));
   member.doubtful = true;
-  void snapshotter.endDoubt();
+  void snapshotter.dropUnverified();
   await settle();
   assert.deepEqual([events.slice(-2), member.doubtful], [["end of doubt", "release"], false]);
 });

@@ -31,7 +31,7 @@ export class StateDigests {
   }
 
   /** Records the digest at the applied index `index`. A digest of 0 is unknown. */
-  note(index: number, digest: number): void {
+  record(index: number, digest: number): void {
     this.#index = index;
     this.#digest = digest;
     if (index % ROUND_ENTRIES !== 0 || digest === 0) return;

@@ -19,7 +19,7 @@ class Holder {
   #requests = 0;
   readonly told: string[] = [];
   /** A corrupt message, which the peer does not return. */
-  damaged = 0;
+  corrupt = 0;
   isGone = false;
 
   constructor(from: number, to: number, readonly lost: readonly number[] = []) {
@@ -36,13 +36,13 @@ class Holder {
     const evicted = this.evicts.get(++this.#requests) ?? 0;
     while (this.held[0]! <= evicted) this.held.shift();
     const response = new BulkReply("ok");
-    if (request.what === "messages" && request.from === this.damaged) return Promise.resolve({ kind: "timeout" });
+    if (request.what === "messages" && request.from === this.corrupt) return Promise.resolve({ kind: "timeout" });
     if (request.what === "holding") {
       response.writer.number(this.held[0]!);
       response.writer.number(this.last);
     } else if (request.what === "messages") {
       // Three at a time.
-      const until = request.from < this.damaged ? this.damaged - 1 : request.to;
+      const until = request.from < this.corrupt ? this.corrupt - 1 : request.to;
       const found = this.held.filter((each) => each >= request.from && each <= until).slice(0, 3);
       const isLast = found.length === 0 || found.at(-1) === Math.min(request.to, this.last) && until === request.to;
       response.writer.number(isLast ? request.to + 1 : found.at(-1)! + 1);
@@ -108,7 +108,7 @@ Deno.test("messages that an up-to-date node has lost are skipped and reported", 
 
 Deno.test("messages that one node has lost or cannot read are fetched from another", async () => {
   const [a, b] = [new Holder(1, 12), new Holder(1, 12)];
-  [a.damaged, b.damaged] = [5, 9];
+  [a.corrupt, b.corrupt] = [5, 9];
   assert.equal(await a.fetch(3, 12, b), "3, 4, 5, 6, 7, 8, 9, 10, 11, 12");
   const [c, d] = [new Holder(1, 9, [5, 6]), new Holder(1, 9, [8])];
   assert.equal(await c.fetch(3, 9, d), "3, 4, 5, 6, 7, 8, 9");

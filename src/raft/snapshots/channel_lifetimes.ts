@@ -66,7 +66,7 @@ export class ChannelLifetimes {
       this.#to = wal.baseIndex;
     }
     if (this.#base !== wal.baseIndex) this.#forget(wal.baseIndex);
-    for (let index = this.#to + 1; index <= wal.lastIndex; index++) this.#note(wal, index);
+    for (let index = this.#to + 1; index <= wal.lastIndex; index++) this.#scanEntry(wal, index);
     this.#to = wal.lastIndex;
     this.#term = wal.term(this.#to);
   }
@@ -80,7 +80,7 @@ export class ChannelLifetimes {
     }
   }
 
-  #note(wal: Wal, index: number): void {
+  #scanEntry(wal: Wal, index: number): void {
     if (wal.kind(index) !== OPERATIONS || wal.bytesBetween(index, index) > MAX_DELETION_BYTES) return;
     const [entry] = wal.read(index, index + 1, 0);
     for (const operation of decodeOperations(entry!.payload)) {

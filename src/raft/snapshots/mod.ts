@@ -7,6 +7,6 @@ export { BulkClient } from "./bulk_client.ts";
 export { BulkService } from "./bulk_service.ts";
 export { ChannelLifetimes } from "./channel_lifetimes.ts";
 export { chooseSnapshot } from "./snapshot_choice.ts";
-export { recall, type WantedMessages } from "./peer_fetch.ts";
+export { fetchFromPeers, type WantedMessages } from "./peer_fetch.ts";
 export { SnapshotTransfer } from "./snapshot_transfer.ts";
 export { type Snapshot, Snapshots } from "./snapshots.ts";

@@ -14,7 +14,7 @@ export interface WantedMessages {
 }
 
 /** One node's reply. A `silent` node may still have the messages. */
-type BusReply =
+type PeerReply =
   | {
     readonly kind: "messages";
     readonly messages: readonly { readonly sequence: Sequence; readonly bytes: Uint8Array }[];
@@ -23,7 +23,7 @@ type BusReply =
   | { readonly kind: "silent" };
 
 /** Delivers the consecutive messages from the first one wanted that one chunk holds. */
-export async function recall(
+export async function fetchFromPeers(
   client: Pick<BulkClient, "ask" | "others">,
   wanted: WantedMessages,
   visit: MessageVisitor,
@@ -47,8 +47,8 @@ export async function recall(
 
 /** Returns the first reply that has messages, or `undefined` if none has. */
 function firstWith(
-  responses: readonly Promise<BusReply>[],
-): Promise<Extract<BusReply, { kind: "messages" }>["messages"] | undefined> {
+  responses: readonly Promise<PeerReply>[],
+): Promise<Extract<PeerReply, { kind: "messages" }>["messages"] | undefined> {
   return new Promise((resolve) => {
     let open = responses.length;
     if (open === 0) resolve(undefined);
@@ -65,7 +65,7 @@ async function askOne(
   client: Pick<BulkClient, "ask">,
   id: string,
   { channel, incarnation, from, to }: WantedMessages,
-): Promise<BusReply> {
+): Promise<PeerReply> {
   const [holding, piece] = await Promise.all([
     client.ask(id, { what: "holding", channel, incarnation }),
     client.ask(id, { what: "messages", channel, incarnation, from, to, max: PIECE_BYTES }),

@@ -12,16 +12,16 @@ import { type RaftDirectory, summarize } from "../disk/mod.ts";
  */
 export function repairStore(directory: RaftDirectory, replica: Replica): void {
   const { report } = directory;
-  const alone = isSoleVoter(directory);
+  const isSoleMember = isSoleVoter(directory);
   for (const { text, refusal, harmless, setAside } of replica.damages) {
-    const isLost = alone && !harmless && refusal === undefined;
+    const isLost = isSoleMember && !harmless && refusal === undefined;
     if (isLost) report.lost(text);
     else report.disagreed(text);
-    if (!alone || harmless) report.done(setAside());
+    if (!isSoleMember || harmless) report.done(setAside());
     else if (refusal === undefined) report.done("that is left as it is: no other node holds more");
     else throw new StartFailed(refusal.message, 1, { cause: refusal });
   }
-  directory.chooseSnapshot((state) => replica.lacks(state), alone);
+  directory.chooseSnapshot((state) => replica.lacks(state), isSoleMember);
 }
 
 /** Throws StartFailed with the store's text if it is corrupt. Called when no other node can supply the data. */

@@ -91,7 +91,7 @@ export class Alarms {
     const { failure, warnings } = replica.troubles;
     const lost = membershipWatch.lostState;
     // The leader compares all members' clocks with its own and announces the differences.
-    const apart = leader === "" || leader === nodeId ? clocks.apartFrom(nodeId) : [];
+    const skews = leader === "" || leader === nodeId ? clocks.skewsFrom(nodeId) : [];
     return {
       alarms: [
         ...(leader === "" ? ["no leader"] : []),
@@ -99,7 +99,7 @@ export class Alarms {
         ...evenVotersWarning(membership.membership),
         ...divergence.different.map((id) => `the state of node ${JSON.stringify(id)} differs from the leader's`),
         ...peers.flatMap(peerAlarms),
-        ...apart,
+        ...skews,
         ...(node.raft.distrustsLog
           ? [`node ${JSON.stringify(nodeId)} does not vote: its log may lack what it acknowledged`]
           : []),

@@ -14,7 +14,7 @@ const READING_LIFETIME: Millis = 5000;
 /** A smaller change of a wall clock against the monotonic clock is not logged. */
 const MIN_JUMP: Millis = 10_000;
 /** A clock that jumped is distrusted for this long, because several may be set at once, some of them wrongly. */
-const DOUBT: Millis = 60_000;
+const DISTRUST_AFTER_JUMP: Millis = 60_000;
 
 /** A wall clock relative to this node's monotonic clock. */
 interface Reading {
@@ -62,20 +62,22 @@ export class Clocks {
     const now = this.#clock.now();
     const agreeing = voters.filter((id) => {
       const reading = id === self ? this.#own : this.#others.get(id);
-      if (reading === undefined || now - reading.at >= READING_LIFETIME || now - reading.jumpedAt < DOUBT) return false;
+      if (
+        reading === undefined || now - reading.at >= READING_LIFETIME || now - reading.jumpedAt < DISTRUST_AFTER_JUMP
+      ) return false;
       return Math.abs(reading.base - this.#own.base) <= MAX_DIFFERENCE;
     });
     return agreeing.length >= quorumOf(voters.length);
   }
 
   /** Describes the members whose clocks disagree with that of this node, `self`. */
-  apartFrom(self: NodeId): string[] {
+  skewsFrom(self: NodeId): string[] {
     const now = this.#clock.now();
     return [...this.#others].flatMap(([id, { base, at }]) => {
-      const apart = Math.abs(base - this.#own.base);
-      if (apart <= MAX_DIFFERENCE || now - at >= READING_LIFETIME) return [];
+      const skew = Math.abs(base - this.#own.base);
+      if (skew <= MAX_DIFFERENCE || now - at >= READING_LIFETIME) return [];
       const [a, b] = [id, self].sort().map((each) => JSON.stringify(each));
-      return [`the clocks of nodes ${a} and ${b} are ${Math.round(apart / 1000)} s apart: set them right`];
+      return [`the clocks of nodes ${a} and ${b} are ${Math.round(skew / 1000)} s apart: set them right`];
     });
   }
 

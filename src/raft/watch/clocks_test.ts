@@ -96,8 +96,8 @@ Deno.test("disagreeing clocks are reported while their members respond", async (
   const wall = Number(clock.wall() / 1_000_000n);
   clocks.heard("b", wall - 600_000);
   clocks.heard("c", wall + 59_000);
-  assert.deepEqual(clocks.apartFrom("a"), ['the clocks of nodes "a" and "b" are 600 s apart: set them right']);
-  assert.deepEqual(clocks.apartFrom("d"), ['the clocks of nodes "b" and "d" are 600 s apart: set them right']);
+  assert.deepEqual(clocks.skewsFrom("a"), ['the clocks of nodes "a" and "b" are 600 s apart: set them right']);
+  assert.deepEqual(clocks.skewsFrom("d"), ['the clocks of nodes "b" and "d" are 600 s apart: set them right']);
   await clock.advance(5_000);
-  assert.deepEqual(clocks.apartFrom("a"), []);
+  assert.deepEqual(clocks.skewsFrom("a"), []);
 });

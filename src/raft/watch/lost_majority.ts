@@ -18,8 +18,8 @@ export function lostState(everybody: readonly Presence[]): LostState | undefined
   const [best] = left;
   if (best === undefined || left.some((one) => one.identity !== best.identity)) return undefined;
   const voters = listedIds(best.voters);
-  const answering = new Set(everybody.map((one) => one.nodeId));
-  const silent = voters.filter((voter) => !answering.has(voter));
+  const responding = new Set(everybody.map((one) => one.nodeId));
+  const silent = voters.filter((voter) => !responding.has(voter));
   const empty = everybody.filter((one) => one.identity === "");
   const replaced = empty.filter((one) => isReplaced(one, best)).map((one) => one.nodeId);
   // Replaced containers may have new names.
@@ -50,8 +50,8 @@ function isReplaced({ nodeId, incarnation }: Presence, knowing: Presence): boole
 }
 
 function losses(names: readonly string[]): string[] {
-  const alone = names.length === 1;
-  return [`${listed(names)} ${alone ? "answers, but came with an empty disk" : "answer, but came with empty disks"}`];
+  const isOne = names.length === 1;
+  return [`${listed(names)} ${isOne ? "answers, but came with an empty disk" : "answer, but came with empty disks"}`];
 }
 
 function remains(left: readonly Presence[]): string[] {

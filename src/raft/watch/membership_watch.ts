@@ -23,7 +23,7 @@ export interface MembershipWatchDependencies {
   readonly boot: string;
   isMember(): boolean;
   /** Ends the verification of the store's messages. */
-  endDoubt(): Promise<void>;
+  dropUnverified(): Promise<void>;
   stopped(): boolean;
   die(reason: string): void;
 }
@@ -76,13 +76,13 @@ export class MembershipWatch {
     if (this.#mustJoin()) void this.#join();
     if (node.raft.distrustsLog) await this.#logComparison.run();
     const leaderless = node.raft.leader === "";
-    const isSettled = !first && !leaderless && this.#hasPlace();
-    const looksAround = !isSettled || node.raft.role === "leader";
-    const found = looksAround ? await this.#survey(isSettled) : NOBODY;
+    const isEstablished = !first && !leaderless && this.#hasPlace();
+    const looksAround = !isEstablished || node.raft.role === "leader";
+    const found = looksAround ? await this.#survey(isEstablished) : NOBODY;
     if (stopped()) return;
     if (looksAround) this.#checkPlace(found);
     this.#recordLoss(found);
-    if (directory.member.doubtful && this.#hasCaughtUp()) void this.#deps.endDoubt();
+    if (directory.member.doubtful && this.#hasCaughtUp()) void this.#deps.dropUnverified();
     this.#growReserve();
     this.#warnWithoutLeader();
     this.#logComparison.endWaiting();
@@ -90,8 +90,8 @@ export class MembershipWatch {
   }
 
   /** A stable leader asks only once, because a node that misses the request receives the next round's. */
-  #survey(isSettled: boolean): Promise<Map<string, Presence>> {
-    return this.#deps.discovery.survey(SURVEY_DURATION, undefined, isSettled ? SURVEY_DURATION : undefined);
+  #survey(isEstablished: boolean): Promise<Map<string, Presence>> {
+    return this.#deps.discovery.survey(SURVEY_DURATION, undefined, isEstablished ? SURVEY_DURATION : undefined);
   }
 
   /** The reserve grows while the disk is idle, so that its writes do not delay publishers. */

@@ -91,9 +91,9 @@ Deno.test("a cluster with a secret accepts only nodes that know it", async () =>
   const silent = cluster.add("f");
   await cluster.clock.advance(15_000);
   assert.equal(knows.replica.applied.length, 1);
-  for (const stranger of [guesses, silent]) {
-    assert.equal(stranger.replica.applied.length, 0);
-    assert.ok(stranger.lines.some((line) => line.includes("no leader has answered")), stranger.lines.join("\n"));
+  for (const outsider of [guesses, silent]) {
+    assert.equal(outsider.replica.applied.length, 0);
+    assert.ok(outsider.lines.some((line) => line.includes("no leader has answered")), outsider.lines.join("\n"));
   }
   assert.deepEqual(leader.journal.status().members.map(({ id }) => id), ["a", "b", "c", "d"]);
   assert.equal(leader.lines.filter((line) => line.includes("not signed with this cluster's secret")).length, 1);

@@ -12,7 +12,7 @@ import {
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { subscriptionCopy } from "./backups.ts";
 import { findChannel } from "./channels.ts";
-import { commit, settle } from "../requests/mod.ts";
+import { commit, commitBarrier } from "../requests/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { placeDurable } from "./restorations.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
@@ -43,7 +43,7 @@ async function move(deps: AdminDependencies, request: AdminRequest): Promise<Res
     if (tries === TRIES) return refusal;
     const outcomes = await commit(deps, removalToJetStream(state, members, consumer, newInbox(deps)));
     // Wait for subscribe requests that were admitted earlier but are committed after the move.
-    await settle(deps, channel);
+    await commitBarrier(deps, channel);
     refusal = outcomes.find(isRefusal) ?? BUSY;
   }
 }

@@ -29,7 +29,7 @@ import { type Channel, copyMark, durableRestoration } from "../../streaming/mod.
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
-import { commit, settle } from "../requests/mod.ts";
+import { commit, commitBarrier } from "../requests/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
@@ -267,5 +267,5 @@ export async function placeDurable(
   machine.restorePending(subscription, lastSent, pending);
   outbound.perform(machine.takeEffects());
   // This entry follows the delivery report, so the followers have the report once it commits.
-  return await settle(deps, channel) ? { kind: "done" } : { kind: "gone" };
+  return await commitBarrier(deps, channel) ? { kind: "done" } : { kind: "gone" };
 }

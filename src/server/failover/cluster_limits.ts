@@ -41,9 +41,9 @@ export class ClusterLimits {
   compare(): void {
     const { log, machine, configured } = this.#deps;
     const inForce = machine.state.limits;
-    const stands = inForce === this.#inForceBefore;
+    const isStable = inForce === this.#inForceBefore;
     this.#inForceBefore = inForce;
-    if (!stands || inForce === this.#compared) return;
+    if (!isStable || inForce === this.#compared) return;
     this.#compared = inForce;
     if (isSame(inForce, configured)) return;
     log.warn(

@@ -89,7 +89,7 @@ export class FailoverBuffers {
   readonly keepPublish = (message: Inbound, stream: TakeLate): void => this.#publishes.keep(message, stream);
 
   /** While `skipsPublishes`, this follower does not buffer publishes; the preferred successor does. */
-  spare(skipsPublishes: boolean): void {
+  skipPublishes(skipsPublishes: boolean): void {
     this.#decisions.receivesPublishes = !skipsPublishes;
     if (!skipsPublishes) this.#publishing ??= this.#subscribeToPublishes();
     else {
@@ -135,11 +135,11 @@ export class FailoverBuffers {
     this.#handlers.publisher.expectAgain(undefined);
   }
 
-  /** The role or the leader has changed. Unless `attentive`, requests are only buffered and may be read late. */
-  attend(attentive: boolean): void {
+  /** The role or the leader has changed. Unless `mayLead`, requests are only buffered and may be read late. */
+  setMayLead(mayLead: boolean): void {
     this.#machine.keepPublishes(this.#clock.now());
-    this.#hasFollowed ||= !attentive;
-    this.#bus.relax?.(!attentive);
+    this.#hasFollowed ||= !mayLead;
+    this.#bus.relax?.(!mayLead);
   }
 
   /** A snapshot has replaced the state. The entries that it covers may have decided buffered requests. */

@@ -72,9 +72,9 @@ Deno.test("the leader executes requests at once, and a follower buffers them unt
 Deno.test("a follower that skips publishes still buffers other requests, and resumes buffering publishes later", async () => {
   const fixture = new Fixture();
   await fixture.ask("one");
-  fixture.buffers.spare(true);
+  fixture.buffers.skipPublishes(true);
   await fixture.ask("two");
-  fixture.buffers.spare(false);
+  fixture.buffers.skipPublishes(false);
   await fixture.ask("three");
   fixture.buffers.lead();
   assert.deepEqual(fixture.told(), ["late publish three", "close one", "close two", "close three"]);

@@ -89,7 +89,7 @@ Deno.test("an executed request only gets its reply again, and a second identical
   const fixture = new Fixture();
   await fixture.ask("close", "a");
   await fixture.ask("close", "a");
-  fixture.recent.note({ kind: "disconnect", clientId: "a" }, fixture.clock.now());
+  fixture.recent.record({ kind: "disconnect", clientId: "a" }, fixture.clock.now());
   assert.deepEqual(fixture.release(), ["closed before a", "close a"]);
 });
 
@@ -101,7 +101,7 @@ Deno.test("a request from before its client reconnected is not executed", async 
   await fixture.ask("discover", "a");
   await fixture.ask("sub", "a");
   await fixture.ask("close", "b");
-  fixture.recent.note({
+  fixture.recent.record({
     ...{ kind: "connect", clientId: "a", heartbeatInbox: "", connId, protocol: 1 },
     ...{ pingInterval: 5, pingMaxOut: 3, replace: true },
   }, fixture.clock.now());
@@ -112,7 +112,7 @@ Deno.test("a close that was executed without a reply gets one", async () => {
   const fixture = new Fixture();
   fixture.connections.set("a", {});
   await fixture.ask("close", "a");
-  fixture.recent.note({ kind: "disconnect", clientId: "a" }, fixture.clock.now());
+  fixture.recent.record({ kind: "disconnect", clientId: "a" }, fixture.clock.now());
   fixture.connections.delete("a");
   assert.deepEqual(fixture.release(), ["closed before a"]);
 });
@@ -133,7 +133,7 @@ Deno.test("a request that precedes an executed request of the same client stays 
   await fixture.ask("sub", "b");
   await fixture.ask("unsub", "a");
   await fixture.ask("close", "a");
-  fixture.recent.note(
+  fixture.recent.record(
     { kind: "unsubscribe", clientId: "a", channel: "", inbox: "", remove: false },
     fixture.clock.now(),
   );
@@ -145,7 +145,7 @@ Deno.test("a repeated connect request is executed once", async () => {
   const connId = new Uint8Array(0);
   for (let i = 0; i < 3; i++) await fixture.ask("discover", "a");
   for (let i = 0; i < 2; i++) await fixture.ask("discover", "b");
-  fixture.recent.note({
+  fixture.recent.record({
     ...{ kind: "connect", clientId: "b", heartbeatInbox: "", connId, protocol: 1 },
     ...{ pingInterval: 5, pingMaxOut: 3, replace: false },
   }, fixture.clock.now());

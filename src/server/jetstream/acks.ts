@@ -5,7 +5,7 @@ import type { Inbound } from "../../ports/message_bus.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Consumer } from "../../streaming/mod.ts";
-import { ByteTable, type CommitDependencies, replyTo, settle } from "../requests/mod.ts";
+import { ByteTable, commitBarrier, type CommitDependencies, replyTo } from "../requests/mod.ts";
 import { type Ack, readAck } from "./ack_payload.ts";
 import { AckSampler } from "./ack_sampler.ts";
 import { AckSubjectReader } from "./ack_subject.ts";
@@ -176,7 +176,7 @@ export class Acks {
 
   async #confirmOn(channel: Channel, replies: readonly Uint8Array[]): Promise<void> {
     try {
-      if (!await settle(this.#deps, channel)) return;
+      if (!await commitBarrier(this.#deps, channel)) return;
     } catch (error) {
       // A client that gets no reply repeats its ack.
       if (error instanceof NotCommitted) return;

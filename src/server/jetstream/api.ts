@@ -110,7 +110,7 @@ export interface ApiDependencies {
   readonly nuid: Nuid;
   readonly clustered: boolean;
   /** Commits the deletions that acks have made due. */
-  readonly settle: () => Promise<void>;
+  readonly removeAcknowledged: () => Promise<void>;
 }
 
 /** A refusal in both of its forms: JSON, and the status for operations that reply with messages. */
@@ -247,7 +247,7 @@ export class Api {
 
   /** `deposed` is called if the request is left to the next leader. */
   async #handle(operation: ApiOperation, request: ApiRequest, deposed?: () => void): Promise<void> {
-    const { publisher, journal, settle, clustered } = this.#deps;
+    const { publisher, journal, removeAcknowledged, clustered } = this.#deps;
     if (this.#held.takeReplied(operation, request)) return;
     if (this.#inFlight >= IN_FLIGHT_MAX) {
       this.total++;
@@ -259,7 +259,7 @@ export class Api {
       // A client that publishes and then sends a request finds its message stored. Pulls and direct gets do not wait
       // for publishes in flight, which would add a commit to their latency under load.
       await (operation.replyType === "" ? publisher.flush() : publisher.drain());
-      await settle();
+      await removeAcknowledged();
       // The lease is not enough: a new leader acknowledges writes while its predecessor's lease may still run. If a quorum
       // does not confirm this leader, the request is left to the next one.
       if (operation.lasting === undefined && journal.confirm !== undefined && !await journal.confirm()) {

@@ -11,7 +11,7 @@ import type { StreamDependencies } from "./streams.ts";
 /** The most messages that one operation deletes. */
 const AT_ONCE = 100_000;
 
-interface Settled {
+interface Candidates {
   /** Messages that a consumer has acknowledged, or is no longer interested in. */
   readonly done: Set<Sequence>;
   /** Every message of the stream must be checked. */
@@ -23,7 +23,7 @@ interface Settled {
 export class AckedMessageRemover {
   readonly #deps: StreamDependencies;
   readonly #round: AtTurnEnd;
-  #settled = new Map<Channel, Settled>();
+  #candidates = new Map<Channel, Candidates>();
   #inFlight: Promise<void> | undefined;
 
   constructor(deps: StreamDependencies) {
@@ -37,28 +37,28 @@ export class AckedMessageRemover {
   }
 
   /** The message reached `max_deliver`. It stays, although its consumer has passed it. */
-  spare(channel: Channel, sequence: Sequence): void {
+  markExhausted(channel: Channel, sequence: Sequence): void {
     this.#of(channel)?.exhausted.add(sequence);
   }
 
   /** Any message may have become removable: a consumer was deleted, or this server became leader. */
   lookAtAll(channel: Channel): void {
-    const settled = this.#of(channel);
-    if (settled !== undefined) settled.checksAll = true;
+    const candidates = this.#of(channel);
+    if (candidates !== undefined) candidates.checksAll = true;
   }
 
   close(): void {
-    this.#settled.clear();
+    this.#candidates.clear();
     this.#round.cancel();
   }
 
   /** Resolves when all deletions collected so far are committed. */
   async flush(): Promise<void> {
     while (this.#inFlight !== undefined) await this.#inFlight;
-    if (this.#settled.size === 0) return;
-    const settled = this.#settled;
-    this.#settled = new Map();
-    this.#inFlight = this.#commit([...settled].flatMap(([channel, each]) => this.#operationsOf(channel, each)));
+    if (this.#candidates.size === 0) return;
+    const candidates = this.#candidates;
+    this.#candidates = new Map();
+    this.#inFlight = this.#commit([...candidates].flatMap(([channel, each]) => this.#operationsOf(channel, each)));
     await this.#inFlight;
     this.#inFlight = undefined;
   }
@@ -71,14 +71,14 @@ export class AckedMessageRemover {
     });
   }
 
-  #operationsOf(channel: Channel, settled: Settled): Operation[] {
+  #operationsOf(channel: Channel, candidates: Candidates): Operation[] {
     // A message that was acknowledged meanwhile, or that a dead letter has replaced, need not stay.
-    const exhausted = [...settled.exhausted].filter((sequence) =>
+    const exhausted = [...candidates.exhausted].filter((sequence) =>
       channel.consumers.values().some(({ dispatch }) => dispatch.exhausted.get(sequence) === "exhausted")
     );
     const { name, incarnation, stream } = channel;
     if (this.#deps.machine.state.channels.get(name) !== channel || !stream!.index!.isComplete) return [];
-    const gone = removable(channel, settled);
+    const gone = removable(channel, candidates);
     const operations: Operation[] = [];
     const base = { kind: "settle messages", channel: name, incarnation } as const;
     if (exhausted.length > 0) {
@@ -94,19 +94,19 @@ export class AckedMessageRemover {
     return { kind: "settle messages", channel: name, incarnation, removed: runsOf(sequences), exhausted: [] };
   }
 
-  #of(channel: Channel): Settled | undefined {
+  #of(channel: Channel): Candidates | undefined {
     if (!removesAcked(channel)) return undefined;
-    let settled = this.#settled.get(channel);
-    if (settled === undefined) {
-      this.#settled.set(channel, settled = { done: new Set(), checksAll: false, exhausted: new Set() });
+    let candidates = this.#candidates.get(channel);
+    if (candidates === undefined) {
+      this.#candidates.set(channel, candidates = { done: new Set(), checksAll: false, exhausted: new Set() });
     }
     this.#round.schedule();
-    return settled;
+    return candidates;
   }
 }
 
 /** Returns the messages to delete, ascending. */
-function removable(channel: Channel, { done, checksAll }: Settled): Sequence[] {
+function removable(channel: Channel, { done, checksAll }: Candidates): Sequence[] {
   const { config, index } = channel.stream!;
   if (config.retention !== "workqueue") return findRemovable(channel, checksAll ? undefined : done);
   // In a work queue an ack is final, even if the message once reached `max_deliver` or the consumer's filter has changed.

@@ -62,7 +62,7 @@ export class AccountJetStream {
   readonly #publishes: StreamPublishes;
   readonly #mirrors: Mirrors;
   readonly #acks: Acks;
-  readonly #settled: AckedMessageRemover;
+  readonly #ackedRemover: AckedMessageRemover;
   readonly #times: MessageExpirer;
   readonly #scheduler: Scheduler;
   readonly #backups: StreamBackups;
@@ -93,12 +93,16 @@ export class AccountJetStream {
     this.#common = common;
     this.loader = new StreamLoader(common);
     this.#backups = new StreamBackups(common, this.loader);
-    this.#settled = new AckedMessageRemover(common);
+    this.#ackedRemover = new AckedMessageRemover(common);
     this.#times = new MessageExpirer(common);
     this.#scheduler = new Scheduler(common);
-    this.#api = new Api({ ...deps, account: deps.machine.state.account, settle: () => this.#settled.flush() }, {
+    this.#api = new Api({
+      ...deps,
+      account: deps.machine.state.account,
+      removeAcknowledged: () => this.#ackedRemover.flush(),
+    }, {
       ...accountOperations(common, () => this.#api),
-      ...streamOperations({ ...common, removeAcknowledged: () => this.#settled.flush() }),
+      ...streamOperations({ ...common, removeAcknowledged: () => this.#ackedRemover.flush() }),
       ...this.#backups.operations,
       ...messageOperations(common),
       ...consumerOperations(common),
@@ -119,7 +123,7 @@ export class AccountJetStream {
 
   /** Commits the deletions that acks have made due. */
   removeAcknowledged(): Promise<void> {
-    return this.#settled.flush();
+    return this.#ackedRemover.flush();
   }
 
   /** Handles an API request that arrived before this service had subscribed. */
@@ -147,7 +151,7 @@ export class AccountJetStream {
   }
 
   /** While `true`, this follower does not buffer publishes to streams; the preferred successor does. */
-  spare(skipsPublishes: boolean): void {
+  skipPublishes(skipsPublishes: boolean): void {
     this.#publishes.spare(skipsPublishes);
   }
 
@@ -167,7 +171,7 @@ export class AccountJetStream {
     this.#api.open();
     this.#mirrors.lead();
     this.#scheduler.lead();
-    for (const channel of this.#deps.machine.state.streams.values()) this.#settled.lookAtAll(channel);
+    for (const channel of this.#deps.machine.state.streams.values()) this.#ackedRemover.lookAtAll(channel);
     void this.#times.watch();
   }
 
@@ -199,7 +203,7 @@ export class AccountJetStream {
     this.#backups.abortAll();
     this.#mirrors.follow();
     this.#scheduler.follow();
-    this.#settled.close();
+    this.#ackedRemover.close();
   }
 
   /** Must be called before the store is closed. */
@@ -243,7 +247,7 @@ export class AccountJetStream {
         return this.#services.changed(effect.consumer);
       case "consumer deleted":
         this.#acks.consumersChanged();
-        this.#settled.lookAtAll(effect.consumer.sub.channel);
+        this.#ackedRemover.lookAtAll(effect.consumer.sub.channel);
         return this.#services.end(effect.consumer);
       case "dispatch":
         return this.#services.dispatch(effect.consumer);
@@ -251,9 +255,9 @@ export class AccountJetStream {
         this.#services.terminated(effect.consumer);
         return this.#advisories.message("ended", effect.consumer, { ...effect, reason: REMOVED_BY_LIMITS });
       case "done with":
-        return this.#settled.done(effect.channel, effect.sequence);
+        return this.#ackedRemover.done(effect.channel, effect.sequence);
       case "exhausted":
-        this.#settled.spare(effect.consumer.sub.channel, effect.sequence);
+        this.#ackedRemover.markExhausted(effect.consumer.sub.channel, effect.sequence);
         return this.#advisories.message("exhausted", effect.consumer, effect);
     }
   }
@@ -282,7 +286,7 @@ export class AccountJetStream {
   #retentionChanged(name: string): void {
     const channel = this.#deps.machine.state.channels.get(name);
     if (this.#deps.outbound.leading && channel?.stream?.config.retention === "interest") {
-      this.#settled.lookAtAll(channel);
+      this.#ackedRemover.lookAtAll(channel);
     }
   }
 

@@ -3,7 +3,7 @@ import { sleep } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Consumer } from "../../streaming/mod.ts";
-import { type CommitDependencies, settle } from "../requests/mod.ts";
+import { commitBarrier, type CommitDependencies } from "../requests/mod.ts";
 
 /** The wait before a failed commit is repeated. */
 const RETRY: Millis = 250;
@@ -31,7 +31,7 @@ export class KeyCommits {
     const batch = keys.beginCommit();
     this.#isInFlight = true;
     try {
-      if (await settle(this.#deps, this.#consumer.sub.channel)) keys.endCommit(batch);
+      if (await commitBarrier(this.#deps, this.#consumer.sub.channel)) keys.endCommit(batch);
     } catch (error) {
       if (!(error instanceof NotCommitted)) throw error;
       await sleep(this.#deps.clock, RETRY);

@@ -101,9 +101,9 @@ export class JetStream {
   }
 
   /** While `true`, this follower does not buffer publishes to streams; the preferred successor does. */
-  spare(skipsPublishes: boolean): void {
+  skipPublishes(skipsPublishes: boolean): void {
     this.#skipsPublishes = skipsPublishes;
-    for (const service of this.#services.values()) service.spare(skipsPublishes);
+    for (const service of this.#services.values()) service.skipPublishes(skipsPublishes);
   }
 
   /** Called when this server becomes leader. */
@@ -264,7 +264,7 @@ export class JetStream {
     if (own !== undefined) this.#tenancies.set(account, { ...own, received: 0, usedAt: clock.now() });
     Object.assign(service.api, this.#counters.get(account));
     this.#counters.delete(account);
-    if (this.#skipsPublishes) service.spare(true);
+    if (this.#skipsPublishes) service.skipPublishes(true);
     if (this.#isListening) service.listen();
     if (this.#isLeading) service.lead();
     this.#takeIdle(account);

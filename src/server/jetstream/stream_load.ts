@@ -140,7 +140,7 @@ export class StreamLoad {
   }
 
   /** Resolves when no commit of this load is in flight. */
-  async settled(): Promise<void> {
+  async drain(): Promise<void> {
     await this.#inFlight?.catch(() => {});
   }
 

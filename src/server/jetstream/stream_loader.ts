@@ -103,7 +103,7 @@ export class StreamLoader {
       if (error instanceof LoadRefused) return error.refusal;
       throw error;
     } finally {
-      await load.settled();
+      await load.drain();
       this.#active.delete(name);
       await this.deleteAbandoned();
     }

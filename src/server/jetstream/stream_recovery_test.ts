@@ -7,8 +7,15 @@ import { rebuildStreams } from "./stream_recovery.ts";
 Deno.test("an unreadable stream does not keep the others from being rebuilt", async () => {
   const stored = ["a", "b"].map((name) => {
     const config = readStreamConfig({ name, subjects: [`${name}.>`] }, { replicas: 1 });
-    const notes = new Map([["stream", JSON.stringify({ config, created: "0", apart: true })]]);
-    return { name: `$JS.${name}`, last: 3, lastTimestamp: 1n, subscriptions: [], highestSubscriptionId: 0, notes };
+    const metadata = new Map([["stream", JSON.stringify({ config, created: "0", apart: true })]]);
+    return {
+      name: `$JS.${name}`,
+      last: 3,
+      lastTimestamp: 1n,
+      subscriptions: [],
+      highestSubscriptionId: 0,
+      notes: metadata,
+    };
   });
   const settings = { heartbeatInterval: 1_000, heartbeatTimeout: 100, heartbeatFailCount: 3 };
   const machine = new Machine(settings, recoverState([], stored).state);

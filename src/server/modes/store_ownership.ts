@@ -50,9 +50,9 @@ export class StoreOwnership {
           "let the directory (-dir) of all servers of a group be the same shared one",
       );
     }
-    const note = { store: last?.store ?? nuid.next(), epoch: (last?.epoch ?? 0) + 1, group, server: serverId };
-    this.#own = `${JSON.stringify(note)}\n`;
-    this.#identity = note.store;
+    const owner = { store: last?.store ?? nuid.next(), epoch: (last?.epoch ?? 0) + 1, group, server: serverId };
+    this.#own = `${JSON.stringify(owner)}\n`;
+    this.#identity = owner.store;
     store.writeOwner(this.#own);
   }
 

@@ -22,7 +22,7 @@ export async function finishCopies(recovered: RecoveredState): Promise<Recovered
       const [sequence = "", ...target] = text.split(" ");
       if (await isStored(channels.get(target.join(" "))?.store, Number(sequence), original)) done.push(original);
     }
-    channels.set(name, await settle(channel, done, announced.map(([key]) => key)));
+    channels.set(name, await resolveCopies(channel, done, announced.map(([key]) => key)));
   }
   return { ...recovered, channels };
 }
@@ -47,12 +47,12 @@ async function isStored(target: ChannelStore | undefined, at: Sequence, original
   return isCopy;
 }
 
-async function settle(
+async function resolveCopies(
   channel: RecoveredChannel,
   done: readonly Original[],
   keys: readonly string[],
 ): Promise<RecoveredChannel> {
-  const { store: { messages, subscriptions: log, notes } } = channel;
+  const { store: { messages, subscriptions: log, notes: metadata } } = channel;
   const subscriptions = channel.subscriptions.map((each): RecoveredSubscription => {
     const isDone = (sequence: Sequence) =>
       done.some((original) => original.sequence === sequence && concerns(original, each, channel.subscriptions));
@@ -62,8 +62,8 @@ async function settle(
   for (const { subscriptionId, sequence } of done) if (subscriptionId === 0) messages.evictBefore(sequence + 1, true);
   // The intent records are deleted last.
   await log.flush();
-  for (const key of keys) notes?.delete(key);
-  await notes?.flush();
+  for (const key of keys) metadata?.delete(key);
+  await metadata?.flush();
   return { ...channel, subscriptions };
 }
 

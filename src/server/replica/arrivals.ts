@@ -19,7 +19,7 @@ export class Arrivals {
   readonly #marks = new WeakMap<ChannelStore, Mark[]>();
 
   /** Records that messages are about to be appended after `last`. */
-  note(channel: ChannelStore, last: Sequence, maxAge: Nanos, now: Millis): void {
+  record(channel: ChannelStore, last: Sequence, maxAge: Nanos, now: Millis): void {
     const age = millisFromNanos(maxAge);
     let marks = this.#marks.get(channel);
     if (marks === undefined) this.#marks.set(channel, marks = []);

@@ -20,9 +20,9 @@ import { Malformed } from "../../protocol/varint.ts";
 
 /** STAN channels are left alone, because the Go server must be able to read their files. */
 export function withCompression(store: ChannelStore): ChannelStore {
-  const { name, messages, subscriptions, notes } = store;
+  const { name, messages, subscriptions, notes: metadata } = store;
   if (!name.startsWith(STREAM_CHANNEL_PREFIX)) return store;
-  return { name, messages: new CompressedLog(name, messages), subscriptions, ...(notes && { notes }) };
+  return { name, messages: new CompressedLog(name, messages), subscriptions, ...(metadata && { notes: metadata }) };
 }
 
 /** As {@link withCompression}, for every recovered channel. */

@@ -145,10 +145,10 @@ Deno.test("decompressing damaged bytes throws nothing but Malformed", () => {
   const compressed = compressFields(fields, 0, fields.length)!;
   let refused = 0;
   for (let round = 0; round < rounds(500, 20_000); round++) {
-    const damaged = compressed.slice(0, compressed.length - random.below(3));
-    damaged[random.between(7, damaged.length - 1)] = random.below(256);
+    const corrupt = compressed.slice(0, compressed.length - random.below(3));
+    corrupt[random.between(7, corrupt.length - 1)] = random.below(256);
     try {
-      decompressMessage(damaged, 0, damaged.length);
+      decompressMessage(corrupt, 0, corrupt.length);
     } catch (error) {
       assert.ok(error instanceof Malformed, String(error));
       refused++;

@@ -59,7 +59,7 @@ class Fixture {
   /** Stores a message and records its arrival. */
   publish(channel: Channel): void {
     const store = this.#stores.get(channel.name)!;
-    this.arrivals.note(store as never, channel.times.length, channel.limits.maxAge, this.clock.now());
+    this.arrivals.record(store as never, channel.times.length, channel.limits.maxAge, this.clock.now());
     channel.times.push(this.clock.wall());
   }
 

@@ -5,13 +5,13 @@ import { UNLIMITED } from "../../protocol/limits.ts";
 import { decodeSnapshot } from "../../streaming/mod.ts";
 import { inheritedSnapshot } from "./inherited_snapshot.ts";
 
-/** Ten messages of 60 bytes; `damaged` cannot be read. */
-function storeWith(damaged: number): ReadonlyMap<string, ChannelStore> {
+/** Ten messages of 60 bytes; `corrupt` cannot be read. */
+function storeWith(corrupt: number): ReadonlyMap<string, ChannelStore> {
   const messages = {
     ...{ first: 1, last: 10, count: 10, bytes: 1_000, lastTimestamp: 1n },
     read(from: number, to: number, _maxBytes: number, visit: MessageVisitor) {
       for (let sequence = from; sequence <= to; sequence++) {
-        if (sequence === damaged) throw new MessagesUnreadable(damaged, damaged, "damaged");
+        if (sequence === corrupt) throw new MessagesUnreadable(corrupt, corrupt, "damaged");
         if (!visit(sequence, new Uint8Array(60), 0, 60)) return sequence;
       }
       return to + 1;
@@ -32,9 +32,9 @@ Deno.test("a channel begins within its limits, and a corrupt message does not pr
     highestSubscriptionId: 0,
     subscriptions: [],
   };
-  const firstWith = (damaged: number) => {
+  const firstWith = (corrupt: number) => {
     const state = { clients: [], channels: [channel] };
-    return decodeSnapshot(inheritedSnapshot(state, storeWith(damaged), limits)).channels[0]!.first;
+    return decodeSnapshot(inheritedSnapshot(state, storeWith(corrupt), limits)).channels[0]!.first;
   };
   assert.equal(firstWith(0), 6);
   assert.equal(firstWith(3), 2);

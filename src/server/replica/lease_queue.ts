@@ -39,8 +39,8 @@ export class LeaseQueue {
   }
 
   /** As {@link run}, for a reply to a client. It is dropped if it would be too late or if too many are queued. */
-  reply(response: () => void): void {
-    this.#run(response, this.#clock.now() + REPLY_TIMEOUT);
+  reply(send: () => void): void {
+    this.#run(send, this.#clock.now() + REPLY_TIMEOUT);
   }
 
   /** Drops the queue, because this server no longer leads. */

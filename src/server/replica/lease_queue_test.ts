@@ -10,7 +10,7 @@ function setUp(leading: boolean, holdsLease: boolean) {
   return {
     ...{ leadership, clock, queue, said },
     say: (text: string) => queue.run(() => void said.push(text)),
-    answer: (text: string) => queue.reply(() => void said.push(text)),
+    reply: (text: string) => queue.reply(() => void said.push(text)),
   };
 }
 
@@ -52,11 +52,11 @@ Deno.test("a loss of leadership drops the queued actions, even if the server lea
 });
 
 Deno.test("an expired reply is dropped, while other actions run however late", async () => {
-  const { leadership, clock, said, say, answer } = setUp(true, false);
-  answer("old");
+  const { leadership, clock, said, say, reply } = setUp(true, false);
+  reply("old");
   say("always");
   await clock.advance(1_990);
-  answer("young");
+  reply("young");
   await clock.advance(100);
   leadership.holdsLease = true;
   await clock.advance(30);
@@ -64,8 +64,8 @@ Deno.test("an expired reply is dropped, while other actions run however late", a
 });
 
 Deno.test("the number of queued replies is limited, and an action is queued only once", async () => {
-  const { leadership, clock, queue, said, say, answer } = setUp(true, false);
-  for (let i = 0; i < 10_050; i++) answer("");
+  const { leadership, clock, queue, said, say, reply } = setUp(true, false);
+  for (let i = 0; i < 10_050; i++) reply("");
   say("more");
   const again = () => void said.push("once");
   for (let i = 0; i < 3; i++) queue.run(again);

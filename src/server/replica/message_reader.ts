@@ -23,7 +23,7 @@ export class MessageReader {
   readonly #channels: ReadonlyMap<string, ChannelStore>;
   readonly #losses: Losses;
   /** Only in a cluster. */
-  readonly #recall: PeerFetcher | undefined;
+  readonly #peers: PeerFetcher | undefined;
   readonly #clock: Clock;
   readonly #log: LimitedLog;
   /** The time of the first failure, by channel and sequence. */
@@ -44,12 +44,12 @@ export class MessageReader {
     this.#clock = clock;
     this.#log = new LimitedLog(log, clock, "messages that cannot be read");
     const recall = journal.recall?.bind(journal);
-    this.#recall = recall && new PeerFetcher({ recall, machine, channels, losses, clock, log });
+    this.#peers = recall && new PeerFetcher({ recall, machine, channels, losses, clock, log });
   }
 
   /** Repairs the messages that are known to be corrupt. Called about once per second. */
   maintain(now: Millis): void {
-    this.#recall?.maintain(now);
+    this.#peers?.maintain(now);
   }
 
   close(): void {
@@ -90,7 +90,7 @@ export class MessageReader {
       if (!(error instanceof MessagesUnreadable)) throw error;
       const lostUntil = this.#losses.finalUntil(channel, error.from);
       if (lostUntil !== undefined) return Math.min(lostUntil, to) + 1;
-      this.#losses.add(damageOf(channel, error));
+      this.#losses.add(corruptionOf(channel, error));
       throw error;
     };
     try {
@@ -106,12 +106,12 @@ export class MessageReader {
     if (!(error instanceof MessagesUnreadable)) throw error;
     const known = this.#losses.finalUntil(channel, error.from);
     if (known !== undefined) return Math.min(known, to) + 1;
-    if (this.#recall !== undefined) return this.#readElsewhere(this.#recall, channel, to, error, visit);
+    if (this.#peers !== undefined) return this.#readElsewhere(this.#peers, channel, to, error, visit);
     const { cause } = error;
     const isOfDisk = cause instanceof FileFailed && cause.code !== "not-found";
     // Open failures and I/O errors may be transient.
     if (isOfDisk && (cause.code !== "other" || this.#shouldRetry(channel, error))) throw error;
-    const lost = { ...damageOf(channel, error), isFinal: !isOfDisk };
+    const lost = { ...corruptionOf(channel, error), isFinal: !isOfDisk };
     if (this.#losses.add(lost)) this.#logLost(lost);
     return Math.min(lost.to, to) + 1;
   }
@@ -123,16 +123,16 @@ export class MessageReader {
     error: MessagesUnreadable,
     visit: MessageVisitor,
   ): Promise<Sequence> {
-    const damage = damageOf(channel, error);
-    const isNew = this.#losses.add(damage);
-    const recalled = await recall.recall({ ...damage, to: Math.min(error.to, wanted) }, visit);
-    if (recalled.kind === "found") {
-      if (isNew) this.#log.error(() => `${lossText(damage)}. Another node has it, and gives it back`);
-      return recalled.next;
+    const corruption = corruptionOf(channel, error);
+    const isNew = this.#losses.add(corruption);
+    const fetched = await recall.recall({ ...corruption, to: Math.min(error.to, wanted) }, visit);
+    if (fetched.kind === "found") {
+      if (isNew) this.#log.error(() => `${lossText(corruption)}. Another node has it, and gives it back`);
+      return fetched.next;
     }
-    if (recalled.kind === "unknown" && this.#shouldRetry(channel, error)) throw error;
-    const next = recalled.kind === "lost" ? recalled.next : Math.min(error.to, wanted) + 1;
-    this.#logLost({ ...damage, to: next - 1 });
+    if (fetched.kind === "unknown" && this.#shouldRetry(channel, error)) throw error;
+    const next = fetched.kind === "lost" ? fetched.next : Math.min(error.to, wanted) + 1;
+    this.#logLost({ ...corruption, to: next - 1 });
     return next;
   }
 
@@ -151,6 +151,6 @@ export class MessageReader {
   }
 }
 
-function damageOf(channel: string, { from, to, message }: MessagesUnreadable): LostMessages {
+function corruptionOf(channel: string, { from, to, message }: MessagesUnreadable): LostMessages {
   return { channel, from, to, problem: `cannot be read: ${message}`, isFinal: false };
 }

@@ -40,7 +40,7 @@ export interface ApplierDependencies {
   /** Called with the channels that got messages. */
   readonly published: (channels: ReadonlySet<string>) => void;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
-  readonly doubted: Set<string>;
+  readonly unverified: Set<string>;
 }
 
 /** Outcomes by position; `undefined` for an operation that has none yet. */
@@ -63,7 +63,7 @@ export class OperationApplier {
   readonly #arrivals: Arrivals;
   readonly #recent: RecentRequests | undefined;
   readonly #published: (channels: ReadonlySet<string>) => void;
-  readonly #doubted: Set<string>;
+  readonly #unverified: Set<string>;
   /** Set if the store was full for an operation of the current apply. */
   #failure: StoreFailed | undefined;
   readonly #failed = new Set<Operation>();
@@ -78,7 +78,7 @@ export class OperationApplier {
     this.#arrivals = deps.arrivals;
     this.#recent = deps.recent;
     this.#published = deps.published;
-    this.#doubted = deps.doubted;
+    this.#unverified = deps.unverified;
   }
 
   apply(operations: readonly Operation[], index: number): Awaitable<readonly Outcome[]> {
@@ -192,7 +192,7 @@ export class OperationApplier {
     // The store does not know the committed limits, and needs them before the first append.
     const { channels, limits } = this.#machine.state;
     const limit = () => channels.has(channel) ? undefined : this.#recorder.limit(channel, limitsOf(channel, limits));
-    if (this.#machine.state.channels.has(channel) || !this.#doubted.delete(channel)) {
+    if (this.#machine.state.channels.has(channel) || !this.#unverified.delete(channel)) {
       const created = this.#recorder.createChannel(operation);
       return isLater(created) ? created.then(limit) : limit();
     }
@@ -225,7 +225,7 @@ export class OperationApplier {
     if (maxAge === 0n) return;
     // A restored message keeps its age. It is plain like a JetStream publish, but its timestamp is old.
     if (messageKind(messages, 0) === "plain" && this.#clock.wall() - time > RESTORED_AGE) return;
-    this.#arrivals.note(store, last, maxAge, this.#clock.now());
+    this.#arrivals.record(store, last, maxAge, this.#clock.now());
   }
 
   #flushAndApply(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
@@ -282,7 +282,7 @@ export class OperationApplier {
     for (const operation of run) {
       const outcome = this.#machine.apply(operation, index, now);
       outcomes.push(outcome);
-      if (!isRefusal(outcome)) this.#recent?.note(operation, now);
+      if (!isRefusal(outcome)) this.#recent?.record(operation, now);
       if (outcome.kind === "channel deleted" && operation.kind === "delete channel") {
         const reason = operation.ordered === true ? "operator" : "max_inactivity";
         this.#recorder.removals[reason] += this.#messagesOf(operation.channel);

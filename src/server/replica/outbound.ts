@@ -159,8 +159,8 @@ export class Outbound {
         });
         this.#report(effect.subscription, NONE, effect.sequences);
         return true;
-      case "note":
-        this.#attempt(effect.channel, 0, () => this.#recorder.note(effect.channel, effect.key, effect.text));
+      case "metadata":
+        this.#attempt(effect.channel, 0, () => this.#recorder.setMetadata(effect.channel, effect.key, effect.text));
         return true;
       case "trim":
         this.#recorder.trim(effect.channel, effect.first, effect.ordered);
@@ -197,7 +197,11 @@ export class Outbound {
     for (let i = 0; i < counts.length; i += 2) {
       const count = counts[i + 1]!;
       const text = count === 0 ? undefined : String(count);
-      this.#attempt(channel, 0, () => this.#recorder.note(channel, redeliveriesKey(subscription, counts[i]!), text));
+      this.#attempt(
+        channel,
+        0,
+        () => this.#recorder.setMetadata(channel, redeliveriesKey(subscription, counts[i]!), text),
+      );
     }
     this.#report(subscription, NONE, NONE, counts);
   }

@@ -13,7 +13,7 @@ const READ_BYTES = 256 * 1024;
 const RETRY_INTERVAL: Millis = 5_000;
 
 export class PeerFetcher {
-  readonly #recall: NonNullable<Journal["recall"]>;
+  readonly #fetchFromPeers: NonNullable<Journal["recall"]>;
   readonly #machine: { readonly state: State };
   readonly #channels: ReadonlyMap<string, ChannelStore>;
   readonly #losses: Losses;
@@ -32,7 +32,7 @@ export class PeerFetcher {
       log: Log;
     },
   ) {
-    this.#recall = deps.recall;
+    this.#fetchFromPeers = deps.recall;
     this.#machine = deps.machine;
     this.#channels = deps.channels;
     this.#losses = deps.losses;
@@ -44,14 +44,14 @@ export class PeerFetcher {
   async recall({ channel, from, to, problem }: LostMessages, visit: MessageVisitor): Promise<FetchResult> {
     const incarnation = this.#machine.state.channels.get(channel)?.incarnation ?? 0;
     let stored = from;
-    const recalled = await this.#recall(channel, incarnation, from, to, (sequence, buffer, start, end) => {
+    const fetched = await this.#fetchFromPeers(channel, incarnation, from, to, (sequence, buffer, start, end) => {
       if (sequence === stored && this.#repair(channel, sequence, buffer, start, end)) stored++;
       return visit(sequence, buffer, start, end);
     });
     if (stored > from) this.#losses.regained(channel, from, stored - 1);
-    if (recalled.kind === "lost") this.#losses.add({ channel, from, to: recalled.next - 1, problem, isFinal: true });
+    if (fetched.kind === "lost") this.#losses.add({ channel, from, to: fetched.next - 1, problem, isFinal: true });
     else if (stored <= to) this.#losses.add({ channel, from: stored, to, problem, isFinal: false });
-    return recalled;
+    return fetched;
   }
 
   /** Reads locally first, because the disk failure may have been transient. */
@@ -72,17 +72,17 @@ export class PeerFetcher {
   /** Repairs the messages that are known to be corrupt, in the background. Called about once per second. */
   maintain(now: Millis): void {
     if (this.#isRepairing || now < this.#repairAt) return;
-    const damaged = this.#losses.messages.filter(({ isFinal }) => !isFinal);
-    if (damaged.length === 0) return;
+    const corrupt = this.#losses.messages.filter(({ isFinal }) => !isFinal);
+    if (corrupt.length === 0) return;
     this.#isRepairing = true;
-    void this.#repairAll(damaged).finally(() => {
+    void this.#repairAll(corrupt).finally(() => {
       this.#isRepairing = false;
       this.#repairAt = this.#clock.now() + RETRY_INTERVAL;
     });
   }
 
-  async #repairAll(damaged: readonly LostMessages[]): Promise<void> {
-    for (const each of damaged) {
+  async #repairAll(corrupt: readonly LostMessages[]): Promise<void> {
+    for (const each of corrupt) {
       for (let from = each.from; from <= each.to;) {
         const readable = await this.#readableUntil(each, from);
         if (readable > from) {
@@ -90,9 +90,9 @@ export class PeerFetcher {
           from = readable;
           continue;
         }
-        const recalled = await this.recall({ ...each, from }, () => true);
-        if (recalled.kind === "unknown") return;
-        from = recalled.next;
+        const fetched = await this.recall({ ...each, from }, () => true);
+        if (fetched.kind === "unknown") return;
+        from = fetched.next;
       }
       const { channel } = each;
       if (this.#losses.isMissing(channel, each.from, each.to)) continue;

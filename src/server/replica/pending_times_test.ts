@@ -36,7 +36,7 @@ Deno.test("an asynchronous store with partial reads returns the same timestamps"
 
 Deno.test("a corrupt message does not block a new leader, and the others keep their timestamps", async () => {
   const { messages, state } = await scene([3, 4, 6, 7, 9]);
-  const damaged = {
+  const corrupt = {
     first: 3,
     last: 9,
     read(from: number, to: number, bytes: number, visit: never) {
@@ -44,7 +44,7 @@ Deno.test("a corrupt message does not block a new leader, and the others keep th
       return messages.read(from, to, bytes, visit);
     },
   };
-  const timeOf = await pendingTimes(state, new Map([["foo", { messages: damaged }]]) as never, NOW);
+  const timeOf = await pendingTimes(state, new Map([["foo", { messages: corrupt }]]) as never, NOW);
   assert.deepEqual([3, 4, 6, 7, 9].map((each) => timeOf("foo", each)), [START + 3n, START + 4n, NOW, NOW, START + 9n]);
 });
 

@@ -16,7 +16,7 @@ export class RecentRequests {
   since: Millis = -Infinity;
 
   /** Records an operation that took effect. */
-  note(operation: Operation, now: Millis): void {
+  record(operation: Operation, now: Millis): void {
     const key = operationKey(operation);
     if (key === undefined) return;
     if (now - this.#begun >= SPAN) {

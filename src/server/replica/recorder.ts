@@ -168,7 +168,7 @@ export class Recorder {
 
   /** Records the intent to move a message, so that recovery can complete a move that a crash interrupted. */
   announceCopy(original: Original, copy: { readonly channel: string; readonly sequence: Sequence }): void {
-    this.note(original.channel, copyKey(original), `${copy.sequence} ${copy.channel}`);
+    this.setMetadata(original.channel, copyKey(original), `${copy.sequence} ${copy.channel}`);
   }
 
   /** Erases a message's content. Its sequence stays occupied. */
@@ -254,7 +254,7 @@ export class Recorder {
   }
 
   /** Sets a metadata record of the channel, or deletes it if `text` is `undefined`. */
-  note(channel: string, key: string, text: string | undefined): void {
+  setMetadata(channel: string, key: string, text: string | undefined): void {
     const store = this.#channels.get(channel);
     if (store?.notes === undefined) return;
     this.#touch(store);
@@ -314,9 +314,9 @@ function flushAll(dirty: Set<ChannelStore>, flush: (store: ChannelStore) => Awai
 }
 
 /** Metadata is flushed last, so that a move's intent record is deleted only after the original's ack is durable. */
-function flushRecords({ subscriptions, notes }: ChannelStore): Awaitable<void> {
+function flushRecords({ subscriptions, notes: metadata }: ChannelStore): Awaitable<void> {
   const flushed = subscriptions.flush();
-  return isLater(flushed) ? flushed.then(() => notes?.flush()) : notes?.flush();
+  return isLater(flushed) ? flushed.then(() => metadata?.flush()) : metadata?.flush();
 }
 
 function nothing(): void {}

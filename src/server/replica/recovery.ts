@@ -89,9 +89,9 @@ export function adopt(
   if (settings.clustered) return emptyState();
   const { state, repairs, warnings } = recoverState(
     recovered?.clients ?? [],
-    channels.map(({ store, subscriptions, highestSubscriptionId, notes = new Map() }) => {
+    channels.map(({ store, subscriptions, highestSubscriptionId, notes: metadata = new Map() }) => {
       const { last, lastTimestamp } = store.messages;
-      return { name: store.name, last, lastTimestamp, subscriptions, highestSubscriptionId, notes };
+      return { name: store.name, last, lastTimestamp, subscriptions, highestSubscriptionId, notes: metadata };
     }),
     settings.limits,
   );

@@ -35,9 +35,9 @@ export interface ReplicaListener {
   /** This server no longer leads, and must stop serving clients at once. */
   follow(): void;
   /** As {@link ReplicaPort.attend}. */
-  attend(attentive: boolean): void;
+  setMayLead(mayLead: boolean): void;
   /** As {@link ReplicaPort.spare}. */
-  spare(skipsPublishes: boolean): void;
+  skipPublishes(skipsPublishes: boolean): void;
 }
 
 export class Replica implements ReplicaPort {
@@ -54,7 +54,7 @@ export class Replica implements ReplicaPort {
   readonly damages: readonly Damage[];
   readonly #troubles: { readonly present: HealthProblems } | undefined;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
-  readonly #doubted = new Set<string>();
+  readonly #unverified = new Set<string>();
   /** The incarnations of the channels of a state that is being restored. */
   #restoring: ReadonlyMap<string, number> | undefined;
 
@@ -96,7 +96,7 @@ export class Replica implements ReplicaPort {
     this.#configuredLimits = deps.limits ?? { maxChannels: 0, channels: [] };
     this.#compactor = new StreamCompactor({
       ...{ machine, recorder, outbound, clock },
-      isTrusted: (channel) => this.#restoring === undefined && !this.#doubted.has(channel),
+      isTrusted: (channel) => this.#restoring === undefined && !this.#unverified.has(channel),
     });
     this.#applying = new OperationApplier({
       machine,
@@ -109,7 +109,7 @@ export class Replica implements ReplicaPort {
         this.#compactor.resume();
         published(channels);
       },
-      doubted: this.#doubted,
+      unverified: this.#unverified,
     });
   }
 
@@ -170,7 +170,7 @@ export class Replica implements ReplicaPort {
   /** Whether the store holds messages beyond the last committed one. */
   #isAhead(name: string): boolean {
     const last = this.#lastOf(name);
-    if (last === undefined && this.#doubted.has(name)) return false;
+    if (last === undefined && this.#unverified.has(name)) return false;
     return this.#recorder.channels.get(name)!.messages.last > (last ?? 0);
   }
 
@@ -188,12 +188,12 @@ export class Replica implements ReplicaPort {
     this.#outbound.perform(this.#machine.takeEffects());
   }
 
-  attend(attentive: boolean): void {
-    this.#listener.attend(attentive);
+  attend(mayLead: boolean): void {
+    this.#listener.setMayLead(mayLead);
   }
 
   spare(skipsPublishes: boolean): void {
-    this.#listener.spare(skipsPublishes);
+    this.#listener.skipPublishes(skipsPublishes);
   }
 
   /**
@@ -233,14 +233,14 @@ export class Replica implements ReplicaPort {
     const checker = {
       outdated: (name: string) => this.#isOutdated(name, incarnations),
       certain: (name: string) => this.#lastOf(name),
-      doubted: this.#doubted,
+      unverified: this.#unverified,
     };
     try {
       await restoreMessages(channels, checker, source, this.#recorder);
       const steps = this.#machine.restoreInSteps(decoded, this.#clock.now());
       const done = doInSlices(() => !steps.next().done, this.#clock);
       if (isLater(done)) await done;
-      this.#doubted.clear();
+      this.#unverified.clear();
       this.#restoring = undefined;
     } finally {
       this.#applying.limitAll();
@@ -262,17 +262,17 @@ export class Replica implements ReplicaPort {
   doubt(): void {
     for (const [name, { messages }] of this.#recorder.channels) {
       const last = this.#lastOf(name);
-      if (last === undefined || messages.last > last) this.#doubted.add(name);
+      if (last === undefined || messages.last > last) this.#unverified.add(name);
     }
   }
 
   async endDoubt(): Promise<void> {
-    for (const name of [...this.#doubted]) {
+    for (const name of [...this.#unverified]) {
       const last = this.#lastOf(name);
       if (last === undefined) await this.#recorder.deleteChannel(name);
       else await this.#recorder.channels.get(name)?.messages.forgetAfter(last);
     }
-    this.#doubted.clear();
+    this.#unverified.clear();
   }
 
   belongTo(identity: string): Awaitable<void> {
@@ -297,7 +297,7 @@ export class Replica implements ReplicaPort {
     const store = this.#recorder.channels.get(channel);
     const known = this.#machine.state.channels.get(channel);
     if (store === undefined || (this.#incarnationOf(channel) ?? incarnation) !== incarnation) return undefined;
-    if (known === undefined && this.#doubted.has(channel)) return undefined;
+    if (known === undefined && this.#unverified.has(channel)) return undefined;
     const { first, last } = store.messages;
     return { first, last: known === undefined ? last : Math.min(last, known.last) };
   }

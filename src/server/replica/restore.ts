@@ -20,7 +20,7 @@ export interface StoredChannelStatus {
   /** Returns the last sequence that is known to be committed, or `undefined` if this node knows no such channel. */
   certain(channel: string): Sequence | undefined;
   /** The channels whose messages after `certain` are unverified. A channel is removed once it has been checked. */
-  readonly doubted: Set<string>;
+  readonly unverified: Set<string>;
 }
 
 /**
@@ -36,18 +36,21 @@ export async function restoreMessages(
   recorder: Recorder,
 ): Promise<void> {
   const named = new Set(channels.map(({ name }) => name));
-  const { outdated, certain, doubted } = status;
+  const { outdated, certain, unverified } = status;
   for (const name of [...recorder.channels.keys()]) {
-    const isGone = !named.has(name) && (doubted.has(name) || certain(name) !== undefined);
+    const isGone = !named.has(name) && (unverified.has(name) || certain(name) !== undefined);
     if (isGone || outdated(name)) await recorder.deleteChannel(name);
   }
   for (const channel of channels) {
-    if (doubted.has(channel.name)) await verifyOrDrop(channel, certain(channel.name), source, recorder);
-    doubted.delete(channel.name);
+    if (unverified.has(channel.name)) await verifyOrDrop(channel, certain(channel.name), source, recorder);
+    unverified.delete(channel.name);
     await recorder.createChannel({ kind: "create channel", channel: channel.name });
     // The snapshot already states which messages the limits retained.
     recorder.limit(channel.name, UNLIMITED);
-    recorder.setCompression(channel.name, channel.streams.some(({ note }) => wantsCompression(JSON.parse(note), true)));
+    recorder.setCompression(
+      channel.name,
+      channel.streams.some(({ metadata }) => wantsCompression(JSON.parse(metadata), true)),
+    );
     await fill(channel, source, recorder);
     recorder.evictBefore(channel.name, beginning(channel));
   }

@@ -102,12 +102,12 @@ class Channels {
     source: MessageSource,
     snapshots: Partial<ChannelSnapshot>[],
     outdated: string[] = [],
-    doubted = new Set<string>(),
+    unverified = new Set<string>(),
   ): Promise<void> {
     const status = {
       outdated: (name: string) => outdated.includes(name),
       certain: (name: string) => this.certain.get(name),
-      doubted,
+      unverified,
     };
     return restoreMessages(
       snapshots.map((each) => ({ streams: [], ...each })) as ChannelSnapshot[],
@@ -262,15 +262,15 @@ Deno.test("a restore resumes where it failed", async () => {
 Deno.test("unverified messages are kept if other nodes hold the same, and only the rest is fetched", async () => {
   const [channels, source] = [new Channels(), new Source()];
   const log = channels.put("foo", Log.holding(3, 5));
-  const doubted = new Set(["foo"]);
+  const unverified = new Set(["foo"]);
   source.failsAt = 0;
-  await assert.rejects(channels.restore(source, [foo(8)], [], doubted), { message: "lost" });
-  assert.deepEqual([log.last, doubted.size], [5, 1]);
+  await assert.rejects(channels.restore(source, [foo(8)], [], unverified), { message: "lost" });
+  assert.deepEqual([log.last, unverified.size], [5, 1]);
   source.failsAt = Infinity;
-  await channels.restore(source, [foo(8)], [], doubted);
+  await channels.restore(source, [foo(8)], [], unverified);
   assert.deepEqual(source.asked, ["same foo/7 3-5", "same foo/7 3-5", "foo/7 6-8"]);
   assert.deepEqual([...log.texts.keys()], [3, 4, 5, 6, 7, 8]);
-  assert.equal(doubted.size, 0);
+  assert.equal(unverified.size, 0);
 });
 
 Deno.test("unverified messages that differ from other nodes' are all dropped", async () => {

@@ -46,7 +46,7 @@ export function firstDifference(messages: MessageLog, committed: Committed): Awa
     return true;
   };
   let repaired: Sequence = 0;
-  const mend = (unreadable: Sequence): boolean => {
+  const repair = (unreadable: Sequence): boolean => {
     // A disk may accept the repair and still fail the read.
     if (unreadable !== next || unreadable === repaired) return false;
     repaired = unreadable;
@@ -57,8 +57,8 @@ export function firstDifference(messages: MessageLog, committed: Committed): Awa
     next++;
     return true;
   };
-  const different = (damaged: Sequence | undefined): Awaitable<Sequence | undefined> => {
-    if (damaged !== undefined && mend(damaged)) return after(readWhole(messages, next, to, compare), different);
+  const different = (corrupt: Sequence | undefined): Awaitable<Sequence | undefined> => {
+    if (corrupt !== undefined && repair(corrupt)) return after(readWhole(messages, next, to, compare), different);
     return next <= to ? next : undefined;
   };
   const decide = (isNewer: boolean) => isNewer ? first : after(readWhole(messages, first, to, compare), different);
@@ -93,7 +93,7 @@ function readWhole(
   let isStopped = false;
   const read = (next: Sequence): Awaitable<Sequence | undefined> => {
     try {
-      const response = readWithPlaceholders(
+      const result = readWithPlaceholders(
         messages,
         next,
         to,
@@ -101,7 +101,7 @@ function readWhole(
         (...message) => !(isStopped = !visit(...message)),
       );
       const readOn = (reached: Sequence) => isStopped || reached > to ? undefined : read(reached);
-      return isLater(response) ? response.then(readOn).catch(tolerate) : readOn(response);
+      return isLater(result) ? result.then(readOn).catch(tolerate) : readOn(result);
     } catch (error) {
       return tolerate(error);
     }
@@ -110,6 +110,6 @@ function readWhole(
 }
 
 /** Calls `next` with the result, synchronously if it is available. */
-function after<T, U>(response: Awaitable<T>, next: (response: T) => Awaitable<U>): Awaitable<U> {
-  return isLater(response) ? response.then(next) : next(response);
+function after<T, U>(result: Awaitable<T>, next: (result: T) => Awaitable<U>): Awaitable<U> {
+  return isLater(result) ? result.then(next) : next(result);
 }

@@ -11,8 +11,8 @@ import { mayEndInTornBatch } from "../../streaming/mod.ts";
 
 /** Must be called before the streams are recovered. Rejects with StoreFailed. */
 export async function removeTornBatches({ channels }: RecoveredState, log: Log): Promise<void> {
-  for (const { store: { name, messages }, notes } of channels.values()) {
-    if (messages.count === 0 || notes === undefined || !mayEndInTornBatch(notes, messages.last)) continue;
+  for (const { store: { name, messages }, notes: metadata } of channels.values()) {
+    if (messages.count === 0 || metadata === undefined || !mayEndInTornBatch(metadata, messages.last)) continue;
     const { batch, batchSequence, batchCommit } = await headersOfLast(messages);
     const count = Math.min(readBatchSequence(batchSequence) ?? 0, messages.last - messages.first + 1);
     if (batch === undefined || batchCommit !== undefined || count === 0) continue;

@@ -9,7 +9,7 @@ export { Deliverer } from "./deliverer.ts";
 export { EffectPerformer } from "./effect_performer.ts";
 export { EarlyRequests } from "./early_requests.ts";
 export { copyOf, replyTo } from "./inbound.ts";
-export { commit, type CommitDependencies, settle } from "./ordered_commit.ts";
+export { commit, commitBarrier, type CommitDependencies } from "./ordered_commit.ts";
 export { type PlainReplies } from "./publish_replies.ts";
 export type { PublishBatch } from "./publish_batch.ts";
 export { Publisher } from "./publisher.ts";

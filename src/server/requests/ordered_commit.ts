@@ -41,7 +41,10 @@ export async function commit(
  * Resolves when everything admitted or reported for the channel so far is committed. Returns false if the channel is
  * gone.
  */
-export async function settle(deps: CommitDependencies, { name: channel, incarnation }: Channel): Promise<boolean> {
+export async function commitBarrier(
+  deps: CommitDependencies,
+  { name: channel, incarnation }: Channel,
+): Promise<boolean> {
   const [outcome] = await commit(deps, [{ kind: "expire", channel, incarnation, first: 0 }]);
   return !isRefusal(outcome!);
 }

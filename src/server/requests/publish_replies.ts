@@ -67,7 +67,7 @@ export class PublishReplies {
   }
 
   /** Replies to a committed batch. `outcomes` belongs to its operations. */
-  settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {
+  committed(batch: PublishBatch, outcomes: readonly Outcome[]): void {
     const results = batch.channels.map((_, place) => batch.outcomeAt(place, outcomes));
     if (batch.plainCount > 0) this.plain?.settled(batch, results);
     if (results.some(isRefusal)) this.#refuseBatch(batch, (place) => results[place]!, true);
@@ -116,7 +116,7 @@ export class PublishReplies {
       const outcome = outcomeAt(batch.placeOf(i));
       const mark = i * MARKS;
       if (!isRefusal(outcome)) continue;
-      this.refused.note(outcome.byStore === true ? "store" : reason, outcome.text, this.#clock.now());
+      this.refused.record(outcome.byStore === true ? "store" : reason, outcome.text, this.#clock.now());
       if (messageKind(packed, i) !== "stan") continue;
       this.#refusals.error(() => refusedPublish(packedMessage(packed, mark), outcome.text, this.#info().publish));
       const subject = bytes.slice(bounds[mark + 2]!, bounds[mark + 3]!);
@@ -129,14 +129,14 @@ export class PublishReplies {
   /** Refuses a request that cannot be decoded. */
   refuseMalformed(message: Inbound, request: PubMsgOffsets): void {
     this.#refusals.error(() => "Unable to unmarshal PubMsg: malformed");
-    this.refused.note("invalid", Text.invalidPublishRequest, this.#clock.now());
+    this.refused.record("invalid", Text.invalidPublishRequest, this.#clock.now());
     // Every leader refuses it, so the refusal needs no record.
     if (this.#journal.mayServe) this.#replySender(message, request, Text.invalidPublishRequest)();
   }
 
   /** Refuses a request before it joins a batch. `request` locates its fields. */
   refuse(message: Inbound, request: PubMsgOffsets, error: string, reason: RefusalReason = "invalid"): void {
-    this.refused.note(reason, error, this.#clock.now());
+    this.refused.record(reason, error, this.#clock.now());
     this.#refusals.error(() => {
       const refused = requestedMessage(message.buffer, request);
       const isInvalid = error === Text.invalidPublishRequest;

@@ -52,7 +52,7 @@ export class Publisher {
   readonly #bus: MessageBus;
   readonly #clock: Clock;
   readonly #log: Log;
-  readonly #responses: PublishReplies;
+  readonly #replies: PublishReplies;
   readonly #offsets = new PubMsgOffsets();
   readonly #names: KnownNames;
   readonly #limit: number;
@@ -102,7 +102,7 @@ export class Publisher {
     this.#bus = deps.bus;
     this.#clock = deps.clock;
     this.#log = deps.log;
-    this.#responses = new PublishReplies(deps);
+    this.#replies = new PublishReplies(deps);
     this.#limit = Math.max(1, Math.min(deps.batchMessages, 65_535));
     this.#queue = new PublishQueue(this.#limit);
     this.#allowance = deps.room ?? bufferSizes().publishes;
@@ -110,7 +110,7 @@ export class Publisher {
 
   /** The refusal counts by reason. */
   get refused(): RefusedPublishes {
-    return this.#responses.refused;
+    return this.#replies.refused;
   }
 
   /** Publishes are refused while this many bytes wait to be committed. */
@@ -120,7 +120,7 @@ export class Publisher {
 
   /** Makes the refusals of all kinds of request final. */
   get replies(): ReplyLog {
-    return this.#responses.replies;
+    return this.#replies.replies;
   }
 
   /** Handles one STAN publish. */
@@ -129,9 +129,9 @@ export class Publisher {
     const offsets = this.#offsets;
     if (!offsets.decode(buffer, message.payloadStart, message.payloadEnd)) {
       if (this.#isControl(message)) return;
-      return this.#responses.refuseMalformed(message, offsets);
+      return this.#replies.refuseMalformed(message, offsets);
     }
-    if (this.#responses.takeRefused(message, offsets)) return;
+    if (this.#replies.takeRefused(message, offsets)) return;
     if (offsets.guidEnd === offsets.guidStart) return this.#refuse(message, Text.invalidPublishRequest);
     const channel = this.#names.channelAt(buffer, offsets.subjectStart, offsets.subjectEnd);
     if (channel === undefined) {
@@ -140,7 +140,7 @@ export class Publisher {
     if (this.#log.tracing) this.#traceReceived(buffer);
     const client = this.#names.clientOf(buffer, this.#offsets);
     if (this.#known !== undefined && this.#isStored(buffer, client, this.#known)) {
-      return this.#responses.acknowledgeStored(message, offsets);
+      return this.#replies.acknowledgeStored(message, offsets);
     }
     if (client === undefined) return this.#unknown(message);
     const size = offsets.dataEnd - offsets.dataStart + offsets.subjectEnd - offsets.subjectStart +
@@ -228,8 +228,8 @@ export class Publisher {
   }
 
   /** Sets the object that replies to JetStream publishes. */
-  setPlainReplies(responses: PlainReplies): void {
-    this.#responses.plain = responses;
+  setPlainReplies(replies: PlainReplies): void {
+    this.#replies.plain = replies;
   }
 
   /** Replays a buffered STAN publish, unless it is already stored; its ack is then repeated elsewhere. */
@@ -319,11 +319,11 @@ export class Publisher {
       const outcomes = this.#journal.commit(operations);
       if (isLater(outcomes)) {
         return this.#newestReplies = outcomes.then(
-          (done) => this.#settled(batch, done),
+          (done) => this.#committed(batch, done),
           (error: unknown) => this.#failed(batch, error),
         );
       }
-      this.#settled(batch, outcomes);
+      this.#committed(batch, outcomes);
     } catch (error) {
       this.#failed(batch, error);
     }
@@ -343,8 +343,8 @@ export class Publisher {
     return clocksAgree && outdatedMembers.length === 0 ? { kind: "correct time", channel, time } : undefined;
   }
 
-  #settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {
-    this.#responses.settled(batch, outcomes);
+  #committed(batch: PublishBatch, outcomes: readonly Outcome[]): void {
+    this.#replies.committed(batch, outcomes);
     this.latency.add((this.#clock.now() - batch.began) / 1_000, batch.count);
     if (batch.count <= FEW_MESSAGES && this.#inFlight.size === 1) this.#bus.push?.();
     this.#release(batch);
@@ -352,18 +352,18 @@ export class Publisher {
 
   /** Repeats the acks that an earlier leader may not have sent. */
   acknowledgeAgain(messages: PackedMessages): void {
-    this.#responses.again(messages);
+    this.#replies.again(messages);
   }
 
   /** Repeats the reply to a JetStream publish that an earlier leader committed. */
   replyAgain(channel: string, subject: Uint8Array, outcome: Stored | ApiError): void {
-    this.#responses.plain?.reply(channel, subject, outcome);
+    this.#replies.plain?.reply(channel, subject, outcome);
   }
 
   #failed(batch: PublishBatch, error: unknown): void {
     if (!(error instanceof NotCommitted)) throw error;
     // Followers have buffered these requests, so the next leader replays and acknowledges them.
-    if (!mayYetCommit(error) || !this.#clustered) this.#responses.failed(batch, error);
+    if (!mayYetCommit(error) || !this.#clustered) this.#replies.failed(batch, error);
     this.#release(batch);
   }
 
@@ -379,7 +379,7 @@ export class Publisher {
 
   /** Refuses the request that was decoded last. */
   #refuse(message: Inbound, error: string, reason?: RefusalReason): void {
-    this.#responses.refuse(message, this.#offsets, error, reason);
+    this.#replies.refuse(message, this.#offsets, error, reason);
   }
 
   #traceReceived(buffer: Uint8Array): void {

@@ -24,7 +24,7 @@ export class RefusedPublishes {
   #storeText = "";
   #storeAt: Millis = -Infinity;
 
-  note(reason: RefusalReason, text: string, now: Millis): void {
+  record(reason: RefusalReason, text: string, now: Millis): void {
     this.counts[reason]++;
     if (reason !== "store") return;
     this.#storeText = text;

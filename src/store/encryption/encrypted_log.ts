@@ -76,8 +76,8 @@ export class EncryptedLog implements MessageLog {
         return false;
       }
     });
-    const finish = (response: Sequence) => {
-      if (failure === undefined) return response;
+    const finish = (stoppedAt: Sequence) => {
+      if (failure === undefined) return stoppedAt;
       if (visited === 0) throw failure.error;
       return failure.sequence;
     };
@@ -129,8 +129,8 @@ export class EncryptedLog implements MessageLog {
   sequenceAt(timestamp: Nanos, now?: Nanos): Awaitable<Sequence> {
     return this.#inner.sequenceAt(timestamp, now);
   }
-  evictBefore(sequence: Sequence, ordered?: boolean): void {
-    this.#inner.evictBefore(sequence, ordered);
+  evictBefore(sequence: Sequence, durably?: boolean): void {
+    this.#inner.evictBefore(sequence, durably);
   }
   forgetAfter(sequence: Sequence): Awaitable<void> {
     return this.#inner.forgetAfter(sequence);

@@ -9,9 +9,9 @@ import {
   type Store,
   StoreFailed,
 } from "../../ports/store.ts";
-import type { NoteOpener } from "../../protocol/sealed_notes.ts";
+import type { MetadataDecryptor } from "../../protocol/sealed_metadata.ts";
 import { EncryptedLog } from "./encrypted_log.ts";
-import { NoteCipher } from "./encrypted_notes.ts";
+import { MetadataCipher } from "./encrypted_metadata.ts";
 import { MessageCipher } from "./message_cipher.ts";
 import { AES, CHACHA, type Cipher, masterKey } from "./sealer.ts";
 import { WrappedStore } from "../wrapped_store.ts";
@@ -42,10 +42,10 @@ export function encrypted(inner: Store, options: EncryptionOptions): Store {
  * Returns what the inner store needs to read a stream's limits during recovery, before the wrapper sees the records.
  * Leaves the key intact. Throws as {@link encrypted}.
  */
-export function noteOpener(options: EncryptionOptions): NoteOpener {
+export function metadataDecryptor(options: EncryptionOptions): MetadataDecryptor {
   requireKey(options);
-  const cipher = new NoteCipher(masterKey(options.key), cipherOf(options), options.random);
-  return (notes) => cipher.open(notes);
+  const cipher = new MetadataCipher(masterKey(options.key), cipherOf(options), options.random);
+  return (metadata) => cipher.open(metadata);
 }
 
 /** Throws StoreFailed `refused` when there is no key. */
@@ -71,7 +71,7 @@ class EncryptedStore extends WrappedStore {
   readonly #master: Buffer;
   readonly #cipher: Cipher;
   readonly #random: Random;
-  readonly #notes: NoteCipher;
+  readonly #metadata: MetadataCipher;
   readonly readOwner?: () => string;
   readonly writeOwner?: (text: string) => void;
 
@@ -80,7 +80,7 @@ class EncryptedStore extends WrappedStore {
     this.#master = master;
     this.#cipher = cipher;
     this.#random = random;
-    this.#notes = new NoteCipher(master, cipher, random);
+    this.#metadata = new MetadataCipher(master, cipher, random);
     if (inner.readOwner !== undefined) this.readOwner = () => inner.readOwner!();
     if (inner.writeOwner !== undefined) this.writeOwner = (text) => inner.writeOwner!(text);
   }
@@ -91,19 +91,19 @@ class EncryptedStore extends WrappedStore {
     if (state === undefined) return undefined;
     const channels = new Map<string, RecoveredChannel>();
     for (const [name, channel] of state.channels) {
-      const notes = channel.notes === undefined ? {} : { notes: this.#notes.open(channel.notes) };
-      channels.set(name, { ...channel, ...notes, store: this.wrap(channel.store) });
+      const metadata = channel.notes === undefined ? {} : { notes: this.#metadata.open(channel.notes) };
+      channels.set(name, { ...channel, ...metadata, store: this.wrap(channel.store) });
     }
     await checkKey(channels);
-    for (const channel of state.channels.values()) await this.#migrateNotes(channel);
+    for (const channel of state.channels.values()) await this.#migrateMetadata(channel);
     return { ...state, channels };
   }
 
   /** Encrypts the records of earlier releases, so that each record has one stored key from then on. */
-  async #migrateNotes({ store: { notes: log }, notes }: RecoveredChannel): Promise<void> {
-    if (log === undefined || notes === undefined) return;
+  async #migrateMetadata({ store: { notes: log }, notes: metadata }: RecoveredChannel): Promise<void> {
+    if (log === undefined || metadata === undefined) return;
     try {
-      if (this.#notes.migrate(notes, log)) await log.flush();
+      if (this.#metadata.migrate(metadata, log)) await log.flush();
     } catch (error) {
       // The log keeps the changes and writes them once there is free space.
       if (!(error instanceof StoreFailed) || error.code !== "full") throw error;
@@ -111,10 +111,10 @@ class EncryptedStore extends WrappedStore {
   }
 
   protected wrap(channel: ChannelStore): ChannelStore & { readonly messages: EncryptedLog } {
-    const { name, messages: inner, notes } = channel;
+    const { name, messages: inner, notes: metadata } = channel;
     const cipher = new MessageCipher(name, this.#master, this.#cipher, this.#random, inner.last + 1);
     const messages = new EncryptedLog(name, inner, cipher);
-    return { ...channel, messages, ...(notes === undefined ? {} : { notes: this.#notes.wrap(notes) }) };
+    return { ...channel, messages, ...(metadata === undefined ? {} : { notes: this.#metadata.wrap(metadata) }) };
   }
 }
 

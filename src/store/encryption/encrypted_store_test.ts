@@ -189,9 +189,9 @@ for (const isSealed of [true, false]) {
     const { length } = readFile(files, "/data/foo/msgs.1.dat");
     // Opening a store verifies the version header and the last message.
     for (let at = 4; at < length - Math.ceil((length - 4) / 4); at++) {
-      const damaged = new Place(files.afterKill());
-      damaged.files.rot("/data/foo/msgs.1.dat", at);
-      const store = damaged.open({ crc: false });
+      const corrupt = new Place(files.afterKill());
+      corrupt.files.rot("/data/foo/msgs.1.dat", at);
+      const store = corrupt.open({ crc: false });
       const opened = isSealed ? encrypted(store, { key: keyOf("secret"), cipher: "AES", random }) : store;
       const log = (await start(opened)).channels.get("foo")!.store.messages;
       let sound = 0;

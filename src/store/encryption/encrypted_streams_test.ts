@@ -15,8 +15,8 @@ const open = (place: Place, key = "key") => encrypted(place.open(), { key: bytes
 
 async function reopen(place: Place) {
   const store = open(place);
-  const { store: foo, notes } = (await start(store)).channels.get("foo")!;
-  return { store, foo, notes: Object.fromEntries(notes!) };
+  const { store: foo, notes: metadata } = (await start(store)).channels.get("foo")!;
+  return { store, foo, notes: Object.fromEntries(metadata!) };
 }
 
 function filesWith(place: Place, text: string): string[] {
@@ -28,13 +28,13 @@ Deno.test("subjects, metadata records and summaries come back, and no file shows
   const place = new Place();
   const store = open(place);
   await start(store);
-  const { messages, notes } = await store.createChannel("foo");
+  const { messages, notes: metadata } = await store.createChannel("foo");
   const subjects = ["secret.1", `secret.${"x".repeat(5000)}`, "\u0001secret", "foo"];
   subjects.forEach((subject, i) => put(messages, subject, i + 1, i === 1 ? "" : "data"));
-  notes!.set("stream", '{"subjects":["secret.>"]}');
-  notes!.set("floor/secret.ü:1", "7:x");
-  notes!.set("floor/secret.gone", "8");
-  notes!.delete("floor/secret.gone");
+  metadata!.set("stream", '{"subjects":["secret.>"]}');
+  metadata!.set("floor/secret.ü:1", "7:x");
+  metadata!.set("floor/secret.gone", "8");
+  metadata!.delete("floor/secret.gone");
   messages.summary!.write([bytesOf("secret.1"), new Uint8Array(0)]);
   await store.close();
   assert.deepEqual(filesWith(place, "secret"), []);
@@ -54,9 +54,9 @@ Deno.test("a wrong key is refused although only a subject, or only a metadata re
     const place = new Place();
     const store = open(place);
     await start(store);
-    const { messages, notes } = await store.createChannel("foo");
+    const { messages, notes: metadata } = await store.createChannel("foo");
     if (part === "subject") put(messages, "a.b", 1, "");
-    else notes!.set("a", "b");
+    else metadata!.set("a", "b");
     await store.close();
     const wrong = open(place, "other");
     await assert.rejects(async () => await wrong.recover(), /the encryption key is not the one/, part);

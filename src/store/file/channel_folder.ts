@@ -7,7 +7,7 @@ import { type FileContext, join } from "./context.ts";
 import type { FileHandle, WriteSteps } from "./disk/mod.ts";
 
 /** The subdirectory of a channel that corrupt files are moved to. Recovery does not read it. */
-export const DAMAGED_FOLDER = "damaged";
+export const QUARANTINE_FOLDER = "damaged";
 
 const SUBSCRIPTIONS = "subs.dat";
 const MESSAGES = /^msgs\..+\.dat$/;
@@ -118,15 +118,15 @@ function ownFiles(files: Files, directory: string): string[] {
   const isData = (name: string) => name.includes(".dat") ? 1 : 0;
   own.sort((a, b) => sliceNumber(a) - sliceNumber(b) || isData(a) - isData(b));
   const paths = own.map((name) => join(directory, name));
-  return directory.endsWith(`/${DAMAGED_FOLDER}`)
+  return directory.endsWith(`/${QUARANTINE_FOLDER}`)
     ? paths
-    : [...paths, ...ownFiles(files, join(directory, DAMAGED_FOLDER))];
+    : [...paths, ...ownFiles(files, join(directory, QUARANTINE_FOLDER))];
 }
 
 /** Returns the names that remain in the directory. */
 function removeEmptyFolders(files: Files, directory: string): string[] {
-  const damaged = join(directory, DAMAGED_FOLDER);
-  if (files.exists(damaged)) files.removeEmptyDirectory(damaged);
+  const quarantine = join(directory, QUARANTINE_FOLDER);
+  if (files.exists(quarantine)) files.removeEmptyDirectory(quarantine);
   return files.removeEmptyDirectory(directory) ? [] : files.list(directory).map(({ name }) => name);
 }
 

@@ -11,7 +11,7 @@ import { join } from "./context.ts";
 import { SEGMENT_NAMES } from "./wal/mod.ts";
 
 /** A problem in a file, and its location. */
-export interface Damage {
+export interface Corruption {
   readonly file: string;
   readonly offset: Offset;
   readonly problem: string;
@@ -24,7 +24,7 @@ export interface Inspection {
   /** Defaults to the IEEE polynomial. */
   readonly checksum?: Checksum;
   /** Called for each problem found. */
-  readonly damage: (damage: Damage) => void;
+  readonly damage: (damage: Corruption) => void;
 }
 
 /** The names of the channels. */

@@ -5,7 +5,7 @@ import { contents, readFile, writeFile } from "../../../tests/support/store_fixt
 import { clientOf, identity, putMany, subscriptionOf, textOf } from "../../../tests/support/store_messages.ts";
 import { Place } from "../../../tests/support/store_place.ts";
 import { inspectClients, inspectMessages, inspectSubscriptions } from "../../../tests/support/store_inspection.ts";
-import { type Damage, type Inspection, inspectServer, listChannels } from "./inspect.ts";
+import { type Corruption, type Inspection, inspectServer, listChannels } from "./inspect.ts";
 
 async function filled(): Promise<MemoryFiles> {
   const place = new Place();
@@ -18,8 +18,8 @@ async function filled(): Promise<MemoryFiles> {
   return place.files;
 }
 
-function looking(files: MemoryFiles): Inspection & { readonly found: Damage[] } {
-  const found: Damage[] = [];
+function looking(files: MemoryFiles): Inspection & { readonly found: Corruption[] } {
+  const found: Corruption[] = [];
   return { files, directory: "/data", found, damage: (damage) => found.push(damage) };
 }
 

@@ -5,13 +5,13 @@
 import { type Damage, StoreFailed } from "../../ports/store.ts";
 import { ServerInfo } from "../../protocol/stored_records.ts";
 import { Malformed } from "../../protocol/varint.ts";
-import { damageText, openOrCreate, recoveryFailure } from "./recovery/mod.ts";
+import { corruptionText, openOrCreate, recoveryFailure } from "./recovery/mod.ts";
 import { type FileContext, join } from "./context.ts";
 import type { FileHandle } from "./disk/mod.ts";
 import { crcProblem, encodeRecord, HEADER_SIZE, payloadUntil, RecordScanner, VERSION_SIZE } from "./format/mod.ts";
 
 /** The suffix of the saved corrupt file. */
-const DAMAGED_SUFFIX = ".damaged";
+const QUARANTINE_SUFFIX = ".damaged";
 const REMEDY = "Move this file away, and the server rebuilds it";
 /** `server.dat` is read first, and no file records the CRC polynomial, so a wrong polynomial shows up here. */
 const CRC_REMEDY = `If the store was written with another -file_crc_poly, start with that one. Else: ${REMEDY}`;
@@ -40,11 +40,11 @@ export class ServerRecord {
       if (!hasChannels()) return undefined;
       throw new StoreFailed("refused", "no server state recovered but channels present");
     } catch (error) {
-      const isDamage = error instanceof StoreFailed && (error.code === "corrupt" || error.code === "refused");
-      if (isDamage && this.#isReplaceable(error)) return this.#readWithout(error, hasChannels);
-      if (!isDamage || !this.#context.options.replicated) throw error;
+      const isCorrupt = error instanceof StoreFailed && (error.code === "corrupt" || error.code === "refused");
+      if (isCorrupt && this.#isReplaceable(error)) return this.#readWithout(error, hasChannels);
+      if (!isCorrupt || !this.#context.options.replicated) throw error;
       this.#isUnreadable = error.code === "corrupt";
-      return { info: undefined, damage: this.#damageOf(error) };
+      return { info: undefined, damage: this.#corruptionOf(error) };
     }
   }
 
@@ -66,20 +66,22 @@ export class ServerRecord {
   }
 
   /** Moves the corrupt file aside. A standalone server recreates it from its options, as it holds nothing else. */
-  #readWithout(damage: StoreFailed, hasChannels: () => boolean): ReturnType<ServerRecord["read"]> {
+  #readWithout(corruption: StoreFailed, hasChannels: () => boolean): ReturnType<ServerRecord["read"]> {
     const { ports: { files, log } } = this.#context;
     const { path } = this.#handle;
-    log.error(`${damageText(damage)}. It is rebuilt, and the damaged one kept as "${path}${DAMAGED_SUFFIX}"`);
+    log.error(
+      `${corruptionText(corruption)}. It is rebuilt, and the damaged one kept as "${path}${QUARANTINE_SUFFIX}"`,
+    );
     this.#handle.close();
-    files.rename(path, path + DAMAGED_SUFFIX);
+    files.rename(path, path + QUARANTINE_SUFFIX);
     return this.read(hasChannels);
   }
 
-  #damageOf(refusal: StoreFailed): Damage {
+  #corruptionOf(refusal: StoreFailed): Damage {
     const { path } = this.#handle;
-    const kept = this.#isUnreadable ? `, and the damaged one kept as "${path}${DAMAGED_SUFFIX}"` : "";
+    const kept = this.#isUnreadable ? `, and the damaged one kept as "${path}${QUARANTINE_SUFFIX}"` : "";
     const setAside = () => `file "${path}" was rebuilt from what the cluster log knows${kept}`;
-    return { text: damageText(refusal), refusal, harmless: true, setAside };
+    return { text: corruptionText(refusal), refusal, harmless: true, setAside };
   }
 
   /** Replaces the file, keeping an unreadable one as `.damaged`. Durable if syncing is enabled. Throws FileFailed. */
@@ -87,7 +89,7 @@ export class ServerRecord {
     const { ports: { files }, options: { directory, sync }, checksum, openFiles, directories } = this.#context;
     const { path } = this.#handle;
     this.#handle.close();
-    if (this.#isUnreadable) files.rename(path, path + DAMAGED_SUFFIX);
+    if (this.#isUnreadable) files.rename(path, path + QUARANTINE_SUFFIX);
     this.#isUnreadable = false;
     openFiles.create(path, sync, encodeRecord(0, ServerInfo.encode(info), checksum));
     directories.keep(directory);

@@ -97,11 +97,11 @@ Deno.test("a commit to one channel is synchronous, and a large one bypasses the 
 });
 
 Deno.test("subscriptions and metadata records share the log", async () => {
-  const { place, foo: { subscriptions, notes } } = await logged();
+  const { place, foo: { subscriptions, notes: metadata } } = await logged();
   const record = (id: number) => {
     subscriptions.create(subscriptionOf(id));
-    notes!.set(`key ${id}`, "text");
-    return Promise.all([subscriptions.flush(), notes!.flush()]);
+    metadata!.set(`key ${id}`, "text");
+    return Promise.all([subscriptions.flush(), metadata!.flush()]);
   };
   await record(1);
   assert.deepEqual((await place.callsOf(() => record(2))).filter((call) => call.startsWith("sync")), ["sync .wal.0"]);

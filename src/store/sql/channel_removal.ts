@@ -1,6 +1,6 @@
 /** Deletes the rows of a channel that is marked as deleted, in batches small enough not to delay other requests. */
 import { BACKGROUND_TIMEOUT, type SqlContext } from "./context.ts";
-import type { NoteTable } from "./note_log.ts";
+import type { MetadataTable } from "./metadata_log.ts";
 
 const ROWS_AT_ONCE = 5000;
 
@@ -10,7 +10,7 @@ const ROWS_AT_ONCE = 5000;
  */
 export async function removeChannelRows(
   { database, dialect }: SqlContext,
-  notes: NoteTable,
+  metadata: MetadataTable,
   id: number,
   isOver: () => boolean,
 ): Promise<void> {
@@ -29,6 +29,6 @@ export async function removeChannelRows(
     await run("DELETE FROM Messages WHERE id = ? AND seq <= ?", id, Number(last));
   }
   await run("DELETE FROM Subscriptions WHERE id = ?", id);
-  await notes.remove(id);
+  await metadata.remove(id);
   await run("DELETE FROM Channels WHERE id = ?", id);
 }

@@ -16,9 +16,9 @@ Deno.test("an interrupted removal leaves the rest, and the channel's own row, to
     },
   };
   const context = { database, dialect: postgresDialect } as never;
-  const notes = { remove: () => Promise.resolve(void deleted.push("notes")) } as never;
-  await removeChannelRows(context, notes, 1, () => left === 3);
+  const metadata = { remove: () => Promise.resolve(void deleted.push("notes")) } as never;
+  await removeChannelRows(context, metadata, 1, () => left === 3);
   assert.deepEqual(deleted.splice(0), ["SubsPending", "Messages", "Messages"]);
-  await removeChannelRows(context, notes, 1, () => false);
+  await removeChannelRows(context, metadata, 1, () => false);
   assert.deepEqual(deleted, ["SubsPending", "Messages", "Messages", "Messages", "Subscriptions", "notes", "Channels"]);
 });

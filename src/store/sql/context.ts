@@ -36,7 +36,11 @@ export function ask(context: SqlContext, text: string, ...values: Values): Promi
 }
 
 /** Runs a query without a timeout, for startup, when no client is waiting and tables may be large. */
-export function askPatiently(context: SqlContext, text: string, ...values: Values): Promise<readonly DatabaseRow[]> {
+export function queryWithoutTimeout(
+  context: SqlContext,
+  text: string,
+  ...values: Values
+): Promise<readonly DatabaseRow[]> {
   return rowsOf(context, context.dialect.statement(text, ...values));
 }
 

@@ -24,7 +24,7 @@ export interface Dialect {
   /** The statements that create the tables, in order. */
   readonly tables: readonly string[];
   /** The statement that creates the table of channel metadata records, which the Go server does not have. */
-  readonly noteTable: string;
+  readonly metadataTable: string;
   /** Converts `?` placeholders to the database's syntax. */
   readonly statement: (text: string, ...values: NonNullable<Statement["values"]>) => Statement;
   /**

@@ -3,7 +3,7 @@
  * removed. A channel that was never compacted has no record, and all its gaps are losses. Otherwise the record lists the
  * losses. It is durable before the gap that it explains.
  */
-import type { NoteLog } from "../../ports/store.ts";
+import type { MetadataLog } from "../../ports/store.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import type { StoredSizes } from "./stored_sizes.ts";
 
@@ -13,12 +13,12 @@ export const GAPS_KEY = "lost";
 type Range = readonly [Sequence, Sequence];
 
 export class GapRecord {
-  readonly #notes: NoteLog;
+  readonly #metadata: MetadataLog;
   #lost: readonly Range[] | undefined;
 
   /** `text`: the record under {@link GAPS_KEY}. */
-  constructor(notes: NoteLog, text: string | undefined) {
-    this.#notes = notes;
+  constructor(metadata: MetadataLog, text: string | undefined) {
+    this.#metadata = metadata;
     this.#lost = text === undefined ? undefined : JSON.parse(text);
   }
 
@@ -54,10 +54,10 @@ export class GapRecord {
   }
 
   flush(): Awaitable<void> {
-    return this.#notes.flush();
+    return this.#metadata.flush();
   }
 
   #set(lost: readonly Range[]): void {
-    this.#notes.set(GAPS_KEY, JSON.stringify(this.#lost = lost));
+    this.#metadata.set(GAPS_KEY, JSON.stringify(this.#lost = lost));
   }
 }

@@ -62,7 +62,7 @@ export class SqlMessageLog implements MessageLog {
   /** Sequences below this were evicted explicitly, and stay evicted after a rollback. */
   #floor: Sequence = 0;
   /** Failed writes up to this sequence are in doubt: the database may still commit them, even after later writes. */
-  #doubtfulUntil: Sequence = 0;
+  #inDoubtUntil: Sequence = 0;
   /** Messages appended during a failed write are rolled back too. The next flush throws this error. */
   #lost: StoreFailed | undefined;
   #flushing: Promise<void> | undefined;
@@ -150,13 +150,13 @@ export class SqlMessageLog implements MessageLog {
     this.#limits = limits;
   }
 
-  evictBefore(sequence: Sequence, ordered = false): void {
+  evictBefore(sequence: Sequence, durably = false): void {
     const limit = Math.min(sequence, this.last + 1);
     if (limit <= this.first) return;
     this.#evict(limit);
     this.#floor = limit;
     // An explicit purge is not repeated after a restart, so its rows are deleted now. Maintenance retries a failure.
-    if (ordered) this.tidy().catch(() => {});
+    if (durably) this.tidy().catch(() => {});
   }
 
   flush(): Awaitable<void> {
@@ -175,12 +175,12 @@ export class SqlMessageLog implements MessageLog {
     this.#recent.copyFrom(Math.max(this.#written + 1, first), this.id, rows);
     if (rows.count > 0) {
       try {
-        const doubtfulAfter = this.#written < this.#doubtfulUntil ? this.#written : undefined;
+        const inDoubtAfter = this.#written < this.#inDoubtUntil ? this.#written : undefined;
         const recorded = this.#gaps.flush();
         if (isLater(recorded)) await recorded;
-        await this.#context.writer.write({ channel: this.id, name: this.channel, rows, doubtfulAfter });
+        await this.#context.writer.write({ channel: this.id, name: this.channel, rows, inDoubtAfter });
       } catch (error) {
-        this.#doubtfulUntil = Math.max(this.#doubtfulUntil, last);
+        this.#inDoubtUntil = Math.max(this.#inDoubtUntil, last);
         if (this.last > last && error instanceof StoreFailed) this.#lost = error;
         this.#rollBack();
         throw error;

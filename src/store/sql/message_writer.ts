@@ -20,7 +20,7 @@ export interface Part {
    * Rows above this sequence may remain from a write with an unknown outcome, and must be deleted; `undefined` if there
    * can be none.
    */
-  readonly doubtfulAfter: Sequence | undefined;
+  readonly inDoubtAfter: Sequence | undefined;
 }
 
 interface Waiting {
@@ -112,10 +112,10 @@ export class MessageWriter {
   }
 
   async #insert(parts: readonly Part[]): Promise<void> {
-    const doubtful = parts.filter(({ doubtfulAfter }) => doubtfulAfter !== undefined);
+    const inDoubt = parts.filter(({ inDoubtAfter }) => inDoubtAfter !== undefined);
     const statements: Statement[] = [
-      ...doubtful.map(({ channel, doubtfulAfter }) =>
-        this.#dialect.statement("DELETE FROM Messages WHERE id = ? AND seq > ?", channel, doubtfulAfter!)
+      ...inDoubt.map(({ channel, inDoubtAfter }) =>
+        this.#dialect.statement("DELETE FROM Messages WHERE id = ? AND seq > ?", channel, inDoubtAfter!)
       ),
       ...this.#dialect.insertMessages(joined(parts), this.packet),
     ];
@@ -126,7 +126,7 @@ export class MessageWriter {
         return;
       } catch (error) {
         if (await this.#widenIfNeeded(error)) continue;
-        const isLate = error instanceof DatabaseFailed && error.code === "taken" && doubtful.length > 0;
+        const isLate = error instanceof DatabaseFailed && error.code === "taken" && inDoubt.length > 0;
         if (!isLate || tries === TRIES) throw error;
       }
     }

@@ -42,7 +42,7 @@ function isNumber(value: unknown): value is number | bigint {
 
 export const mysqlDialect: Dialect = {
   tables,
-  noteTable:
+  metadataTable:
     "CREATE TABLE IF NOT EXISTS ChannelNotes (id INTEGER, place INTEGER, name LONGBLOB, note LONGBLOB, PRIMARY KEY (id, place))",
   statement,
   lockLockTable: undefined,

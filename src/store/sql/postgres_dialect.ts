@@ -27,7 +27,7 @@ function statement(text: string, ...values: NonNullable<Statement["values"]>): S
 
 export const postgresDialect: Dialect = {
   tables,
-  noteTable:
+  metadataTable:
     "CREATE TABLE IF NOT EXISTS ChannelNotes (id INTEGER, place INTEGER, name BYTEA, note BYTEA, PRIMARY KEY (id, place))",
   statement,
   lockLockTable: { text: "LOCK TABLE StoreLock IN EXCLUSIVE MODE" },

@@ -4,7 +4,7 @@ import { type ChannelLimits, StoreFailed } from "../../ports/store.ts";
 import { ClientInfo, ServerInfo, SubscriptionState } from "../../protocol/stored_records.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
-import { askPatiently, type SqlContext } from "./context.ts";
+import { queryWithoutTimeout, type SqlContext } from "./context.ts";
 import type { GapRecord } from "./gap_record.ts";
 import { SqlMessageLog } from "./message_log.ts";
 import { type FoundRow, PendingRows } from "./pending_rows.ts";
@@ -17,9 +17,9 @@ const ROWS_AT_ONCE = 100_000;
 
 /** `undefined` when nothing was ever stored. Rejects with StoreFailed. */
 export async function recoverServer(context: SqlContext): Promise<ServerInfo | undefined> {
-  const [row] = await askPatiently(context, "SELECT id, proto, version FROM ServerInfo WHERE uniquerow = 1");
+  const [row] = await queryWithoutTimeout(context, "SELECT id, proto, version FROM ServerInfo WHERE uniquerow = 1");
   if (row === undefined) {
-    const [channel] = await askPatiently(context, "SELECT id FROM Channels WHERE deleted = FALSE LIMIT 1");
+    const [channel] = await queryWithoutTimeout(context, "SELECT id FROM Channels WHERE deleted = FALSE LIMIT 1");
     if (channel === undefined) return undefined;
     throw new StoreFailed("refused", "no server state recovered but channels present");
   }
@@ -48,7 +48,7 @@ export async function recoverNode({ database }: Pick<SqlContext, "database">): P
 
 /** Rows written by old servers have only the id and the heartbeat inbox. */
 export async function recoverClients(context: SqlContext): Promise<ClientInfo[]> {
-  const rows = await askPatiently(context, "SELECT id, hbinbox, proto FROM Clients");
+  const rows = await queryWithoutTimeout(context, "SELECT id, hbinbox, proto FROM Clients");
   return rows.map(([id, inbox, record]) => {
     const bytes = bytesOf(record);
     if (bytes.length > 0) return decode(`client "${id}"`, () => ClientInfo.decode(bytes));
@@ -77,8 +77,11 @@ export async function recoverChannels(
   limitsOf: (channel: string, id: number) => ChannelLimits,
   gapsOf: (id: number) => GapRecord,
 ): Promise<FoundChannels> {
-  const rows = await askPatiently(context, "SELECT id, name, maxseq, maxmsgs, maxbytes, maxage, deleted FROM Channels");
-  const [highest] = await askPatiently(context, "SELECT MAX(subid) FROM Subscriptions");
+  const rows = await queryWithoutTimeout(
+    context,
+    "SELECT id, name, maxseq, maxmsgs, maxbytes, maxage, deleted FROM Channels",
+  );
+  const [highest] = await queryWithoutTimeout(context, "SELECT MAX(subid) FROM Subscriptions");
   writer.highest = Number(highest?.[0] ?? 0);
   const channels = new Map<string, FoundChannel>();
   const deleted: number[] = [];
@@ -125,7 +128,12 @@ async function recoverChannel(
 async function readSizes(context: SqlContext, id: number): Promise<{ sizes: StoredSizes; lastTimestamp: Nanos }> {
   const sizes = new StoredSizes();
   while (await readPart(context, id, sizes));
-  const [row] = await askPatiently(context, "SELECT timestamp FROM Messages WHERE id = ? AND seq = ?", id, sizes.last);
+  const [row] = await queryWithoutTimeout(
+    context,
+    "SELECT timestamp FROM Messages WHERE id = ? AND seq = ?",
+    id,
+    sizes.last,
+  );
   return { sizes, lastTimestamp: BigInt(String(row?.[0] ?? 0)) };
 }
 
@@ -135,14 +143,14 @@ async function readPart(context: SqlContext, id: number, sizes: StoredSizes): Pr
   const after = sizes.last;
   const { joinedSizes } = context.dialect;
   const list = `SELECT MIN(seq), MAX(seq), COUNT(*), ${joinedSizes} FROM (${part}) AS part`;
-  const [[first, last, count, joined] = []] = await askPatiently(context, list, id, after);
+  const [[first, last, count, joined] = []] = await queryWithoutTimeout(context, list, id, after);
   if (Number(count) === 0) return false;
   const found = String(joined).split(",");
   // One joined string is ten times faster than separate rows, but it cannot show gaps, and may be truncated.
   if (found.length === Number(count) && Number(last) - Number(first) + 1 === found.length) {
     for (const [i, size] of found.entries()) sizes.add(Number(first) + i, Number(size));
   } else {
-    for (const [sequence, size] of await askPatiently(context, part, id, after)) {
+    for (const [sequence, size] of await queryWithoutTimeout(context, part, id, after)) {
       sizes.add(Number(sequence), Number(size));
     }
   }
@@ -151,12 +159,12 @@ async function readPart(context: SqlContext, id: number, sizes: StoredSizes): Pr
 
 async function firstAfter(context: SqlContext, id: number, time: Nanos): Promise<Sequence | undefined> {
   const text = "SELECT seq FROM Messages WHERE id = ? AND timestamp > ? ORDER BY seq LIMIT 1";
-  const [row] = await askPatiently(context, text, id, time);
+  const [row] = await queryWithoutTimeout(context, text, id, time);
   return row === undefined ? undefined : Number(row[0]);
 }
 
 async function readSubscriptions(context: SqlContext, channel: number) {
-  const rows = await askPatiently(
+  const rows = await queryWithoutTimeout(
     context,
     "SELECT subid, lastsent, proto, deleted FROM Subscriptions WHERE id = ?",
     channel,
@@ -185,7 +193,7 @@ async function readSubscriptions(context: SqlContext, channel: number) {
 
 async function readPending(context: SqlContext, channel: number): Promise<Map<number, FoundRow[]>> {
   const { dialect } = context;
-  const rows = await askPatiently(
+  const rows = await queryWithoutTimeout(
     context,
     `SELECT subid, ${dialect.rowColumn}, seq, lastsent, pending, acks FROM SubsPending ` +
       "WHERE subid IN (SELECT subid FROM Subscriptions WHERE id = ?)",

@@ -24,7 +24,7 @@ import { MessageWriter } from "./message_writer.ts";
 import { PageBudget } from "./read_ahead.ts";
 import { recoverChannels, recoverClients, recoverServer } from "./recovery.ts";
 import { StoreLock } from "./store_lock.ts";
-import { type Notes, NoteTable, SqlNoteLog } from "./note_log.ts";
+import { type Metadata, MetadataTable, SqlMetadataLog } from "./metadata_log.ts";
 import { SqlSubscriptionLog } from "./subscription_log.ts";
 import { SubscriptionWriter } from "./subscription_writer.ts";
 
@@ -48,7 +48,7 @@ export interface SqlStorePorts {
 interface SqlChannel extends ChannelStore {
   readonly messages: SqlMessageLog;
   readonly subscriptions: SqlSubscriptionLog;
-  readonly notes: SqlNoteLog;
+  readonly notes: SqlMetadataLog;
 }
 
 /** Throws StoreFailed `refused` for limits that are invalid. The tables must be there. */
@@ -62,7 +62,7 @@ class SqlStore implements Store {
   readonly #limits: ResolvedLimits;
   readonly #lock: StoreLock | undefined;
   readonly #subscriptions: SubscriptionWriter;
-  readonly #notes: NoteTable;
+  readonly #metadata: MetadataTable;
   readonly #clients: ClientWriter;
   readonly #channels = new Map<string, SqlChannel>();
   /** The highest channel id. */
@@ -85,7 +85,7 @@ class SqlStore implements Store {
     if (packet !== undefined) writer.packet = packet;
     this.#context = { ...ports, database, writer, pages: new PageBudget() };
     this.#subscriptions = new SubscriptionWriter(database, dialect, isEager);
-    this.#notes = new NoteTable(this.#context);
+    this.#metadata = new MetadataTable(this.#context);
     this.#clients = new ClientWriter(database, dialect);
   }
 
@@ -102,16 +102,16 @@ class SqlStore implements Store {
     const info = await recoverServer(this.#context);
     if (info === undefined) return undefined;
     const clients = await recoverClients(this.#context);
-    const allNotes = await this.#notes.read();
-    const textsOf = (id: number) => new Map([...allNotes.get(id) ?? []].map(([key, { text }]) => [key, text]));
+    const allMetadata = await this.#metadata.read();
+    const textsOf = (id: number) => new Map([...allMetadata.get(id) ?? []].map(([key, { text }]) => [key, text]));
     const limitsOf = (name: string, id: number) => this.#limits.of(name, textsOf(id));
-    const gapsOf = (id: number) => this.#gapsOf(id, allNotes.get(-id));
+    const gapsOf = (id: number) => this.#gapsOf(id, allMetadata.get(-id));
     const found = await recoverChannels(this.#context, this.#subscriptions, limitsOf, gapsOf);
     this.#newest = found.newest;
     for (const id of found.deleted) this.#remove(id);
     const channels = new Map([...found.channels].map(([name, { messages, subscriptions, highestSubscriptionId }]) => {
-      const noted = allNotes.get(messages.id);
-      const store = { name, messages, subscriptions, notes: this.#notesOf(messages.id, noted) };
+      const records = allMetadata.get(messages.id);
+      const store = { name, messages, subscriptions, notes: this.#metadataOf(messages.id, records) };
       this.#channels.set(name, store);
       return [name, {
         store,
@@ -163,18 +163,18 @@ class SqlStore implements Store {
     this.#newest = id;
     const messages = new SqlMessageLog(name, id, limits, this.#context, this.#gapsOf(id));
     const subscriptions = new SqlSubscriptionLog(id, this.#subscriptions);
-    const channel = { name, messages, subscriptions, notes: this.#notesOf(id) };
+    const channel = { name, messages, subscriptions, notes: this.#metadataOf(id) };
     this.#channels.set(name, channel);
     return channel;
   }
 
   /** The store's own records are kept under the channel's negated id, apart from the server's. */
-  #gapsOf(id: number, found?: Notes): GapRecord {
-    return new GapRecord(this.#notesOf(-id, found), found?.get(GAPS_KEY)?.text);
+  #gapsOf(id: number, found?: Metadata): GapRecord {
+    return new GapRecord(this.#metadataOf(-id, found), found?.get(GAPS_KEY)?.text);
   }
 
-  #notesOf(id: number, found?: Notes): SqlNoteLog {
-    return new SqlNoteLog(id, this.#notes, this.#context, found);
+  #metadataOf(id: number, found?: Metadata): SqlMetadataLog {
+    return new SqlMetadataLog(id, this.#metadata, this.#context, found);
   }
 
   /** If the database is unreachable, the deletion is retried. The channel only reappears if the process dies first. */
@@ -206,7 +206,7 @@ class SqlStore implements Store {
   #remove(id: number): void {
     // Shutdown leaves the rest to the next startup, because there may be millions of rows.
     const isOver = () => this.#closing !== undefined;
-    const removal = this.#markDeleted().then(() => removeChannelRows(this.#context, this.#notes, id, isOver)).then(
+    const removal = this.#markDeleted().then(() => removeChannelRows(this.#context, this.#metadata, id, isOver)).then(
       () => void this.#removals.delete(id),
       () => void this.#removals.set(id, undefined),
     );
@@ -238,9 +238,9 @@ class SqlStore implements Store {
   }
 
   async settle(): Promise<void> {
-    for (const { messages, notes } of [...this.#channels.values()]) {
+    for (const { messages, notes: metadata } of [...this.#channels.values()]) {
       await messages.flush();
-      await notes.flush();
+      await metadata.flush();
     }
     await this.#subscriptions.flush();
   }

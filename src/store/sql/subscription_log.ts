@@ -94,7 +94,7 @@ export class SqlSubscriptionLog implements SubscriptionLog {
       this.#highest = number;
     }
     this.#removed.add(number);
-    this.#writer.noted(this);
+    this.#writer.markChanged(this);
   }
 
   addPending(id: number, sequence: Sequence): void {
@@ -112,7 +112,7 @@ export class SqlSubscriptionLog implements SubscriptionLog {
 
   #touch(entry: Entry): void {
     this.#changed.add(entry);
-    this.#writer.noted(this);
+    this.#writer.markChanged(this);
   }
 
   flush(): Awaitable<void> {
@@ -157,6 +157,6 @@ export class SqlSubscriptionLog implements SubscriptionLog {
       this.#changed.add(entry);
     }
     for (const each of this.#takenRemoved) this.#removed.add(each);
-    this.#writer.noted(this);
+    this.#writer.markChanged(this);
   }
 }

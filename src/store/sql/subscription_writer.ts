@@ -33,7 +33,7 @@ export class SubscriptionWriter {
     return this.highest = Math.max(wanted, this.highest + 1);
   }
 
-  noted(log: SqlSubscriptionLog): void {
+  markChanged(log: SqlSubscriptionLog): void {
     if (this.#deleted.has(log)) return;
     this.#changed.add(log);
     if (!this.#isEager || this.#next !== undefined) return;

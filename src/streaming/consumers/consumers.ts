@@ -194,7 +194,7 @@ export function attachConsumer(
     config,
     created,
     delivered,
-    noted: undefined,
+    storedDelivered: undefined,
     dispatch: new DispatchState(sub.pending),
     ackFloor: undefined,
     storedAckState: undefined,
@@ -256,20 +256,20 @@ export function restoreConsumer(
   channel: Channel,
   group: QueueGroup,
   sub: Subscription,
-  notes: ReadonlyMap<string, string>,
+  metadata: ReadonlyMap<string, string>,
 ): void {
-  const { name, config, created, lastOnlyUpTo = 0 } = JSON.parse(notes.get(consumerKey(group))!) as {
+  const { name, config, created, lastOnlyUpTo = 0 } = JSON.parse(metadata.get(consumerKey(group))!) as {
     name: string;
     config: ConsumerConfig;
     created: string;
     lastOnlyUpTo?: Sequence;
   };
-  const [number = 0, at = 0] = (notes.get(deliveredKey(group)) ?? "").split(" ").map(Number);
+  const [number = 0, at = 0] = (metadata.get(deliveredKey(group)) ?? "").split(" ").map(Number);
   const delivered = number + Math.max(0, group.lastSent - at);
   const known = { name, config, created: BigInt(created), delivered, lastOnlyUpTo };
   const consumer = attachConsumer(channel, group, sub, known);
-  const ackState = notes.get(ackStateKey(group));
-  consumer.noted = { number, at };
+  const ackState = metadata.get(ackStateKey(group));
+  consumer.storedDelivered = { number, at };
   if (ackState !== undefined) consumer.storedAckState = JSON.parse(ackState) as AckState;
 }
 
@@ -291,7 +291,7 @@ export function deleteConsumer(context: Context, operation: DeleteConsumer): Out
   channel.groups.delete(group.name);
   channel.subscriptions.delete(sub.id);
   for (const key of [consumerKey(group), deliveredKey(group), ackStateKey(group)]) {
-    context.emit({ kind: "note", channel: channel.name, key, text: undefined });
+    context.emit({ kind: "metadata", channel: channel.name, key, text: undefined });
   }
   storeRecord(context, sub, "forget");
   context.emit({ kind: "consumer deleted", consumer });

@@ -43,7 +43,7 @@ export function checkpointAckState(context: Context, consumer: Consumer, time: C
 }
 
 export function storeAckState(context: Context, { sub, group }: Consumer, state: AckState): void {
-  context.emit({ kind: "note", channel: sub.channel.name, key: ackStateKey(group), text: JSON.stringify(state) });
+  context.emit({ kind: "metadata", channel: sub.channel.name, key: ackStateKey(group), text: JSON.stringify(state) });
 }
 
 /** The monotonic and the wall clock at one instant. */

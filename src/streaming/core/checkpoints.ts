@@ -70,14 +70,14 @@ export function checkpointIfDue(context: Context, channel: Channel): void {
 }
 
 /** Whether a checkpoint would state only what is applied and known. */
-export function isSettled({ contents, staged }: Stream): boolean {
+export function isQuiescent({ contents, staged }: Stream): boolean {
   return staged === 0 && contents.isComplete;
 }
 
 /** Writes a checkpoint unless the last one is current. */
 export function checkpoint(context: Context, channel: Channel): void {
   const stream = channel.stream!;
-  if (context.settings.clustered !== false || !isSettled(stream)) return;
+  if (context.settings.clustered !== false || !isQuiescent(stream)) return;
   const { index, contents, checkpoints: log } = stream;
   const { latest } = log;
   const isUntracked = index !== undefined && index.removals === undefined;
@@ -149,7 +149,7 @@ function write(context: Context, channel: Channel, lists: readonly (readonly Seq
     }
   }
   const emit = (number: number, text: string | undefined) =>
-    context.emit({ kind: "note", channel: channel.name, key: PREFIX + number, text });
+    context.emit({ kind: "metadata", channel: channel.name, key: PREFIX + number, text });
   const { last, first, bytes } = log.latest = stateOf(channel);
   const final = [last, first, bytes].map((number) => number.toString(RADIX)).join(" ") + (bodies.pop() ?? "");
   for (const text of [...bodies.map((body) => `${CONTINUED} 0 0${body}`), final]) {
@@ -198,15 +198,15 @@ export interface RecoveredCheckpoints {
 }
 
 /** Restores `log` from a channel's metadata records. */
-export function readCheckpoints(log: CheckpointLog, notes: ReadonlyMap<string, string>): RecoveredCheckpoints {
-  const numbers = [...notes.keys()].filter((key) => key.startsWith(PREFIX))
+export function readCheckpoints(log: CheckpointLog, metadata: ReadonlyMap<string, string>): RecoveredCheckpoints {
+  const numbers = [...metadata.keys()].filter((key) => key.startsWith(PREFIX))
     .map((key) => Number(key.slice(PREFIX.length))).sort((a, b) => a - b);
   const firsts: Sequence[] = [];
   const lasts: Sequence[] = [];
   let complete = 0;
   let isTorn = false;
   for (const number of numbers) {
-    const text = notes.get(PREFIX + number)!;
+    const text = metadata.get(PREFIX + number)!;
     const words = text.split(" ");
     const numberAt = (i: number) => parseInt(words[i]!, RADIX);
     log.weight += text.length + RECORD_OVERHEAD;
@@ -227,8 +227,8 @@ export function readCheckpoints(log: CheckpointLog, notes: ReadonlyMap<string, s
 }
 
 /** Returns the last complete checkpoint in a channel's metadata records. */
-export function latestCheckpoint(notes: ReadonlyMap<string, string>): Checkpoint | undefined {
+export function latestCheckpoint(metadata: ReadonlyMap<string, string>): Checkpoint | undefined {
   const log = new CheckpointLog();
-  readCheckpoints(log, notes);
+  readCheckpoints(log, metadata);
   return log.latest;
 }

@@ -25,31 +25,31 @@ function indexed(count: number) {
   return { index, remove, notes: driver.channels.get(CHANNEL)!.notes };
 }
 
-function liveIn(notes: ReadonlyMap<string, string>): number[] {
+function liveIn(metadata: ReadonlyMap<string, string>): number[] {
   const log = new CheckpointLog();
-  const { removed } = readCheckpoints(log, notes);
+  const { removed } = readCheckpoints(log, metadata);
   const live: number[] = [];
   for (let each = log.latest!.first; each <= log.latest!.last; each++) if (!removed.has(each)) live.push(each);
   return live;
 }
 
 Deno.test("checkpoints stay proportional to the index, however many removals there were", () => {
-  const { index, remove, notes } = indexed(60_000);
+  const { index, remove, notes: metadata } = indexed(60_000);
   const random = new SeededRandom(1);
   for (let round = 1; round <= 1_500; round++) {
     remove([random.between(1, 60_000), 52_000 + round]);
-    if (round % 300 === 0) assert.deepEqual(liveIn(notes), index.sequences());
+    if (round % 300 === 0) assert.deepEqual(liveIn(metadata), index.sequences());
   }
-  assert.ok(notes.size < 700, `${notes.size} records`);
+  assert.ok(metadata.size < 700, `${metadata.size} records`);
 });
 
 Deno.test("a checkpoint of several records counts only with its last one", () => {
-  const { index, remove, notes } = indexed(110_000);
+  const { index, remove, notes: metadata } = indexed(110_000);
   remove([5]);
   const before = index.sequences();
   remove(Array.from({ length: 54_000 }, (_, i) => 10 + 2 * i));
-  assert.deepEqual(liveIn(notes), index.sequences());
-  const torn = new Map([...notes].slice(0, -1));
+  assert.deepEqual(liveIn(metadata), index.sequences());
+  const torn = new Map([...metadata].slice(0, -1));
   assert.deepEqual(liveIn(torn), before);
   assert.equal(readCheckpoints(new CheckpointLog(), torn).isTorn, true);
 });

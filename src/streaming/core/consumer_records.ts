@@ -22,16 +22,16 @@ export function storeConsumer(context: Context, consumer: Consumer): void {
   const { name, config, created, sub, group, lastOnlyUpTo } = consumer;
   const more = lastOnlyUpTo === 0 ? {} : { lastOnlyUpTo };
   const text = JSON.stringify({ name, config, created: String(created), ...more });
-  context.emit({ kind: "note", channel: sub.channel.name, key: consumerKey(group), text });
+  context.emit({ kind: "metadata", channel: sub.channel.name, key: consumerKey(group), text });
   context.emit({ kind: "consumer changed", consumer });
   storeDelivered(context, consumer);
 }
 
 export function storeDelivered(context: Context, consumer: Consumer): void {
   const { delivered, sub, group } = consumer;
-  consumer.noted = { number: delivered, at: group.lastSent };
+  consumer.storedDelivered = { number: delivered, at: group.lastSent };
   const text = `${delivered} ${group.lastSent}`;
-  context.emit({ kind: "note", channel: sub.channel.name, key: deliveredKey(group), text });
+  context.emit({ kind: "metadata", channel: sub.channel.name, key: deliveredKey(group), text });
 }
 
 /**
@@ -40,8 +40,10 @@ export function storeDelivered(context: Context, consumer: Consumer): void {
  * did not get.
  */
 export function keepDelivered(context: Context, consumer: Consumer): void {
-  const { delivered, group, noted } = consumer;
-  if (noted === undefined || noted.number + group.lastSent - noted.at !== delivered) storeDelivered(context, consumer);
+  const { delivered, group, storedDelivered } = consumer;
+  if (storedDelivered === undefined || storedDelivered.number + group.lastSent - storedDelivered.at !== delivered) {
+    storeDelivered(context, consumer);
+  }
 }
 
 /** Deletes the redelivery counts, which a later consumer of the same name must not inherit. */

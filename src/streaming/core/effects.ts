@@ -23,7 +23,7 @@ export type Effect =
     readonly state: SubscriptionState;
   }
   /** Store `text` as a channel metadata record. `undefined` deletes the record. */
-  | { readonly kind: "note"; readonly channel: string; readonly key: string; readonly text: string | undefined }
+  | { readonly kind: "metadata"; readonly channel: string; readonly key: string; readonly text: string | undefined }
   /** Messages before `first` are removed. The store may evict them, and must do so durably if `ordered` is set. */
   | { readonly kind: "trim"; readonly channel: string; readonly first: Sequence; readonly ordered: boolean }
   /** Store and report redelivery counts, as pairs of sequence and count. A count of 0 deletes the entry. */

@@ -31,17 +31,17 @@ export class LegacyRemovals {
   /** Messages that consumers had acknowledged when the last consumer was created. */
   readonly #acknowledged: RemovedRuns;
 
-  constructor(notes: ReadonlyMap<string, string>) {
-    this.keys = [...notes.keys()].filter((key) => key.startsWith(FLOOR_PREFIX) || key === GONE_KEY);
-    this.formerLimits = (JSON.parse(notes.get(STREAM_KEY)!) as { former?: FormerLimits[] }).former ?? [];
+  constructor(metadata: ReadonlyMap<string, string>) {
+    this.keys = [...metadata.keys()].filter((key) => key.startsWith(FLOOR_PREFIX) || key === GONE_KEY);
+    this.formerLimits = (JSON.parse(metadata.get(STREAM_KEY)!) as { former?: FormerLimits[] }).former ?? [];
     for (const key of this.keys) {
       if (key === GONE_KEY) continue;
       const pattern = key.slice(FLOOR_PREFIX.length);
-      const floor = Number(notes.get(key));
+      const floor = Number(metadata.get(key));
       if (hasWildcard(pattern)) this.#wildcardFloors.push([byteFilter(pattern), floor]);
       else this.#floors.set(pattern, floor);
     }
-    const runs = (notes.get(GONE_KEY) ?? "").split(" ").filter((word) => word !== "").map(Number);
+    const runs = (metadata.get(GONE_KEY) ?? "").split(" ").filter((word) => word !== "").map(Number);
     this.#acknowledged = new RemovedRuns(runs.filter((_, i) => i % 2 === 0), runs.filter((_, i) => i % 2 === 1));
   }
 

@@ -18,7 +18,7 @@ export {
   checkpointIfDue,
   CheckpointLog,
   checkpointRemovals,
-  isSettled,
+  isQuiescent,
   latestCheckpoint,
   readCheckpoints,
   restateAll,

@@ -25,7 +25,7 @@ export function recordSchedules(context: Context, { name: channel, stream }: Cha
       if (schedule !== undefined && schedule.state !== "new") numbers.push(offset, schedule.due);
     }
     const text = numbers.length === 0 ? undefined : numbers.map((number) => number.toString(RADIX)).join(" ");
-    context.emit({ kind: "note", channel, key: PREFIX + span, text });
+    context.emit({ kind: "metadata", channel, key: PREFIX + span, text });
   }
   schedules.unrecorded.clear();
 }

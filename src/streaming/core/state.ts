@@ -68,7 +68,7 @@ export interface Consumer {
   /** The consumer sequence of the last delivery, redeliveries included. */
   delivered: number;
   /** The last stored value of `delivered`, and the group's cursor at that time; `undefined` if it may not be stored. */
-  noted: { readonly number: number; readonly at: Sequence } | undefined;
+  storedDelivered: { readonly number: number; readonly at: Sequence } | undefined;
   /** Leader only. */
   dispatch: DispatchState;
   /** Leader only. */

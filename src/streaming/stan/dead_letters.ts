@@ -91,7 +91,7 @@ export function acknowledgeOriginal(context: Context, original: Original): void 
     releaseDelivery(context, channel, subscriptionId, sequence);
   }
   // The record is deleted after the ack, because the store must not lose the record first.
-  context.emit({ kind: "note", channel: channel.name, key: copyKey(original), text: undefined });
+  context.emit({ kind: "metadata", channel: channel.name, key: copyKey(original), text: undefined });
 }
 
 function releaseDelivery(context: Context, channel: Channel, subscriptionId: number, sequence: Sequence): void {

@@ -119,10 +119,12 @@ export function removeAcked(context: Context, operation: RemoveAcknowledged): Ou
 const EXHAUSTED_KEY = "spared";
 
 function storeExhausted(context: Context, { name, stream }: Channel): void {
-  context.emit({ kind: "note", channel: name, key: EXHAUSTED_KEY, text: [...stream!.exhausted].join(" ") });
+  context.emit({ kind: "metadata", channel: name, key: EXHAUSTED_KEY, text: [...stream!.exhausted].join(" ") });
 }
 
 /** Restores the retained messages from a channel's metadata records. */
-export function restoreExhausted(stream: Stream, notes: ReadonlyMap<string, string>): void {
-  for (const word of (notes.get(EXHAUSTED_KEY) ?? "").split(" ")) if (word !== "") stream.exhausted.add(Number(word));
+export function restoreExhausted(stream: Stream, metadata: ReadonlyMap<string, string>): void {
+  for (const word of (metadata.get(EXHAUSTED_KEY) ?? "").split(" ")) {
+    if (word !== "") stream.exhausted.add(Number(word));
+  }
 }

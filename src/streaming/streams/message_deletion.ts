@@ -68,12 +68,14 @@ function spanOf(sequence: Sequence): number {
 function record(context: Context, { name, stream }: Channel, span: number): void {
   const deleted = stream!.deletions.between(span * RECORD_SPAN, (span + 1) * RECORD_SPAN);
   const text = deleted.length === 0 ? undefined : runsOf(deleted).join(" ");
-  context.emit({ kind: "note", channel: name, key: PREFIX + span, text });
+  context.emit({ kind: "metadata", channel: name, key: PREFIX + span, text });
 }
 
 /** Restores the deleted sequences from a channel's metadata records, up to the last stored message. */
-export function restoreDeleted({ deletions }: Stream, notes: ReadonlyMap<string, string>, last: Sequence): void {
-  const records = [...notes].filter(([key]) => key.startsWith(PREFIX)).map(([, text]) => text.split(" ").map(Number));
+export function restoreDeleted({ deletions }: Stream, metadata: ReadonlyMap<string, string>, last: Sequence): void {
+  const records = [...metadata].filter(([key]) => key.startsWith(PREFIX)).map(([, text]) =>
+    text.split(" ").map(Number)
+  );
   for (const runs of records.sort((a, b) => a[0]! - b[0]!)) {
     for (const sequence of sequencesIn(runs)) if (sequence <= last) deletions.add(sequence);
   }

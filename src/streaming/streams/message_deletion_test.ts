@@ -36,8 +36,15 @@ Deno.test("deleted sequences survive a snapshot and a restart", () => {
   const snapshot = driver.machine.snapshot();
   driver.replaceMachine().restore(snapshot, 0);
   assert.deepEqual(deletions(driver), [999, 1_000, 2_001, 2_002]);
-  const notes = stored.notes;
-  const channel = { name: "foo", last: 2_005, lastTimestamp: 1n, subscriptions: [], highestSubscriptionId: 0, notes };
+  const metadata = stored.notes;
+  const channel = {
+    name: "foo",
+    last: 2_005,
+    lastTimestamp: 1n,
+    subscriptions: [],
+    highestSubscriptionId: 0,
+    notes: metadata,
+  };
   const { state } = recoverState([], [channel]);
   assert.deepEqual(state.channels.get("foo")!.stream!.deletions.sorted, [999, 1_000, 2_001, 2_002]);
 });

@@ -43,18 +43,18 @@ const PREFIX = "origin/";
 export function recordOrigins(context: Context, { name, stream }: Channel, origins: Iterable<string>): void {
   for (const origin of origins) {
     const text = String(stream!.origins.get(origin));
-    context.emit({ kind: "note", channel: name, key: PREFIX + origin, text });
+    context.emit({ kind: "metadata", channel: name, key: PREFIX + origin, text });
   }
 }
 
 /** Loads the positions from channel metadata. */
-export function restoreOrigins({ origins }: Stream, notes: ReadonlyMap<string, string>): void {
-  for (const [key, text] of notes) if (key.startsWith(PREFIX)) origins.set(key.slice(PREFIX.length), Number(text));
+export function restoreOrigins({ origins }: Stream, metadata: ReadonlyMap<string, string>): void {
+  for (const [key, text] of metadata) if (key.startsWith(PREFIX)) origins.set(key.slice(PREFIX.length), Number(text));
 }
 
 /** Returns the last sequence that was restored from a backup; 0 if there is none. */
-export function restoredUpTo(notes: ReadonlyMap<string, string>): Sequence {
-  return Number(notes.get(`${PREFIX}backup`) ?? 0);
+export function restoredUpTo(metadata: ReadonlyMap<string, string>): Sequence {
+  return Number(metadata.get(`${PREFIX}backup`) ?? 0);
 }
 
 /** Advances a position from a stored source header: a crash may have come before the metadata was written. */

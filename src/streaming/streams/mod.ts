@@ -41,4 +41,11 @@ export { addSchedule, enableSchedules, firingMark, loadSchedule, scheduleOf } fr
 export { afterStreamChange, beforeStreamChange, measured, refusalBySeal } from "./stream_changes.ts";
 export { restoreStreamFrom, StreamSnapshot, writeStream } from "./stream_snapshot.ts";
 export { readSummary, resume, type StreamSummary, summaryOf } from "./stream_summary.ts";
-export { needsIndex, refusalToCapture, restoreStream, setStream, streamNote, upgradeStream } from "./streams.ts";
+export {
+  encodeStreamRecord,
+  needsIndex,
+  refusalToCapture,
+  restoreStream,
+  setStream,
+  upgradeStream,
+} from "./streams.ts";

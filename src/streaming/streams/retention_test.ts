@@ -283,8 +283,8 @@ function restarted(
   summary?: StreamSummary,
 ): Machine {
   const { last, lastTimestamp } = driver.channel(CHANNEL);
-  const { notes } = driver.channels.get(CHANNEL)!;
-  const channel = { name: CHANNEL, last, lastTimestamp, subscriptions: [], highestSubscriptionId: 0, notes };
+  const { notes: metadata } = driver.channels.get(CHANNEL)!;
+  const channel = { name: CHANNEL, last, lastTimestamp, subscriptions: [], highestSubscriptionId: 0, notes: metadata };
   const machine = new Machine(SETTINGS, recoverState([], [channel]).state);
   const replay = machine.replay(CHANNEL, first, summary)!;
   const parts = new MessageParts();

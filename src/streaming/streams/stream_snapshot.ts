@@ -9,7 +9,7 @@ import { fieldOf, FieldWriter, linesOf, type Steps, type Writing } from "./snaps
 import type { IdRun, MessageIds } from "../contents/mod.ts";
 import { type Channel, countUsage, type State, type Stream } from "../core/mod.ts";
 import { publishSnapshot, restorePublishState } from "./publish_snapshot.ts";
-import { restoreStream, streamNote } from "./streams.ts";
+import { encodeStreamRecord, restoreStream } from "./streams.ts";
 
 const IDS_PER_STEP = 5_000;
 
@@ -24,7 +24,7 @@ export const IdsSnapshot = message({
 });
 
 export const StreamSnapshot = message({
-  note: string(1),
+  metadata: string(1),
   ids: repeated(2, IdsSnapshot),
   /** Runs of deleted sequences. */
   deletions: packed(3),
@@ -41,7 +41,7 @@ export const StreamSnapshot = message({
 /** Writes the stream as it is now, as a {@link StreamSnapshot}. */
 export function writeStream(stream: Stream): Writing {
   const small = StreamSnapshot.encode({
-    note: streamNote(stream),
+    metadata: encodeStreamRecord(stream),
     deletions: runsOf(stream.deletions.sorted),
     exhausted: [...stream.exhausted],
     origins: stream.origins.size === 0 ? "" : JSON.stringify([...stream.origins]),
@@ -94,7 +94,7 @@ export function* restoreStreamFrom(
   snapshot: Message<typeof StreamSnapshot>,
   first: Sequence,
 ): Steps {
-  const stream = restoreStream(state, channel, snapshot.note);
+  const stream = restoreStream(state, channel, snapshot.metadata);
   for (const ids of snapshot.ids) yield* restoreIds(stream.ids, ids);
   for (const sequence of sequencesIn(snapshot.deletions)) stream.deletions.add(sequence);
   for (const sequence of snapshot.exhausted) stream.exhausted.add(sequence);

@@ -56,7 +56,7 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   enableSchedules(context, channel.stream, channel.last);
   registerStream(state, channel);
   limitChannel(context, channel, now);
-  context.emit({ kind: "note", channel: channel.name, key: STREAM_KEY, text: streamNote(channel.stream) });
+  context.emit({ kind: "metadata", channel: channel.name, key: STREAM_KEY, text: encodeStreamRecord(channel.stream) });
   enforceLimits(context, channel);
   context.emit({ kind: "stream changed", channel: channel.name });
   return { kind: "done" };
@@ -192,7 +192,7 @@ interface StreamRecord {
   readonly schedulesAfter?: number;
 }
 
-export function streamNote({ config, created, index, version, sizing, schedules }: Stream): string {
+export function encodeStreamRecord({ config, created, index, version, sizing, schedules }: Stream): string {
   const record: StreamRecord = {
     config,
     created: String(created),
@@ -206,11 +206,11 @@ export function streamNote({ config, created, index, version, sizing, schedules 
 }
 
 /** Makes a channel, whose sequences are already restored, the stream that a metadata record describes. */
-export function restoreStream(state: State, channel: Channel, note: string): Stream {
-  const record = JSON.parse(note) as StreamRecord;
-  const { config, created, apart = !isChannel(config), version = JETSTREAM_VERSION, sizing = "file" } = record;
+export function restoreStream(state: State, channel: Channel, text: string): Stream {
+  const record = JSON.parse(text) as StreamRecord;
+  const { config, created, apart: indexed = !isChannel(config), version = JETSTREAM_VERSION, sizing = "file" } = record;
   const { schedulesAfter } = record;
-  channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing }, apart);
+  channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing }, indexed);
   if (schedulesAfter !== undefined) {
     channel.stream.schedules = new MessageSchedules(channel.stream.index!, schedulesAfter);
   }
@@ -222,5 +222,5 @@ export function restoreStream(state: State, channel: Channel, note: string): Str
 export function upgradeStream(context: Context, { name, stream }: Channel): void {
   if (context.settings.clustered !== false || isStrict(stream!)) return;
   stream!.version = STRICT_STREAMS_VERSION;
-  context.emit({ kind: "note", channel: name, key: STREAM_KEY, text: streamNote(stream!) });
+  context.emit({ kind: "metadata", channel: name, key: STREAM_KEY, text: encodeStreamRecord(stream!) });
 }

@@ -99,7 +99,7 @@ export class Faults {
   plan(): void {
     const sim = this.#sim;
     const next = () => {
-      if (!sim.troubled) return;
+      if (!sim.injectsFaults) return;
       const name = sim.random.pick(this.#names);
       sim.note(`TROUBLE ${name}; ${sim.leader?.name ?? "nobody"} leads`);
       FAULTS[name](sim);

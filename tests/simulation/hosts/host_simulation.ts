@@ -23,14 +23,14 @@ import { type FaultName, Faults } from "./host_faults.ts";
 const START_MS = 30_000;
 /** The deadline for recovery after the last fault. */
 const HEALING_MS = 60_000;
-const TROUBLED_MS = [15_000, 30_000, 45_000] as const;
+const FAULT_PHASE_MS = [15_000, 30_000, 45_000] as const;
 const MAX_AGE: Millis = 240_000;
 
 export interface HostSimulationOptions {
   readonly seed: number;
   readonly trace?: boolean;
   /** The faults to inject; derived from the seed by default. */
-  readonly troubles?: readonly FaultName[];
+  readonly faults?: readonly FaultName[];
 }
 
 export class HostSimulation {
@@ -47,7 +47,7 @@ export class HostSimulation {
   readonly aged = new AgedMessages(this, MAX_AGE);
   readonly publishers: Publisher[] = [];
   readonly subscribers: Subscriber[] = [];
-  troubled = true;
+  injectsFaults = true;
   events = 0;
   #served = "";
   #digest = 0;
@@ -75,13 +75,13 @@ export class HostSimulation {
     this.subscribers.push(new Subscriber(this, random.pick(hosts), "foo"));
     this.#until(() => this.subscribers.every(({ isSubscribed }) => isSubscribed), START_MS, "the subscribers");
     for (const host of hosts) new NatsUser(this, host);
-    const troubles = new Faults(this, this.#options.troubles);
-    troubles.plan();
-    const end = this.clock.now() + random.pick(TROUBLED_MS);
+    const faults = new Faults(this, this.#options.faults);
+    faults.plan();
+    const end = this.clock.now() + random.pick(FAULT_PHASE_MS);
     while (this.clock.now() < end) this.#step(end);
     this.note("everything heals");
-    this.troubled = false;
-    troubles.heal();
+    this.injectsFaults = false;
+    faults.heal();
     this.#until(() => this.#isSettled, HEALING_MS, "the end");
   }
 

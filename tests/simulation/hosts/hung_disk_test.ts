@@ -14,10 +14,10 @@ for (const whose of ["leader", "follower"] as const) {
         const publishers = site.hosts.map((host) => new Publisher(site, host, `from-${host.name}`));
         for (const host of site.hosts) new NatsUser(site, host);
         site.pass(1_000);
-        const troubled = whose === "leader" ? site.leader! : site.followers[0]!;
-        troubled.hangDisk(duration);
+        const victim = whose === "leader" ? site.leader! : site.followers[0]!;
+        victim.hangDisk(duration);
         site.pass(duration + 1_000);
-        site.troubled = false;
+        site.injectsFaults = false;
         site.pass(2_000);
         for (const { longest, waiting, acknowledged } of publishers) {
           assert.deepEqual([waiting, longest < 1_000], [0, true], `${waiting} wait, the longest waited ${longest} ms`);

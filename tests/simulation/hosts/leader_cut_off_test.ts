@@ -21,7 +21,7 @@ for (const isDeaf of [false, true]) {
         site.pass(3_000);
         site.cut.clear();
         site.pass(1_000);
-        site.troubled = false;
+        site.injectsFaults = false;
         site.pass(1_000);
         const { longest, waiting, acknowledged } = publisher;
         assert.deepEqual([waiting, longest < 1_000], [0, true], `${waiting} wait, the longest waited ${longest} ms`);

@@ -20,7 +20,7 @@ export class NatsUser {
   async #work(): Promise<void> {
     const { clock } = this.#sim;
     const connection = this.#host.connect();
-    while (this.#sim.troubled) {
+    while (this.#sim.injectsFaults) {
       const began = clock.now();
       const cancel = clock.wakeAt(began + TIMEOUT, () => {
         const { name, pausedUntil } = this.#host;

@@ -31,7 +31,7 @@ export class Publisher {
   async #work(): Promise<void> {
     const { clock } = this.#sim;
     await this.#client.connect();
-    for (let n = 1; this.#sim.troubled; n++) {
+    for (let n = 1; this.#sim.injectsFaults; n++) {
       void this.#publish(`${this.channel} ${n}`);
       await new Promise<void>((resolve) => void clock.wakeAt(clock.now() + this.#pause, resolve));
     }

@@ -81,7 +81,7 @@ const restoreBackup: ServerFault = (sim) => {
   sim.later(sim.random.between(20, 500), () => {
     if (host.boot !== boot || !sim.operator.mayLose(host) || !isRestorable(sim, host)) return;
     sim.note(`backup of ${host.name} comes back`);
-    sim.problem.heal();
+    sim.network.heal();
     sim.operator.turnBack(host, backup.afterKill());
     sim.operator.startLater(host, sim.random.pick(DOWN));
   });
@@ -99,14 +99,14 @@ const lieAboutSyncs: ServerFault = (sim) => {
   let tries = 5;
   const fail = () => {
     if (host.files !== files || host.boot !== boot || !files.lies) return;
-    if (!sim.troubled) return files.settle();
+    if (!sim.injectsFaults) return files.settle();
     if (!sim.operator.mayLose(host) || !isRestorable(sim, host)) {
       if (--tries > 0) sim.later(30, fail);
       else files.settle();
       return;
     }
     sim.note(`${host.name} loses power, and what its disk had lied about`);
-    sim.problem.heal();
+    sim.network.heal();
     sim.operator.turnBack(host, host.loseLies());
     host.excuse = BEYOND_REPAIR;
     sim.operator.startLater(host, sim.random.pick(DOWN));

@@ -169,11 +169,11 @@ test("a connect that waits for a ping reply is not repeated after another leader
   await sim.pass(20);
   inTime(connected);
   // To the first leader the client is subscribed but silent; later there are no responders.
-  const mute = sim.client.subscribe("_INBOX.hb.first", () => {});
+  const silentClient = sim.client.subscribe("_INBOX.hb.first", () => {});
   const first = await sim.leader();
   const asked = ask(sim, "discover", connecting("gone", "_INBOX.hb.again"));
   await sim.pass(20);
-  mute.unsubscribe();
+  silentClient.unsubscribe();
   void first.journal!.handOver();
   await sim.clock.until(() => !first.serving, 2_000, "another leader");
   const second = await sim.leader();

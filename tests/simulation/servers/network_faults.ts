@@ -16,20 +16,20 @@ function names(sim: ServerSimulation): string[] {
 const split: ServerFault = (sim) => {
   const all = names(sim);
   const left = all.filter(() => sim.random.chance(0.5));
-  sim.problem.split(left, all.filter((name) => !left.includes(name)), sim.random.chance(0.3));
+  sim.network.split(left, all.filter((name) => !left.includes(name)), sim.random.chance(0.3));
 };
 
 /** Cuts the link between two nodes, which both still reach all others. */
 const cutOneLink: ServerFault = (sim) => {
   const all = [...sim.hosts.keys()];
-  sim.problem.split([sim.random.pick(all)], [sim.random.pick(all)], sim.random.chance(0.5));
+  sim.network.split([sim.random.pick(all)], [sim.random.pick(all)], sim.random.chance(0.5));
 };
 
 const isolateLeader: ServerFault = (sim) => {
   const leader = sim.leader();
   if (leader === undefined) return false;
   const others = [...sim.hosts.keys()].filter((name) => name !== leader.name);
-  sim.problem.split([leader.name], others, sim.random.chance(0.3));
+  sim.network.split([leader.name], others, sim.random.chance(0.3));
 };
 
 /** A link flaps. */
@@ -40,21 +40,21 @@ const flap: ServerFault = (sim) => {
   const pause = sim.random.pick([5, 30, 120]);
   for (let i = 0; i < flips; i++) {
     sim.later(i * pause, () => {
-      if (!sim.troubled) return;
-      if (i % 2 === 0) sim.problem.split([one], all.filter((name) => name !== one), false);
-      else sim.problem.cut.clear();
+      if (!sim.injectsFaults) return;
+      if (i % 2 === 0) sim.network.split([one], all.filter((name) => name !== one), false);
+      else sim.network.cut.clear();
     });
   }
 };
 
 const healNetwork: ServerFault = (sim) => {
-  sim.problem.heal();
+  sim.network.heal();
 };
 
 /** A mix of loss, duplication and reordering. */
 const badNetwork: ServerFault = (sim) => {
   const { random } = sim;
-  Object.assign(sim.problem.odds, {
+  Object.assign(sim.network.odds, {
     drop: random.pick([0, 0.01, 0.1]),
     duplicate: random.pick([0, 0.05, 0.3]),
     reorder: random.pick([0, 0.05, 0.3]),
@@ -64,17 +64,17 @@ const badNetwork: ServerFault = (sim) => {
 
 const spoil: ServerFault = (sim) => {
   const { random } = sim;
-  Object.assign(sim.problem.odds, { corrupt: random.pick([0, 0.01, 0.05]), truncate: random.pick([0, 0.01, 0.05]) });
+  Object.assign(sim.network.odds, { corrupt: random.pick([0, 0.01, 0.05]), truncate: random.pick([0, 0.01, 0.05]) });
 };
 
 const repeatOld: ServerFault = (sim) => {
-  sim.problem.repeatOld();
+  sim.network.repeatOld();
 };
 
 const lieAboutResponders: ServerFault = (sim) => {
   const { random } = sim;
-  sim.problem.falseNoResponders = random.pick([0, 0.1, 0.5]);
-  sim.problem.missingNoResponders = random.pick([0, 0.3, 1]);
+  sim.network.falseNoResponders = random.pick([0, 0.1, 0.5]);
+  sim.network.missingNoResponders = random.pick([0, 0.3, 1]);
 };
 
 function reconnectLater(sim: ServerSimulation, buses: readonly MemoryBus[], after: number): void {

@@ -46,7 +46,7 @@ const handOver: ServerFault = (sim) => {
     const target = unheard || random.chance(0.5) ? random.pick([...sim.hosts.keys()]) : undefined;
     sim.later(i * pause, () => {
       const leader = sim.leader();
-      if (unheard && leader !== undefined && sim.troubled) sim.problem.split([target!], [leader.name], true);
+      if (unheard && leader !== undefined && sim.injectsFaults) sim.network.split([target!], [leader.name], true);
       void leader?.node?.journal?.handOver(target);
     });
   }

@@ -78,7 +78,7 @@ export class Operator {
   /** Returns whether the disk of `host` may lose data now: no other has, and the rest of the cluster can survive it. */
   mayLose(host: Host): boolean {
     const leader = this.#sim.leader();
-    if (leader?.serving !== true || this.weak !== undefined || !this.#sim.troubled) return false;
+    if (leader?.serving !== true || this.weak !== undefined || !this.#sim.injectsFaults) return false;
     if (this.#sim.storeFaults?.victim !== undefined) return false;
     if (this.#removed.size > 0 || this.#forgetful.size > 0) return false;
     if (!this.#everybodyVotes() || this.#sim.hosts.size < 3) return false;
@@ -137,7 +137,7 @@ export class Operator {
 
   loseDisk(host: Host, left: MemoryFiles): void {
     this.#sim.book.lost.add(`${host.name}/${host.readIncarnation()}`);
-    this.#sim.problem.forgetOld();
+    this.#sim.network.forgetOld();
     this.weak = host;
     this.#rotten.delete(host);
     this.#wiped.add(host);
@@ -229,7 +229,7 @@ export class Operator {
     const round = () => {
       this.#strengthen();
       this.#trust();
-      if (!sim.troubled || sim.random.chance(0.2)) this.#addRemoved();
+      if (!sim.injectsFaults || sim.random.chance(0.2)) this.#addRemoved();
       sim.later(ROUND, round);
     };
     sim.later(ROUND, round);

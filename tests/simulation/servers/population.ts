@@ -130,7 +130,7 @@ export class Population {
         losses = sim.losses;
         await this.#reconnect(client);
       };
-      for (let n = 1; sim.troubled; n++) {
+      for (let n = 1; sim.injectsFaults; n++) {
         if (random.chance(0.01)) await this.#comeBack(client, random);
         if (this.publishing < 40) this.#publish(client, channel, `${id} ${n}${paddingOf(random)}`, habit);
         do {
@@ -242,7 +242,7 @@ export class Population {
       await client.connect();
       let held = await subscribe();
       this.#settled++;
-      while (sim.troubled || sim.evicts || losses !== sim.losses) {
+      while (sim.injectsFaults || sim.evicts || losses !== sim.losses) {
         await this.#wait(random.between(50, sim.evicts ? 250 : 800));
         if (losses !== sim.losses || await this.#isForgotten(client)) {
           this.#settled--;
@@ -250,7 +250,7 @@ export class Population {
           held = await subscribe();
           this.#settled++;
         }
-        if (!sim.troubled || random.chance(sim.evicts ? 0.7 : 0.4)) continue;
+        if (!sim.injectsFaults || random.chance(sim.evicts ? 0.7 : 0.4)) continue;
         this.#settled--;
         held = await this.#change(client, held, random, subscribe);
         this.#settled++;

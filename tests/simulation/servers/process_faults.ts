@@ -79,7 +79,7 @@ function freezeFor(sim: ServerSimulation, host: Host, time: number): void {
 const duplicate: ServerFault = (sim) => {
   const host = victim(sim);
   // Unless the two hear each other, neither can tell which is the duplicate.
-  if (host === undefined || !sim.operator.isSettled || !sim.problem.isCalm) return false;
+  if (host === undefined || !sim.operator.isSettled || !sim.network.isCalm) return false;
   // A server that is shutting down yields to the duplicate.
   if (host.node!.journal!.status().role === "Shutdown") return false;
   // If both start at nearly the same time, either may exit.

@@ -30,7 +30,7 @@ export class ServerFaults {
     const { random } = sim;
     const pause = random.pick([25, 60, 120]);
     const next = () => {
-      if (!sim.troubled) return;
+      if (!sim.injectsFaults) return;
       sim.operator.stopExtras();
       if (!sim.operator.fragile) {
         const name = random.chance(this.#chosen ? 0.8 : 0.5) ? random.pick(this.#favourites) : random.pick(NAMES);

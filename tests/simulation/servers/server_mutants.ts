@@ -308,7 +308,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     seed: 103,
     changes: [{
       file: "server/replica/peer_fetcher.ts",
-      find: "if (damaged.length === 0) return;",
+      find: "if (corrupt.length === 0) return;",
       replace: "return;",
     }],
     caughtBy: ["recovery"],

@@ -78,7 +78,7 @@ export interface ServerSimulationOptions {
   /** Whether nodes have direct links; by default for two seeds in three. */
   readonly linked?: boolean;
   /** Whether admin commands are sent; by default for one seed in four. */
-  readonly ordered?: boolean;
+  readonly hasAdminCommands?: boolean;
   /** Whether some messages are never acknowledged; by default for one seed in three, if logs are fsynced. */
   readonly lettered?: boolean;
   /** Whether message files are corrupted and lost; by default for one seed in five, if logs are fsynced. */
@@ -93,7 +93,7 @@ export class ServerSimulation implements Cluster {
   readonly book = new ClusterBook();
   readonly history = new MessageHistory();
   readonly idle = new IdleChannel(this.clock, this.history.attempted);
-  readonly problem: LossyNetwork;
+  readonly network: LossyNetwork;
   /** Undefined if there are no direct links. */
   readonly links: LinkFaults | undefined;
   readonly operator: Operator;
@@ -106,7 +106,7 @@ export class ServerSimulation implements Cluster {
   /** The inactivity limit of the idle channel in ms; 0 if there is no such channel. */
   readonly idleAfter: number;
   /** True during the fault phase. */
-  troubled = true;
+  injectsFaults = true;
   /** Whether retrying publishers keep retrying. */
   retrying = true;
   population!: Population;
@@ -134,7 +134,7 @@ export class ServerSimulation implements Cluster {
     this.#options = options;
     this.random = new SeededRandom(options.seed);
     const { random } = this;
-    this.problem = new LossyNetwork(this.clock, this.net, random.fork());
+    this.network = new LossyNetwork(this.clock, this.net, random.fork());
     if (options.linked ?? options.seed % 3 > 0) {
       const sent = (from: string, message: Message) => this.#guarded(() => this.#spoke(this.hosts.get(from)!, message));
       this.links = new LinkFaults(this.clock, options.seed, sent);
@@ -190,12 +190,12 @@ export class ServerSimulation implements Cluster {
   run(): void {
     for (const host of this.hosts.values()) host.start();
     this.population = new Population(this);
-    const { seed, ordered = seed % 4 === 0, spoiled = seed % 5 === 2 && this.synced } = this.#options;
-    if (ordered) this.steward = new Steward(this, seed);
+    const { seed, hasAdminCommands = seed % 4 === 0, spoiled = seed % 5 === 2 && this.synced } = this.#options;
+    if (hasAdminCommands) this.steward = new Steward(this, seed);
     if (spoiled) this.storeFaults = new StoreFaults(this, seed);
     this.storeFaults?.plan();
     this.#faults.plan();
-    this.links?.plan([...this.hosts.keys()], () => this.troubled, (text) => this.note(text));
+    this.links?.plan([...this.hosts.keys()], () => this.injectsFaults, (text) => this.note(text));
     this.operator.watch();
     const end = this.#options.faultMs ?? this.random.pick(FAULT_MS);
     while (this.clock.now() < end) this.#step(end);
@@ -417,10 +417,10 @@ export class ServerSimulation implements Cluster {
 
   #heal(): void {
     this.note("everything heals");
-    this.troubled = false;
+    this.injectsFaults = false;
     this.healedAt = this.clock.now();
     for (const client of this.population.clients) client.deaf = false;
-    this.problem.heal();
+    this.network.heal();
     this.links?.heal();
     this.operator.heal();
   }

@@ -75,12 +75,12 @@ export class Steward {
       this.#losses = sim.losses;
       try {
         await this.#begin();
-        do await this.#act(); while (sim.troubled);
+        do await this.#act(); while (sim.injectsFaults);
         this.#isDone = true;
       } catch (error) {
         if (!(error instanceof Lost)) throw error;
       }
-      while (this.isSettled && !sim.troubled) await this.#wait(PAUSE);
+      while (this.isSettled && !sim.injectsFaults) await this.#wait(PAUSE);
     }
   }
 

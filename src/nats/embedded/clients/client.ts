@@ -115,11 +115,11 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.parser.headers = false;
   }
 
-  /** Sends INFO and serves the client until it disconnects. `greeted` means that INFO was sent before TLS began. */
-  async run(greeted: boolean): Promise<void> {
+  /** Sends INFO and serves the client until it disconnects. `hasSentInfo` means that INFO was sent before TLS began. */
+  async run(hasSentInfo: boolean): Promise<void> {
     const { log } = this.server;
     if (log.debugging) log.debug(`${this} - Client connection created`);
-    if (!greeted) this.greet();
+    if (!hasSentInfo) this.greet();
     const anonymous = this.server.clientPorts.anonymous(this);
     if (anonymous !== undefined) this.admit(anonymous);
     else this.expectIdentity(this.server.clientPorts.authTimeoutOf(this));

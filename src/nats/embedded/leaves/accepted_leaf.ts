@@ -55,10 +55,10 @@ export class AcceptedLeaf extends Leaf {
     this.known = new Promise((resolve) => this.#tellKnown = resolve);
   }
 
-  /** Serves the connection until it closes. `greeted` means that INFO has been sent. */
-  async run(greeted: boolean): Promise<void> {
+  /** Serves the connection until it closes. `hasSentInfo` means that INFO has been sent. */
+  async run(hasSentInfo: boolean): Promise<void> {
     this.server.log.notice(`${this} - Leafnode connection created`);
-    if (!greeted) this.write(this.#port.hello(this));
+    if (!hasSentInfo) this.write(this.#port.hello(this));
     this.expectIdentity(this.#port.authTimeout);
     await this.serve();
   }
@@ -101,10 +101,10 @@ export class AcceptedLeaf extends Leaf {
     if (fault !== undefined) return this.fail(fault, "Incorrect Port");
     this.identified();
     const admission = this.#port.admission(this, connect);
-    const go = (response: Admission | undefined) => {
+    const go = (admission: Admission | undefined) => {
       if (this.closed) return;
-      if (response === undefined) this.refuse();
-      else this.#welcome(connect, response);
+      if (admission === undefined) this.refuse();
+      else this.#welcome(connect, admission);
     };
     if (isLater(admission)) this.waitFor(admission.then(go));
     else go(admission);
@@ -127,12 +127,12 @@ export class AcceptedLeaf extends Leaf {
   reauthorize(): void {
     if (this.#introduction === undefined || this.closed) return;
     const admission = this.#port.admission(this, this.#introduction);
-    const go = (response: Admission | undefined) => {
+    const go = (admission: Admission | undefined) => {
       if (this.closed) return;
-      if (response === undefined || response.account !== this.account) this.refuse();
+      if (admission === undefined || admission.account !== this.account) this.refuse();
       // Both sides learn the permissions during the handshake, so a change needs a new connection.
-      else if (rightsOf(response) !== this.#rights) this.close("Authentication Expired");
-      else this.#expectEnd(response.until);
+      else if (rightsOf(admission) !== this.#rights) this.close("Authentication Expired");
+      else this.#expectEnd(admission.until);
     };
     if (isLater(admission)) void admission.then(go);
     else go(admission);

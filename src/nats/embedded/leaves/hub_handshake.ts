@@ -29,7 +29,7 @@ export interface HubTarget {
   readonly own: OwnLeafInfo;
 }
 
-export interface GreetedHub {
+export interface HubConnection {
   readonly link: LeafLink;
   readonly info: HubInfo;
 }
@@ -48,7 +48,7 @@ export class HubHandshake {
   }
 
   /** Rejects with NetworkFailed; the connection is closed then. */
-  async run(): Promise<GreetedHub> {
+  async run(): Promise<HubConnection> {
     try {
       return await this.#handshake();
     } catch (error) {
@@ -65,7 +65,7 @@ export class HubHandshake {
     void this.#connection?.close();
   }
 
-  async #handshake(): Promise<GreetedHub> {
+  async #handshake(): Promise<HubConnection> {
     const { url, options: { tls, proxy, firstInfoTimeout = INFO_TIMEOUT } } = this.#target;
     const began = this.#host.clock.now();
     const dialing = { timeout: DIAL_TIMEOUT, ...(tls?.certificate === undefined ? {} : { upgradable: true }) };

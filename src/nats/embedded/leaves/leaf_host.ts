@@ -5,7 +5,7 @@ import type { LimitedLog } from "../../../ports/limited_log.ts";
 import type { Network } from "../../../ports/network.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { SessionHost } from "../sessions/mod.ts";
-import type { RemoteLatency } from "../sharing/mod.ts";
+import type { RemoteLatency } from "../imports/mod.ts";
 
 export interface LeafHost extends SessionHost {
   readonly serverId: string;

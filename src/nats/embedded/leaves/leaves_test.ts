@@ -5,8 +5,8 @@ import { hubOptions, leafed, leafOptions, leafPort } from "../../../../tests/sup
 import {
   bytes,
   closeAll,
+  collect,
   everybodyHearsEverybody,
-  gather,
   meshed,
   responds,
   routePort,
@@ -31,7 +31,7 @@ async function withLeaf(
 Deno.test("a hub and its leaf node exchange messages and requests exactly once", async () => {
   await withLeaf(async (hub, leaf) => {
     const [above, below] = [hub.openBus("above"), leaf.openBus("below")];
-    const [heardAbove, heardBelow] = [gather(above, "news.*"), gather(below, "news.*")];
+    const [heardAbove, heardBelow] = [collect(above, "news.*"), collect(below, "news.*")];
     serve(above, "service.above", "here");
     serve(below, "service.below", "here");
     await responds(below, "service.above");
@@ -126,7 +126,7 @@ Deno.test("a leaf node fails over to another server of its hub's cluster", async
 Deno.test("a message too large for the hub is dropped without affecting the connection or later messages", async () => {
   await withLeaf(async (hub, leaf) => {
     const [above, below] = [hub.openBus("above"), leaf.openBus("below")];
-    const heard = gather(above, "news");
+    const heard = collect(above, "news");
     serve(above, "service", "here");
     await responds(below, "service");
     const before = leaf.leaves.list()[0]!.id;
@@ -161,10 +161,10 @@ Deno.test("a server that stops closes its unauthenticated connections, on either
   dialed.close();
   silent.close();
   const hub = await startEmbedded(hubOptions());
-  const stranger = await Deno.connect({ port: leafPort(hub) });
+  const outsider = await Deno.connect({ port: leafPort(hub) });
   // INFO has come.
-  assert.ok(await stranger.read(new Uint8Array(4_096)));
+  assert.ok(await outsider.read(new Uint8Array(4_096)));
   await hub.close();
-  assert.equal(await stranger.read(new Uint8Array(1)), null);
-  stranger.close();
+  assert.equal(await outsider.read(new Uint8Array(1)), null);
+  outsider.close();
 });

@@ -5,7 +5,7 @@ import type { Millis } from "../../../protocol/units.ts";
 import type { LeafRemoteOptions } from "../embedded_nats_options.ts";
 import { DEFAULT_COMPRESSION } from "./compression.ts";
 import { DialedLeaf } from "./dialed_leaf.ts";
-import { type GreetedHub, HubHandshake } from "./hub_handshake.ts";
+import { type HubConnection, HubHandshake } from "./hub_handshake.ts";
 import type { LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { type HubInfo, leafConnectLine, type OwnLeafInfo } from "./leaf_info.ts";
@@ -129,7 +129,7 @@ export class RemoteHub {
     await this.#serve(await this.#handshake.run().finally(() => this.#handshake = undefined), url);
   }
 
-  async #serve({ link, info }: GreetedHub, url: LeafUrl): Promise<void> {
+  async #serve({ link, info }: HubConnection, url: LeafUrl): Promise<void> {
     if (this.#isStopped) return void link.close();
     const { account, isHub = false, denyImports = [], denyExports = [], login } = this.options;
     const session = new DialedLeaf(link, this.#host, this.#board, {

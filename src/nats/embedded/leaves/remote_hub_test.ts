@@ -1,6 +1,6 @@
 /** Dialing a hub over hours and days of virtual time. */
 import assert from "node:assert/strict";
-import { bytes, gather } from "../../../../tests/support/mesh.ts";
+import { bytes, collect } from "../../../../tests/support/mesh.ts";
 import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
@@ -55,7 +55,7 @@ Deno.test("during a day without the hub, a leaf node logs little, keeps no state
   const fixture = new Fixture();
   const leaf = await fixture.startLeaf();
   const [one, other] = [leaf.openBus("one"), leaf.openBus("other")];
-  const heard = gather(other, "local");
+  const heard = collect(other, "local");
   for (let shift = 1; shift <= 3; shift++) {
     await fixture.clock.advance(DAY / 3);
     one.publish(bytes("local"), bytes(`shift ${shift}`));

@@ -43,10 +43,10 @@ export class SubjectFilter {
    * True if there is no allow list and every denied entry begins with `$` or `_S`, so most subjects need no matching.
    */
   readonly #isOpen: boolean;
-  readonly #responses = new Map<string, boolean>();
+  readonly #verdicts = new Map<string, boolean>();
   readonly #last = new Uint8Array(256);
   #lastLength = -1;
-  #lastReply = false;
+  #lastVerdict = false;
 
   /**
    * Queue groups cannot be enforced between servers, so `subject queue` allows nothing and denies the whole subject.
@@ -66,14 +66,14 @@ export class SubjectFilter {
     if (this.#isOpen && first !== DOLLAR && (first !== UNDERSCORE || buffer[subjectStart + 1] !== LETTER_S)) {
       return true;
     }
-    if (sameBytes(this.#last, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) return this.#lastReply;
-    const response = this.#admitsSubject(message.subjectText);
+    if (sameBytes(this.#last, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) return this.#lastVerdict;
+    const isAdmitted = this.#admitsSubject(message.subjectText);
     if (subjectEnd - subjectStart <= this.#last.length) {
       this.#last.set(buffer.subarray(subjectStart, subjectEnd));
       this.#lastLength = subjectEnd - subjectStart;
-      this.#lastReply = response;
+      this.#lastVerdict = isAdmitted;
     }
-    return response;
+    return isAdmitted;
   }
 
   /** Whether any subject that matches the pattern is allowed. */
@@ -84,12 +84,12 @@ export class SubjectFilter {
   }
 
   #admitsSubject(subject: string): boolean {
-    const known = this.#responses.get(subject);
+    const known = this.#verdicts.get(subject);
     if (known !== undefined) return known;
-    const response = (this.#allow.length === 0 || this.#allow.some((entry) => matches(entry, subject))) &&
+    const isAdmitted = (this.#allow.length === 0 || this.#allow.some((entry) => matches(entry, subject))) &&
       !this.#deny.some((entry) => matches(entry, subject));
-    if (this.#responses.size >= MAX_REMEMBERED) this.#responses.clear();
-    this.#responses.set(subject, response);
-    return response;
+    if (this.#verdicts.size >= MAX_REMEMBERED) this.#verdicts.clear();
+    this.#verdicts.set(subject, isAdmitted);
+    return isAdmitted;
   }
 }

@@ -9,7 +9,7 @@ function messageOn(subject: string): Message {
 
 Deno.test("the Raft subjects of a cluster do not cross a leaf connection", () => {
   const passed = (name: string | undefined) => {
-    const passage = new SubjectFilter({ deny: ownSubjects({ name }) });
+    const filter = new SubjectFilter({ deny: ownSubjects({ name }) });
     const subjects = [
       "$JS.API.INFO",
       "$JS.shop.API.INFO",
@@ -19,8 +19,8 @@ Deno.test("the Raft subjects of a cluster do not cross a leaf connection", () =>
       "orders",
     ];
     return subjects.filter((subject) => {
-      const isAdmitted = passage.admits(messageOn(subject));
-      assert.equal(passage.admitsSome(subject), isAdmitted);
+      const isAdmitted = filter.admits(messageOn(subject));
+      assert.equal(filter.admitsSome(subject), isAdmitted);
       return isAdmitted;
     });
   };

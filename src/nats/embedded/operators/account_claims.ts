@@ -1,7 +1,7 @@
 /** The claims of an account's JWT. */
 import { type Claims, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
-import type { AccountExport, AccountImport, LatencyReports } from "../../../protocol/account_sharing.ts";
+import type { AccountExport, AccountImport, LatencyReports } from "../../../protocol/imports_exports.ts";
 import { mappingFault, type SubjectMapping } from "../../../protocol/subject_mappings.ts";
 import { covers, hasWildcard } from "../../../protocol/subjects.ts";
 import { ALL_TIERS, type TierLimits } from "../../../protocol/jetstream/account_limits.ts";
@@ -51,7 +51,7 @@ export interface AccountClaims {
 export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | string {
   const { subject: key, name, nats, expires } = jwt.claims;
   const claims = new Fields(nats);
-  const fault = ACCOUNT_CLAIMS(nats, "nats") ?? sharingLimitFault(claims) ?? mappingsFault(claims);
+  const fault = ACCOUNT_CLAIMS(nats, "nats") ?? importExportLimitFault(claims) ?? mappingsFault(claims);
   if (fault !== undefined) return `the account's JWT is invalid: ${fault}`;
   const limits = claims.fields("limits");
   const signers = new Map<string, Fields | undefined>(isStrict ? [] : [[key, undefined]]);
@@ -106,7 +106,7 @@ function tierOf(claims: Fields): TierLimits {
 }
 
 /** An account signs for its own imports and exports, within the limits that the operator has set. */
-function sharingLimitFault(claims: Fields): string | undefined {
+function importExportLimitFault(claims: Fields): string | undefined {
   const limits = claims.fields("limits");
   for (const name of ["imports", "exports"]) {
     const [count, limit] = [claims.list(name).length, limitOf(limits, name)];

@@ -82,7 +82,7 @@ const subscribeEntry = textThat('"subject" or "subject queue"', (value) => {
 const ranges = listOf(textThat("an address range such as 10.0.0.0/8", isAddressRange));
 const timeOfDay = textThat("a time such as 08:00:00", isTimeOfDay);
 const revocations = mapOf(text, integer);
-const sharingKind = oneOf("stream", "service");
+const exportKind = oneOf("stream", "service");
 
 const permissions = {
   pub: record({ allow: listOf(publishEntry), deny: listOf(publishEntry) }),
@@ -118,10 +118,10 @@ export const USER_CLAIMS: ClaimType = record({ ...userRights, issuer_account: te
 export const ACCOUNT_CLAIMS: ClaimType = record({
   imports: listOf(record({
     ...{ subject, account: text, token: text, to: optionalSubject, local_subject: optionalSubject },
-    ...{ type: sharingKind, share: flag },
+    ...{ type: exportKind, share: flag },
   }, ["subject", "account", "type"])),
   exports: listOf(record({
-    ...{ subject, type: sharingKind, token_req: flag, revocations, account_token_position: integer },
+    ...{ subject, type: exportKind, token_req: flag, revocations, account_token_position: integer },
     ...{ response_type: oneOf("", "Singleton", "Stream", "Chunked"), response_threshold: integer },
     service_latency: record({ results: subject }, ["results"]),
   }, ["subject", "type"])),

@@ -1,7 +1,7 @@
 /** The accounts in operator mode. Each is fetched on first use and kept in line with its JWT. */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
-import { type AccountImport, importFault } from "../../../protocol/account_sharing.ts";
+import { type AccountImport, importFault } from "../../../protocol/imports_exports.ts";
 import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import type { AccountOptions, OperatorOptions } from "../embedded_nats_options.ts";
 import { loadVerifier, type Verifier } from "../security/mod.ts";

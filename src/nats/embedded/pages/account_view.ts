@@ -1,5 +1,5 @@
 /** An account's exports, imports, mappings and JWT, in the form of nats-server's `/accountz`. */
-import { type AccountExport, type AccountImport, exportFor } from "../../../protocol/account_sharing.ts";
+import { type AccountExport, type AccountImport, exportFor } from "../../../protocol/imports_exports.ts";
 import { parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { SubjectMapping } from "../../../protocol/subject_mappings.ts";

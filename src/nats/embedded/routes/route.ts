@@ -63,7 +63,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   repliedAt: Millis;
   protected readonly wanted: PeerInterests;
   readonly #verbs = new Map<string, MessageVerbs>();
-  #greeted = false;
+  #hasSentInfo = false;
   #mustSayWho: boolean;
 
   constructor(connection: Connection, server: RouteHost, mesh: RouteMesh, dialed: RouteUrl | undefined) {
@@ -111,18 +111,18 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     return [...this.wanted];
   }
 
-  /** Serves the peer until the connection closes. With `speaksFirst`, this server does not wait for the peer's INFO. */
-  async run(speaksFirst: boolean): Promise<void> {
+  /** Serves the peer until the connection closes. With `sendsInfoFirst`, this server does not wait for the peer's INFO. */
+  async run(sendsInfoFirst: boolean): Promise<void> {
     this.server.log.notice(`${this} - Route connection created`);
-    if (speaksFirst) this.greet();
+    if (sendsInfoFirst) this.greet();
     if (this.#mustSayWho) this.expectIdentity(this.mesh.authTimeout!);
     await this.serve();
   }
 
   /** Sends this server's first lines. Idempotent. */
   greet(): void {
-    if (this.#greeted) return;
-    this.#greeted = true;
+    if (this.#hasSentInfo) return;
+    this.#hasSentInfo = true;
     this.write(this.mesh.hello(this));
   }
 

@@ -4,7 +4,7 @@ import type { ClusterView } from "../cluster_view.ts";
 import type { Network } from "../../../ports/network.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { SessionHost } from "../sessions/mod.ts";
-import type { RemoteLatency } from "../sharing/mod.ts";
+import type { RemoteLatency } from "../imports/mod.ts";
 
 export interface RouteHost extends SessionHost {
   readonly serverId: string;

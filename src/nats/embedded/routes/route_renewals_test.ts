@@ -1,6 +1,6 @@
 /** Two servers on a network that fails and recovers: their messages arrive once, in order and promptly. */
 import assert from "node:assert/strict";
-import { bytes, gather } from "../../../../tests/support/mesh.ts";
+import { bytes, collect } from "../../../../tests/support/mesh.ts";
 import { inMacrotask } from "../../../../tests/support/microtasks.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
@@ -30,7 +30,7 @@ class Member {
     const options = { host: network.host, port: 4222, serverName: this.name, cluster };
     this.server = await startNatsServer(options, { network, clock: this.clock, random, log: this.log });
     this.bus = this.server.openBus("test");
-    this.heard = gather(this.bus, `to.${this.name}`);
+    this.heard = collect(this.bus, `to.${this.name}`);
   }
 
   get peers(): string {

@@ -143,8 +143,8 @@ export class RouteSession extends Route {
       if (!validSubject(subject)) return this.sendError("Invalid Subscription");
       const kind = leafCluster === "" ? "" : this.#kindOf(leafCluster);
       // A peer that does not always name the cluster does not separate its own interest from that of its leaf nodes.
-      const apart = this.peer?.namesLeafClusters === true ? { kind, leafCluster } : { kind };
-      this.wanted.add(account, subject, queue, Math.max(weight, 0), apart);
+      const origin = this.peer?.namesLeafClusters === true ? { kind, leafCluster } : { kind };
+      this.wanted.add(account, subject, queue, Math.max(weight, 0), origin);
     }
     this.#ok();
   }

@@ -39,7 +39,7 @@ export class Permissions {
   readonly #published = new Map<string, boolean>();
   readonly #lastSubject = new Uint8Array(256);
   #lastLength = -1;
-  #lastReply = false;
+  #lastVerdict = false;
 
   constructor(rules: PermissionRules, clock: Clock) {
     this.rules = rules;
@@ -60,7 +60,7 @@ export class Permissions {
   mayPublish(message: Message, domainPrefix = ""): boolean {
     const { buffer, subjectStart, subjectEnd } = message;
     if (sameBytes(this.#lastSubject, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) {
-      return this.#lastReply;
+      return this.#lastVerdict;
     }
     const subject = message.subjectText;
     if (this.mayPublishTo(subject, domainPrefix)) {
@@ -106,11 +106,11 @@ export class Permissions {
     this.#replies.set(message.replyText, { since: this.#clock.now(), sent: 0 });
   }
 
-  #rememberLast(message: Message, length: number, response: boolean): void {
+  #rememberLast(message: Message, length: number, isAllowed: boolean): void {
     if (length > this.#lastSubject.length) return;
     this.#lastSubject.set(message.buffer.subarray(message.subjectStart, message.subjectEnd));
     this.#lastLength = length;
-    this.#lastReply = response;
+    this.#lastVerdict = isAllowed;
   }
 
   #mayReply(subject: string): boolean {

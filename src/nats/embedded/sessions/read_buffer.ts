@@ -44,7 +44,7 @@ export class ReadBuffer {
    * the incomplete frame. The buffer grows with the bytes that arrive, not with an announced size, until the peer has
    * actually sent a message that large.
    */
-  settle(used: number, count: number, wanted: number): void {
+  consume(used: number, count: number, wanted: number): void {
     const wasFull = this.isFull;
     if (used > 0 && used < this.filled) this.bytes.copyWithin(0, used, this.filled);
     this.filled -= used;

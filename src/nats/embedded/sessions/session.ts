@@ -319,7 +319,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
       }
       if (this.#spoke) this.pings.acted(begun);
       this.#spoke = false;
-      buffer.settle(used, count, this.parser.wanted);
+      buffer.consume(used, count, this.parser.wanted);
       if (this.congested !== undefined) await this.#waitForConsumer();
       if (this.heldBack !== undefined) await this.#waitForRoom(this.heldBack);
       bytes += count;

@@ -10,7 +10,7 @@ import type { Client } from "../clients/mod.ts";
 import { type Account, GLOBAL_ACCOUNT } from "../delivery/mod.ts";
 import { type ShownServer, timeText, trafficOf } from "../pages/mod.ts";
 import { AccountConnections } from "./account_connections.ts";
-import type { RemoteLatency } from "../sharing/mod.ts";
+import type { RemoteLatency } from "../imports/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
 import { clientView, serverView } from "./event_texts.ts";
 import { ACCOUNT_PAGES, PAGES, parametersOf, PARTS } from "./page_requests.ts";

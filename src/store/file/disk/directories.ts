@@ -24,19 +24,19 @@ class Directory implements Syncable {
   #next: Promise<void> | undefined;
   readonly #path: string;
   readonly #files: Files;
-  readonly #settled: () => void;
+  readonly #onDurable: () => void;
 
-  /** `settled` is called when all changes are durable. */
-  constructor(path: string, files: Files, settled: () => void) {
+  /** `onDurable` is called when all changes are durable. */
+  constructor(path: string, files: Files, onDurable: () => void) {
     this.#path = path;
     this.#files = files;
-    this.#settled = settled;
+    this.#onDurable = onDurable;
   }
 
   syncNow(): void {
     this.#files.syncDirectory(this.#path);
     this.isChanged = false;
-    this.#settled();
+    this.#onDurable();
   }
 
   sync(): Promise<void> {
@@ -57,7 +57,7 @@ class Directory implements Syncable {
     } finally {
       this.#running = undefined;
     }
-    if (!this.isChanged) this.#settled();
+    if (!this.isChanged) this.#onDurable();
   }
 }
 

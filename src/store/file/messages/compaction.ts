@@ -162,7 +162,7 @@ function append(merged: Slice, block: SliceBlock, isKept: (sequence: Sequence) =
     entries.copyWithin(entry, at, at + ENTRY_WORDS);
     placeEntry(entries, entry, sequence, merged.end, size);
     sealEntry(entries, entry, checksum);
-    merged.note(sequence, entryTime(entries, entry), size);
+    merged.extend(sequence, entryTime(entries, entry), size);
   }
   merged.data.unsynced = merged.index.unsynced = true;
   merged.data.file.writeAt(data.subarray(0, merged.end - dataStart), dataStart);

@@ -72,7 +72,7 @@ export class FirstMarker {
    * Like {@link moved}, but with an fsync, for an explicit purge that recovery could not otherwise reproduce. The purge has
    * taken effect, so a failure is logged and left to {@link retry}.
    */
-  ordered(first: Sequence): void {
+  persist(first: Sequence): void {
     // Cluster nodes replay the purge from the Raft log.
     if (this.#context.options.replicated || (first === this.#persisted && this.#unwritten === undefined)) return;
     this.#isKept = true;
@@ -85,7 +85,7 @@ export class FirstMarker {
 
   /** Writes a purge's first sequence if that has failed before. */
   retry(): void {
-    if (this.#unwritten !== undefined) this.ordered(this.#unwritten);
+    if (this.#unwritten !== undefined) this.persist(this.#unwritten);
   }
 
   /** The last {@link retry}, when the store closes. Throws FileFailed. */
@@ -111,7 +111,7 @@ export class FirstMarker {
   }
 
   /** Persists `first` before the slices below it are removed; durably if syncing is enabled. Throws FileFailed. */
-  settle(first: Sequence): void {
+  dropIfRedundant(first: Sequence): void {
     const { options: { sync } } = this.#context;
     if (!this.#isKept || this.#persisted === undefined) return;
     const floor = Math.max(first, this.#unwritten ?? this.#persisted);

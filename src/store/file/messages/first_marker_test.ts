@@ -70,8 +70,8 @@ Deno.test("a slice is removed only after .first is durable", async () => {
   await foo.messages.flush();
   putMany(foo.messages, "foo", 3, 10);
   const calls = await place.callsOf(() => foo.messages.flush());
-  const noted = calls.lastIndexOf("sync foo/.first");
-  assert.ok(noted >= 0 && noted < calls.indexOf("remove foo/msgs.1.dat"), calls.join("\n"));
+  const marked = calls.lastIndexOf("sync foo/.first");
+  assert.ok(marked >= 0 && marked < calls.indexOf("remove foo/msgs.1.dat"), calls.join("\n"));
 });
 
 Deno.test("a standalone store does not write .first for evictions by limits", async () => {

@@ -78,7 +78,7 @@ export class LogCompactor {
     const { held, tail, cache, firstMarker, sparseMark, context } = this.#log;
     const { files } = context.ports;
     sparseMark.set();
-    if (old[0] === held.slices[0]) firstMarker.settle(merged.first);
+    if (old[0] === held.slices[0]) firstMarker.dropIfRedundant(merged.first);
     try {
       install(merged, old.at(-1)!, context);
     } catch (error) {

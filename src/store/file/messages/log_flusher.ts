@@ -156,7 +156,7 @@ export class LogFlusher implements Flushable {
   removeEvicted(atOnce = REMOVED_AT_ONCE): void {
     const { held, tail, cache, firstMarker } = this.#log;
     if (held.evicted.length === 0) return;
-    const recordFirst = () => firstMarker.settle(held.slices[0]?.first ?? held.first);
+    const recordFirst = () => firstMarker.dropIfRedundant(held.slices[0]?.first ?? held.first);
     const removed = this.#cleanup.remove(held.evicted.slice(0, atOnce), recordFirst);
     for (const slice of removed) cache.clear(slice);
     tail.dropSlices(removed);

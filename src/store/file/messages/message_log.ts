@@ -132,11 +132,11 @@ export class FileMessageLog implements MessageLog {
     this.#held.enforce(this.#limits);
     const { maxAge } = this.#limits;
     if (maxAge > 0n) this.evictBefore(this.#entries.firstAfter(slices, this.first, now - maxAge) ?? this.last + 1);
-    const noted = this.firstMarker.read() ?? 0;
-    this.evictBefore(noted);
+    const marked = this.firstMarker.read() ?? 0;
+    this.evictBefore(marked);
     // A power loss dropped the last messages, so their sequences are reused. The new messages must not count as
     // evicted.
-    if (noted > this.first) this.firstMarker.ordered(this.first);
+    if (marked > this.first) this.firstMarker.persist(this.first);
     this.#held.floor = this.first;
     this.#flusher.removeEvicted();
     this.#cache.clear();
@@ -208,15 +208,15 @@ export class FileMessageLog implements MessageLog {
     this.#sliceLimits = sliceLimits(this.context.options, limits);
   }
 
-  evictBefore(sequence: Sequence, ordered = false): void {
+  evictBefore(sequence: Sequence, durably = false): void {
     const before = this.first;
     this.#held.evictBefore(sequence);
-    if (ordered && this.first !== before) this.firstMarker.ordered(this.first);
+    if (durably && this.first !== before) this.firstMarker.persist(this.first);
     if (!this.#flusher.isIdle) return;
     if (this.first !== before) this.firstMarker.moved(this.first);
     this.#flusher.removeEvicted();
     // On a full disk, the removed slices may have made room for the marker.
-    if (ordered) this.firstMarker.retry();
+    if (durably) this.firstMarker.retry();
   }
 
   flush(): Awaitable<void> {

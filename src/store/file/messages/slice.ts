@@ -132,7 +132,7 @@ export class Slice implements Extent {
   }
 
   /** Accounts for a record appended at {@link end}. `size` is its payload size. */
-  note(sequence: Sequence, time: Nanos, size: number): void {
+  extend(sequence: Sequence, time: Nanos, size: number): void {
     if (this.records === 0) {
       this.first = sequence;
       this.firstTime = this.latest = time;

@@ -1,5 +1,5 @@
 /** Removes or quarantines the files of a channel's slices, whatever their state. */
-import { DAMAGED_FOLDER, removeFolderNow } from "../channel_folder.ts";
+import { QUARANTINE_FOLDER, removeFolderNow } from "../channel_folder.ts";
 import { type FileContext, join } from "../context.ts";
 
 /** Removes all slice files, including archived ones; durably if syncing is enabled. Throws FileFailed. */
@@ -14,7 +14,7 @@ export function removeSliceFiles(directory: string, { ports: { files }, options 
  * directory. Throws FileFailed.
  */
 export function setFilesAside(directory: string, names: readonly string[], { ports: { files } }: FileContext): string {
-  const aside = join(directory, DAMAGED_FOLDER);
+  const aside = join(directory, QUARANTINE_FOLDER);
   removeFolderNow(files, aside);
   files.makeDirectory(aside);
   files.syncDirectory(directory);

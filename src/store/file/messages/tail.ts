@@ -70,7 +70,7 @@ export class Tail {
     const size = block.append(HEADER_SIZE, stamp, fields, start, end);
     writeHeader(block.data, record, 0, size, this.#checksum);
     sealEntry(block.entries, (block.count - 1) * WORDS, this.#checksum);
-    slice.note(sequence, time, size);
+    slice.extend(sequence, time, size);
     this.unwritten += needed;
     return size;
   }

@@ -99,16 +99,16 @@ export function compactClients(
 }
 
 /** Rewrites a channel's `.notes` with one record of type `set` per key, and returns the new end offset. */
-export function rewriteNotes<T>(
-  notes: Iterable<T>,
-  form: { size(note: T): number; encodeInto(note: T, into: Uint8Array, at: Offset): number },
+export function rewriteMetadata<T>(
+  metadata: Iterable<T>,
+  form: { size(entry: T): number; encodeInto(entry: T, into: Uint8Array, at: Offset): number },
   set: number,
   handle: FileHandle,
   context: FileContext,
 ): Offset {
   return rewrite(context, handle, "notes", true, function* (buffer) {
-    for (const note of notes) {
-      buffer.add(set, form.size(note), (into, at) => form.encodeInto(note, into, at));
+    for (const entry of metadata) {
+      buffer.add(set, form.size(entry), (into, at) => form.encodeInto(entry, into, at));
       yield;
     }
   });

@@ -43,7 +43,7 @@ export class EntryList {
 }
 
 /** Bytes of the data file in which no message can be read. */
-interface Damage {
+interface CorruptRange {
   readonly from: Offset;
   readonly to: Offset;
   readonly problem: string;
@@ -52,13 +52,13 @@ interface Damage {
 /** What a data file holds. */
 export interface FoundMessages {
   readonly entries: EntryList;
-  readonly damaged: readonly DamagedMessage[];
+  readonly corrupt: readonly CorruptMessage[];
   /** Corrupt bytes that could not be attributed to sequences. */
   readonly unattributed: string | undefined;
 }
 
 /** An indexed message that cannot be read. */
-export interface DamagedMessage {
+export interface CorruptMessage {
   readonly sequence: Sequence;
   readonly problem: string;
 }
@@ -71,12 +71,12 @@ export interface DamagedMessage {
 export function findMessages({ data: { file } }: Slice, context: FileContext): FoundMessages {
   const entries = new EntryList(context.checksum);
   const message = new MessageHead();
-  const damages: Damage[] = [];
-  let damaged: DamagedMessage[] = [];
+  const corruptions: CorruptRange[] = [];
+  let corrupt: CorruptMessage[] = [];
   let unattributed: string | undefined;
   /** `next`: the sequence of the first valid message after the corrupt region, if there is one. */
-  const addDamaged = (next: Sequence | undefined) => {
-    const pieces = damages.splice(0).flatMap((each) => recordsIn(file, each));
+  const addCorrupt = (next: Sequence | undefined) => {
+    const pieces = corruptions.splice(0).flatMap((each) => recordsIn(file, each));
     const first = entries.count > 0 || next === undefined ? entries.last + 1 : next - pieces.length;
     if (first < 1 || (next !== undefined && first + pieces.length !== next)) {
       unattributed ??= `${pieces[0]!.problem} (file "${file.path}", offset ${pieces[0]!.from})`;
@@ -84,7 +84,7 @@ export function findMessages({ data: { file } }: Slice, context: FileContext): F
     }
     pieces.forEach(({ from, to, problem }, i) => {
       const sequence = first + i;
-      damaged.push({ sequence, problem: `${problem} (file "${file.path}", offset ${from})` });
+      corrupt.push({ sequence, problem: `${problem} (file "${file.path}", offset ${from})` });
       entries.add((words, at) => {
         // A corrupt message gets the timestamp of the last message read.
         message.describe(words, at, from);
@@ -95,29 +95,29 @@ export function findMessages({ data: { file } }: Slice, context: FileContext): F
   replayRecords(file, false, context, (_type, bytes, start, end, offset) => {
     message.read(bytes, start, end);
     if (message.sequence === 0) throw new Error("message without a sequence");
-    if (damages.length > 0) addDamaged(message.sequence);
+    if (corruptions.length > 0) addCorrupt(message.sequence);
     while (entries.count > 0 && entries.last >= message.sequence) entries.count--;
     entries.add((words, at) => message.describe(words, at, offset));
-  }, (from, to, problem) => void damages.push({ from, to, problem }));
-  if (damages.length > 0) {
+  }, (from, to, problem) => void corruptions.push({ from, to, problem }));
+  if (corruptions.length > 0) {
     if (entries.count === 0) {
-      throw new Unreadable(damages[0]!.problem, { cause: `file "${file.path}", offset ${damages[0]!.from}` });
+      throw new Unreadable(corruptions[0]!.problem, { cause: `file "${file.path}", offset ${corruptions[0]!.from}` });
     }
-    addDamaged(undefined);
+    addCorrupt(undefined);
   }
-  damaged = damaged.filter(({ sequence }) => sequence <= entries.last);
-  return { entries, damaged, unattributed };
+  corrupt = corrupt.filter(({ sequence }) => sequence <= entries.last);
+  return { entries, corrupt, unattributed };
 }
 
 /** Splits a corrupt region into records, if their headers are consistent with it. */
-function recordsIn(file: OpenFile, damage: Damage): Damage[] {
-  const found: Damage[] = [];
+function recordsIn(file: OpenFile, corruption: CorruptRange): CorruptRange[] {
+  const found: CorruptRange[] = [];
   const header = new Uint8Array(HEADER_SIZE);
-  for (let from = damage.from, to; from < damage.to; from = to) {
+  for (let from = corruption.from, to; from < corruption.to; from = to) {
     file.readAt(header, from);
     to = from + HEADER_SIZE + readU32(header, 0);
-    if (to > damage.to) return [damage];
-    found.push({ ...damage, from, to });
+    if (to > corruption.to) return [corruption];
+    found.push({ ...corruption, from, to });
   }
   return found;
 }

@@ -126,13 +126,13 @@ Deno.test("missing shared files and missing channels are reported", async () => 
 
 Deno.test("the inventory is ignored if another server has used the store since", async () => {
   const place = await filled();
-  const noted = readFile(place.files, "/data/.inventory");
+  const marked = readFile(place.files, "/data/.inventory");
   const { store } = await place.again(SLICED);
   await store.addClient(clientOf("other"));
   await store.deleteChannel("foo");
   await store.close();
   // Other servers do not know the inventory and leave it unchanged.
-  writeFile(place.files, "/data/.inventory", noted);
+  writeFile(place.files, "/data/.inventory", marked);
   const again = place.open(SLICED);
   await startWhole(again);
   await again.close();

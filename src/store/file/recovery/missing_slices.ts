@@ -85,17 +85,17 @@ function readLeftIndex(directory: string, name: string, { openFiles, checksum }:
 }
 
 /**
- * Filters out the parts that would be evicted by now: by limits, or because they precede the first sequence `noted`.
+ * Filters out the parts that would be evicted by now: by limits, or because they precede the first sequence `marked`.
  */
 function withoutEvicted(
   missing: readonly MissingPart[],
   found: readonly Slice[],
   limits: ChannelLimits,
-  noted: Sequence,
+  marked: Sequence,
   now: Nanos,
 ): MissingPart[] {
   return missing.filter((part) => {
-    if (part.last < noted || (limits.maxAge > 0n && now - nanosFromMillis(part.time) > limits.maxAge)) return false;
+    if (part.last < marked || (limits.maxAge > 0n && now - nanosFromMillis(part.time) > limits.maxAge)) return false;
     const others = missing.filter(({ first }) => first > part.last);
     const newer = found.filter(({ first }) => first > part.last);
     const count = newer.reduce((sum, { records }) => sum + records, 0) +

@@ -11,4 +11,4 @@ export {
   recoverClients,
   recoverTolerantly,
 } from "./recovery.ts";
-export { damageText, recoveryFailure } from "./recovery_failure.ts";
+export { corruptionText, recoveryFailure } from "./recovery_failure.ts";

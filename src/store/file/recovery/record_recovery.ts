@@ -12,7 +12,7 @@ import {
   VERSION_SIZE,
 } from "../format/mod.ts";
 import type { FileContext } from "../context.ts";
-import { oversizedProblem, reportCorrupt, reportCut, reportTorn } from "./damage_report.ts";
+import { oversizedProblem, reportCorrupt, reportCut, reportTorn } from "./corruption_report.ts";
 
 /** Stored data cannot be read. The message is the Go server's, without its prefix. */
 export class Unreadable extends Error {

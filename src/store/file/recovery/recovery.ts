@@ -1,13 +1,13 @@
 /** Recovers the clients and channels of a store directory after a shutdown or crash. */
 import type { Files } from "../../../ports/files.ts";
 import { type ChannelLimits, type Damage, type Loss, StoreFailed } from "../../../ports/store.ts";
-import { type BadSlice, channelDamage } from "./channel_damage.ts";
+import { type BadSlice, channelCorruption } from "./channel_corruption.ts";
 import {
   ClientReplay,
   type ClientsLog,
   FileNoteLog,
   FileSubscriptionsLog,
-  replayNote,
+  replayMetadata,
   SubscriptionReplay,
 } from "../records/mod.ts";
 import { unwritable } from "../channel_folder.ts";
@@ -17,10 +17,10 @@ import type { FileHandle } from "../disk/mod.ts";
 import { VERSION_SIZE } from "../format/mod.ts";
 import { subscriptionCount } from "../inventory.ts";
 import { removeUnfinished } from "../temporary_files.ts";
-import { DamagedRecords } from "./damaged_records.ts";
+import { CorruptRecords } from "./corrupt_records.ts";
 import { findMissing, missingLoss } from "./missing_slices.ts";
 import { replayRecords, Unreadable } from "./record_recovery.ts";
-import { damageText, recoveryFailure } from "./recovery_failure.ts";
+import { corruptionText, recoveryFailure } from "./recovery_failure.ts";
 import { recoverSlice } from "./slice_recovery.ts";
 
 /** A channel as it was recovered. */
@@ -35,7 +35,7 @@ export interface ChannelFiles {
 const CLIENTS_REMEDY = "Move this file away, and the server starts without it: its clients have to connect again";
 const SUBSCRIPTIONS_REMEDY =
   "Restore this file from a backup, or move it away: the channel's durable subscriptions then start over";
-const NOTES_REMEDY =
+const METADATA_REMEDY =
   "Restore this file from a backup, or move it away: the channel's stream and consumers have to be created again then";
 const MESSAGES_REMEDY = "Restore this file from a backup";
 
@@ -47,17 +47,17 @@ export function openClients(clients: ClientsLog, context: FileContext): void {
 /** Reads `clients.dat` and adds any corruption to `losses`. Throws StoreFailed. */
 export function recoverClients(clients: ClientsLog, context: FileContext, losses: Loss[]): ClientReplay {
   const replay = new ClientReplay();
-  const damage = new DamagedRecords(clients.handle, context);
+  const corruption = new CorruptRecords(clients.handle, context);
   try {
     const end = replayRecords(
       clients.handle.file,
       true,
       context,
       (type, bytes, start, end) => replay.apply(type, bytes, start, end),
-      damage.passOver,
+      corruption.passOver,
     );
     clients.adopt(replay, end);
-    losses.push(...damage.settle(() => clients.compact(), "a client may have to connect again"));
+    losses.push(...corruption.repair(() => clients.compact(), "a client may have to connect again"));
     return replay;
   } catch (error) {
     throw recoveryFailure(`unable to recover client file "${clients.handle.path}"`, error, CLIENTS_REMEDY);
@@ -118,36 +118,36 @@ interface RecoveredContent {
 /** Reads a channel's directory. Throws StoreFailed; then everything of this channel is closed. */
 export function recoverChannel(
   name: string,
-  limitsWith: (notes: ReadonlyMap<string, string>) => ChannelLimits,
+  limitsWith: (metadata: ReadonlyMap<string, string>) => ChannelLimits,
   context: FileContext,
 ): ChannelFiles & RecoveredContent {
   const directory = join(context.options.directory, name);
   if (!context.ports.files.isWritable(directory)) throw new StoreFailed("io", unwritable(directory));
   const subscriptions = new FileSubscriptionsLog(name, directory, context);
-  const notes = new FileNoteLog(directory, context);
+  const metadata = new FileNoteLog(directory, context);
   const slices: Slice[] = [];
   const losses: Loss[] = [];
   // The last run may have ended between renaming a file and syncing its folder.
   if (context.unclean) context.directories.changed(directory);
   try {
     // The metadata records come first, because they can set the channel's limits.
-    const texts = recoverNotes(notes, name, context, losses);
+    const texts = recoverMetadata(metadata, name, context, losses);
     const limits = limitsWith(texts);
     const messages = new FileMessageLog(name, directory, limits, context);
-    const damage = recoverMessages(messages, slices, limits, context, losses);
-    const damages = damage === undefined ? [] : [damage];
+    const corruption = recoverMessages(messages, slices, limits, context, losses);
+    const damages = corruption === undefined ? [] : [corruption];
     const replay = recoverTolerantly(
       damages,
       subscriptions.handle,
       context,
       () => recoverSubscriptions(subscriptions, context, losses),
     );
-    const files = { name, directory, messages, subscriptions, notes };
+    const files = { name, directory, messages, subscriptions, notes: metadata };
     return { ...files, replay: replay ?? new SubscriptionReplay(), texts, damages, losses };
   } finally {
     for (const slice of slices) slice.close();
     subscriptions.handle.close();
-    notes.handle.close();
+    metadata.handle.close();
   }
 }
 
@@ -166,7 +166,7 @@ export function recoverTolerantly<T>(
   } catch (error) {
     if (!replicated || !(error instanceof StoreFailed) || error.code !== "corrupt") throw error;
     damages.push({
-      text: damageText(error),
+      text: corruptionText(error),
       refusal: error,
       harmless: true,
       setAside() {
@@ -236,7 +236,7 @@ function recoverMessages(
     sound.sort((a, b) => a.number - b.number);
     const kept = messages.sparseMark.isSet ? finishCompaction(sound, context) : sound;
     const found = ascending(kept, messages.channel, context);
-    if (replicated) return channelDamage(messages, found, bad, context);
+    if (replicated) return channelCorruption(messages, found, bad, context);
     const missing = findMissing(messages, found, names, limits, context);
     losses.push(...missing.map((part) => missingLoss(messages, part)));
     messages.adopt(found, clock.wall(), missing);
@@ -320,7 +320,7 @@ function recoverSubscriptions(
   losses: Loss[],
 ): SubscriptionReplay {
   const replay = new SubscriptionReplay();
-  const damage = new DamagedRecords(subscriptions.handle, context);
+  const corruption = new CorruptRecords(subscriptions.handle, context);
   const prefix = `unable to recover subscription store for [${subscriptions.channel}]`;
   losses.push(...missingSubscriptions(subscriptions, context));
   openOrCreate(subscriptions.handle, context, prefix, SUBSCRIPTIONS_REMEDY, context.options.flushLag > 0);
@@ -330,11 +330,11 @@ function recoverSubscriptions(
       true,
       context,
       (type, bytes, start, end) => replay.apply(type, bytes, start, end),
-      damage.passOver,
+      corruption.passOver,
     );
     subscriptions.adopt(replay, end);
     const effect = "a durable subscription may be gone, or get messages again";
-    losses.push(...damage.settle(() => subscriptions.rewrite(replay), effect));
+    losses.push(...corruption.repair(() => subscriptions.rewrite(replay), effect));
     return replay;
   } catch (error) {
     throw recoveryFailure(prefix, error, SUBSCRIPTIONS_REMEDY);
@@ -342,23 +342,23 @@ function recoverSubscriptions(
 }
 
 /** Reads a channel's metadata records. A cluster node gets them from the Raft log instead. */
-function recoverNotes(
-  notes: FileNoteLog,
+function recoverMetadata(
+  metadata: FileNoteLog,
   channel: string,
   context: FileContext,
   losses: Loss[],
 ): ReadonlyMap<string, string> {
   const texts = new Map<string, string>();
-  if (context.options.replicated || !context.ports.files.exists(notes.handle.path)) return texts;
-  const damage = new DamagedRecords(notes.handle, context);
+  if (context.options.replicated || !context.ports.files.exists(metadata.handle.path)) return texts;
+  const corruption = new CorruptRecords(metadata.handle, context);
   const prefix = `unable to recover notes for [${channel}]`;
-  openOrCreate(notes.handle, context, prefix, NOTES_REMEDY);
+  openOrCreate(metadata.handle, context, prefix, METADATA_REMEDY);
   try {
-    const take = replayNote.bind(undefined, texts);
-    notes.adopt(texts, replayRecords(notes.handle.file, true, context, take, damage.passOver));
-    losses.push(...damage.settle(() => notes.rewrite(), "a stream or a consumer may be gone"));
+    const take = replayMetadata.bind(undefined, texts);
+    metadata.adopt(texts, replayRecords(metadata.handle.file, true, context, take, corruption.passOver));
+    losses.push(...corruption.repair(() => metadata.rewrite(), "a stream or a consumer may be gone"));
     return texts;
   } catch (error) {
-    throw recoveryFailure(prefix, error, NOTES_REMEDY);
+    throw recoveryFailure(prefix, error, METADATA_REMEDY);
   }
 }

@@ -27,7 +27,7 @@ export function recoveryFailure(
 }
 
 /** Returns the error text with file and offset but no remedy, for a node that can fetch the data from its peers. */
-export function damageText(refusal: StoreFailed): string {
+export function corruptionText(refusal: StoreFailed): string {
   return refusal instanceof RecoveryFailed ? refusal.problem : refusal.message + placeOf(refusal);
 }
 

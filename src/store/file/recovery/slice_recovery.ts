@@ -24,7 +24,7 @@ import {
 } from "../format/mod.ts";
 import type { FileContext } from "../context.ts";
 import { MessageHead, OVERHEAD, type Slice } from "../messages/mod.ts";
-import { type DamagedMessage, findMessages } from "./message_search.ts";
+import { type CorruptMessage, findMessages } from "./message_search.ts";
 import { Unreadable } from "./record_recovery.ts";
 import { cutUnsynced } from "./unsynced_tail.ts";
 
@@ -40,11 +40,11 @@ export function recoverSlice(
   hadIndex: boolean,
   newest: boolean,
   context: FileContext,
-): readonly DamagedMessage[] {
+): readonly CorruptMessage[] {
   const index = slice.index.file;
-  const damaged: DamagedMessage[] = [];
+  const corrupt: CorruptMessage[] = [];
   try {
-    const problem = hadIndex ? readIndex(slice, index, context, newest && context.unclean, damaged) : undefined;
+    const problem = hadIndex ? readIndex(slice, index, context, newest && context.unclean, corrupt) : undefined;
     if (problem !== undefined) {
       context.ports.log.error(
         `Error with index file "${index.path}": ${problem}. Truncating and recovering from data file`,
@@ -52,11 +52,11 @@ export function recoverSlice(
       index.truncate(VERSION_SIZE);
       slice.forget();
     }
-    if (slice.records === 0) damaged.push(...rebuild(slice, context));
+    if (slice.records === 0) corrupt.push(...rebuild(slice, context));
     slice.physicalEnd = slice.data.file.size();
     slice.recovered();
     slice.data.unsynced = slice.index.unsynced = context.unclean;
-    return damaged;
+    return corrupt;
   } catch (error) {
     if (error instanceof Unreadable) {
       slice.index.close();
@@ -66,13 +66,13 @@ export function recoverSlice(
   }
 }
 
-/** Reads the index and returns its problem, if any. If only the last message is corrupt, adds that to `damaged`. */
+/** Reads the index and returns its problem, if any. If only the last message is corrupt, adds that to `corrupt`. */
 function readIndex(
   slice: Slice,
   index: OpenFile,
   context: FileContext,
   crashed: boolean,
-  damaged: DamagedMessage[],
+  corrupt: CorruptMessage[],
 ): string | undefined {
   const checksum = context.options.crc ? context.checksum : undefined;
   const size = index.size();
@@ -104,13 +104,13 @@ function readIndex(
     if (read === 0) break;
     at += read;
   }
-  summary.settle(slice);
-  if (wasCut && extend(slice, index, context)) return readIndex(slice, index, context, crashed, damaged);
+  summary.applyTo(slice);
+  if (wasCut && extend(slice, index, context)) return readIndex(slice, index, context, crashed, corrupt);
   if (crashed && slice.records > 0) {
     slice.flushed = slice.extent;
-    if (cutUnsynced(slice, context)) return readIndex(slice, index, context, crashed, damaged);
+    if (cutUnsynced(slice, context)) return readIndex(slice, index, context, crashed, corrupt);
   }
-  return verifyLast(slice, summary, context, damaged);
+  return verifyLast(slice, summary, context, corrupt);
 }
 
 /** Truncates the index durably, so that the old entries cannot reappear in place of new ones. */
@@ -226,7 +226,7 @@ class Summary {
     this.lastSize = words[at + SIZE]!;
   }
 
-  settle(slice: Slice): void {
+  applyTo(slice: Slice): void {
     slice.first = this.first;
     slice.last = this.last;
     slice.records = this.records;
@@ -248,10 +248,10 @@ function verifyLast(
   slice: Slice,
   summary: Summary,
   context: FileContext,
-  damaged: DamagedMessage[],
+  corrupt: CorruptMessage[],
 ): string | undefined {
   if (summary.records === 0) return undefined;
-  const problem = lastProblem(slice, summary, context, damaged);
+  const problem = lastProblem(slice, summary, context, corrupt);
   if (problem === undefined) return undefined;
   const text = `Verification of last message for file "${slice.data.path}" failed: ${problem}`;
   context.ports.log.error(text);
@@ -262,7 +262,7 @@ function lastProblem(
   slice: Slice,
   summary: Summary,
   context: FileContext,
-  damaged: DamagedMessage[],
+  corrupt: CorruptMessage[],
 ): string | undefined {
   const file = slice.data.file;
   if (summary.lastOffset >= file.size()) return "unable to read last record: EOF";
@@ -271,7 +271,7 @@ function lastProblem(
   if (found === "end") return "unable to read last record: EOF";
   const isThere = found !== "zeros" && slice.end <= file.size();
   if (found !== "record" && isThere && context.options.crc) {
-    damaged.push(...checkLast(slice, summary, context));
+    corrupt.push(...checkLast(slice, summary, context));
     return undefined;
   }
   if (found === "crc") return `unable to read last record: ${crcProblem(scanner.crc, scanner.computed)}`;
@@ -293,7 +293,7 @@ function lastProblem(
 }
 
 /** Verifies the last message using the size in its index entry. It is intact if only its own size field is corrupt. */
-function checkLast(slice: Slice, { last, lastOffset, lastSize }: Summary, { checksum }: FileContext): DamagedMessage[] {
+function checkLast(slice: Slice, { last, lastOffset, lastSize }: Summary, { checksum }: FileContext): CorruptMessage[] {
   const { file } = slice.data;
   const record = new Uint8Array(HEADER_SIZE + lastSize);
   file.readAt(record, lastOffset);
@@ -304,17 +304,17 @@ function checkLast(slice: Slice, { last, lastOffset, lastSize }: Summary, { chec
 }
 
 /** Rebuilds the index from the data file and returns the unreadable messages. Throws Unreadable. */
-function rebuild(slice: Slice, context: FileContext): readonly DamagedMessage[] {
-  const { entries: { words, count }, damaged, unattributed } = findMessages(slice, context);
+function rebuild(slice: Slice, context: FileContext): readonly CorruptMessage[] {
+  const { entries: { words, count }, corrupt, unattributed } = findMessages(slice, context);
   slice.hasUnknownLoss = unattributed !== undefined;
   if (slice.hasUnknownLoss) {
     context.ports.log.error(`Messages whose sequences are unknown cannot be read: ${unattributed}`);
   }
   const summary = new Summary();
   summary.add(words, count);
-  summary.settle(slice);
-  if (count === 0) return damaged;
+  summary.applyTo(slice);
+  if (count === 0) return corrupt;
   slice.index.file.writeAt(entryBytes(words, 0, count), VERSION_SIZE);
   slice.index.syncNow();
-  return damaged;
+  return corrupt;
 }

@@ -116,21 +116,21 @@ export interface SegmentContents {
   readonly generation: number;
   readonly entries: readonly Entry[];
   /** The offsets of unreadable frames that intact ones follow. */
-  readonly damaged: readonly Offset[];
+  readonly corrupt: readonly Offset[];
 }
 
 /** Decodes a segment. Returns `undefined` if it is unused or checkpointed. The entries are views of `bytes`. */
 export function readSegment(bytes: Uint8Array): SegmentContents | undefined {
   if (frameEnd(bytes, 0) === undefined) return undefined;
   const entries: Entry[] = [];
-  const damaged: Offset[] = [];
+  const corrupt: Offset[] = [];
   for (let at: Offset | undefined = 0; at !== undefined;) {
     const end: Offset = frameEnd(bytes, at)!;
     readEntries(bytes.subarray(at + FRAME_HEADER_SIZE, end), entries);
     at = nextFrame(bytes, end);
-    if (at !== undefined && at > end) damaged.push(end);
+    if (at !== undefined && at > end) corrupt.push(end);
   }
-  return { generation: readU32(bytes, 8), entries, damaged };
+  return { generation: readU32(bytes, 8), entries, corrupt };
 }
 
 /** Returns the end of the frame at `at`, if it is intact and of the same generation as the first one. */

@@ -32,7 +32,7 @@ export async function replayLog(dependencies: ReplayDependencies): Promise<void>
     .sort((a, b) => (a.contents?.generation ?? 0) - (b.contents?.generation ?? 0));
   if (segments.length === 0) return;
   for (const { path, contents } of segments) {
-    for (const at of contents?.damaged ?? []) {
+    for (const at of contents?.corrupt ?? []) {
       log.warn(`File "${path}" is damaged at offset ${at}: after a power loss, the commit there may be lost`);
     }
   }

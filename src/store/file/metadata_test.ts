@@ -1,6 +1,6 @@
 /** Channel metadata records: durability, behaviour on a full disk, and compaction. */
 import assert from "node:assert/strict";
-import type { NoteLog } from "../../ports/store.ts";
+import type { MetadataLog } from "../../ports/store.ts";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { start } from "../../../tests/support/store_messages.ts";
 import { Place } from "../../../tests/support/store_place.ts";
@@ -8,9 +8,9 @@ import { Place } from "../../../tests/support/store_place.ts";
 /** The records of `foo` that the next startup recovers. */
 async function found(place: Place): Promise<Record<string, string>> {
   const store = place.open();
-  const { notes } = (await start(store)).channels.get("foo")!;
+  const { notes: metadata } = (await start(store)).channels.get("foo")!;
   await store.close();
-  return Object.fromEntries(notes!);
+  return Object.fromEntries(metadata!);
 }
 
 Deno.test("metadata records survive a restart, the last one of a key wins, and a channel without any has no file", async () => {
@@ -46,9 +46,9 @@ Deno.test("metadata records are deleted with their channel", async () => {
   assert.deepEqual(await found(place), {});
 });
 
-function rewriteOften(notes: NoteLog, times: number): Promise<void> {
-  for (let i = 0; i < times; i++) notes.set("delivered", `${i} ${"x".repeat(50)}`);
-  return Promise.resolve(notes.flush());
+function rewriteOften(metadata: MetadataLog, times: number): Promise<void> {
+  for (let i = 0; i < times; i++) metadata.set("delivered", `${i} ${"x".repeat(50)}`);
+  return Promise.resolve(metadata.flush());
 }
 
 Deno.test(".notes stays small under constant updates", async () => {

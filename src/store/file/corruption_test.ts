@@ -10,7 +10,7 @@ import { contents, copyOfFixture, fixtureNames, writeFile } from "../../../tests
 import { type messagesOf, put, start } from "../../../tests/support/store_messages.ts";
 import { Place } from "../../../tests/support/store_place.ts";
 import { inspectClients, inspectMessages, inspectSubscriptions } from "../../../tests/support/store_inspection.ts";
-import { type Damage, inspectServer, listChannels } from "./inspect.ts";
+import { type Corruption, inspectServer, listChannels } from "./inspect.ts";
 import { HEADER_SIZE, MAX_TYPED_PAYLOAD, readU32, VERSION_SIZE } from "./format/record.ts";
 import { ownMemory } from "../../../tests/support/own_memory.ts";
 import { rounds } from "../../../tests/support/series.ts";
@@ -86,9 +86,9 @@ async function readAll(messages: Parameters<typeof messagesOf>[0]): Promise<void
   }
 }
 
-function look(files: MemoryFiles): Damage[] {
-  const found: Damage[] = [];
-  const inspection = { files, directory: "/data", damage: (damage: Damage) => found.push(damage) };
+function look(files: MemoryFiles): Corruption[] {
+  const found: Corruption[] = [];
+  const inspection = { files, directory: "/data", damage: (damage: Corruption) => found.push(damage) };
   inspectServer(inspection);
   inspectClients(inspection);
   for (const channel of listChannels(inspection)) {

@@ -4,7 +4,7 @@ import {
   type AccountImport,
   importFault,
   type LatencyReports,
-} from "../../protocol/account_sharing.ts";
+} from "../../protocol/imports_exports.ts";
 import { hasWildcard } from "../../protocol/subjects.ts";
 import type { NatsAccount } from "../nats_options.ts";
 import { isValidSubject } from "./permissions.ts";
@@ -41,7 +41,7 @@ export function readImports(entry: Entry, account: NatsAccount, problems: NatsPr
  * Validates the exports and imports, and adds the valid ones to their accounts. Exports come first, because imports
  * need them.
  */
-export function checkSharing(
+export function checkImportsAndExports(
   block: Entry,
   shared: readonly Shared[],
   accounts: readonly NatsAccount[],

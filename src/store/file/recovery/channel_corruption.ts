@@ -6,7 +6,7 @@ import type { Damage, StoreFailed } from "../../../ports/store.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import type { FileContext } from "../context.ts";
 import { type FileMessageLog, setFilesAside, type Slice, sliceFiles } from "../messages/mod.ts";
-import { damageText } from "./recovery_failure.ts";
+import { corruptionText } from "./recovery_failure.ts";
 
 /** A slice that could not be recovered. `number` is Infinity for a file with an invalid name. */
 export interface BadSlice {
@@ -18,7 +18,7 @@ export interface BadSlice {
  * Checks the recovered slices (ascending) against the unrecoverable ones, each other and the persisted first sequence,
  * and installs the readable ones in `messages`. Returns what is corrupt or missing, or `undefined`.
  */
-export function channelDamage(
+export function channelCorruption(
   messages: FileMessageLog,
   found: readonly Slice[],
   bad: readonly BadSlice[],
@@ -34,7 +34,7 @@ export function channelDamage(
   const what = lost ??
     (sound.length < readable.length
       ? `messages ${after + 1} to ${readable[sound.length]!.first - 1} are missing in ${messages.directory}`
-      : damageText(worst!.refusal));
+      : corruptionText(worst!.refusal));
   return {
     text: `channel ${JSON.stringify(messages.channel)}: ${what}`,
     refusal: worst?.refusal,
@@ -66,8 +66,8 @@ function soundCount(slices: readonly Slice[], { gapMarker, sparseMark }: FileMes
 }
 
 /** Describes the messages that are missing before the first slice although they were not evicted. */
-function lostBeginning(found: readonly Slice[], noted: Sequence | undefined): string | undefined {
+function lostBeginning(found: readonly Slice[], marked: Sequence | undefined): string | undefined {
   const first = found[0];
-  if (first === undefined || noted === undefined || first.first <= noted) return undefined;
-  return `messages ${noted} to ${first.first - 1} are missing before file "${first.data.path}"`;
+  if (first === undefined || marked === undefined || first.first <= marked) return undefined;
+  return `messages ${marked} to ${first.first - 1} are missing before file "${first.data.path}"`;
 }

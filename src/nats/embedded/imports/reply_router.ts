@@ -1,5 +1,5 @@
 /** Routes replies from the account that exports a service back to the account that sent the request. */
-import type { AccountExport } from "../../../protocol/account_sharing.ts";
+import type { AccountExport } from "../../../protocol/imports_exports.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
@@ -8,7 +8,7 @@ import type { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
 import type { NatsSubscription, Target } from "../subjects/mod.ts";
 import { LatencyReports, type Measured } from "./latency_reports.ts";
-import { SharingSubscription } from "./sharing_subscription.ts";
+import { ImportSubscription } from "./import_subscription.ts";
 import type { ServiceHost } from "./service_import.ts";
 
 /** The default response threshold. */
@@ -56,7 +56,7 @@ export class ReplyRouter implements Target {
   /** Returns the reply subject to use in the service's account. */
   open(request: Message, requester?: object): Uint8Array {
     if (this.#subscription === undefined) {
-      this.#subscription = new SharingSubscription(this, `${this.#prefix}>`, undefined, "");
+      this.#subscription = new ImportSubscription(this, `${this.#prefix}>`, undefined, "");
       this.#asked.add(this.#subscription);
     }
     const now = this.#host.clock.now();

@@ -5,4 +5,4 @@
  * Must not know sessions, sockets or permissions.
  */
 export { RemoteLatency } from "./remote_latency.ts";
-export { Sharing, type SharingHost } from "./sharing.ts";
+export { AccountImports, type ImportHost } from "./account_imports.ts";

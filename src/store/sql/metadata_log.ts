@@ -1,16 +1,16 @@
 /** A channel's key-value metadata records, in a separate table that is created with the first record. */
 import { bytesOf, DatabaseFailed, type Statement } from "../../ports/database.ts";
-import type { NoteLog } from "../../ports/store.ts";
+import type { MetadataLog } from "../../ports/store.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { REPLY_TIMEOUT, type SqlContext, storeFailure } from "./context.ts";
 
 /** Records by key. `place` is the record's row number within its channel. */
-export type Notes = ReadonlyMap<string, { readonly place: number; readonly text: string }>;
+export type Metadata = ReadonlyMap<string, { readonly place: number; readonly text: string }>;
 
 const encoder = new TextEncoder();
 
 /** The table that holds the metadata records of all channels. */
-export class NoteTable {
+export class MetadataTable {
   readonly #context: SqlContext;
   #isMade = false;
 
@@ -19,13 +19,13 @@ export class NoteTable {
   }
 
   /** Returns all records by channel id. Rejects with StoreFailed. */
-  async read(): Promise<ReadonlyMap<number, Notes>> {
+  async read(): Promise<ReadonlyMap<number, Metadata>> {
     const channels = new Map<number, Map<string, { place: number; text: string }>>();
     const decoder = new TextDecoder();
-    for (const [id, place, name, note] of await this.#rows()) {
-      const notes = channels.get(Number(id)) ?? new Map();
-      channels.set(Number(id), notes);
-      notes.set(decoder.decode(bytesOf(name)), { place: Number(place), text: decoder.decode(bytesOf(note)) });
+    for (const [id, place, name, entry] of await this.#rows()) {
+      const metadata = channels.get(Number(id)) ?? new Map();
+      channels.set(Number(id), metadata);
+      metadata.set(decoder.decode(bytesOf(name)), { place: Number(place), text: decoder.decode(bytesOf(entry)) });
     }
     return channels;
   }
@@ -45,7 +45,7 @@ export class NoteTable {
   async apply(statements: readonly Statement[]): Promise<void> {
     const { database, dialect } = this.#context;
     try {
-      if (!this.#isMade) await database.query({ text: dialect.noteTable }, REPLY_TIMEOUT);
+      if (!this.#isMade) await database.query({ text: dialect.metadataTable }, REPLY_TIMEOUT);
       this.#isMade = true;
       await database.apply(statements, REPLY_TIMEOUT);
     } catch (error) {
@@ -62,9 +62,9 @@ export class NoteTable {
   }
 }
 
-export class SqlNoteLog implements NoteLog {
+export class SqlMetadataLog implements MetadataLog {
   readonly #channel: number;
-  readonly #table: NoteTable;
+  readonly #table: MetadataTable;
   readonly #context: SqlContext;
   readonly #places = new Map<string, number>();
   #highest = 0;
@@ -74,7 +74,7 @@ export class SqlNoteLog implements NoteLog {
   #changes = new Map<string, string | undefined>();
   #writing: Promise<void> | undefined;
 
-  constructor(channel: number, table: NoteTable, context: SqlContext, found?: Notes) {
+  constructor(channel: number, table: MetadataTable, context: SqlContext, found?: Metadata) {
     this.#channel = channel;
     this.#table = table;
     this.#context = context;

@@ -7,9 +7,9 @@ import { VERSION_SIZE } from "../format/mod.ts";
 import { Unreadable } from "./record_recovery.ts";
 
 /** The suffix of the saved copy of a corrupt file. */
-const DAMAGED_SUFFIX = ".damaged";
+const QUARANTINE_SUFFIX = ".damaged";
 
-export class DamagedRecords {
+export class CorruptRecords {
   readonly #handle: FileHandle;
   readonly #context: FileContext;
   /** The first problem, and the number of problems. */
@@ -34,16 +34,16 @@ export class DamagedRecords {
    * If any record was corrupt, saves a copy of the file, calls `rewrite` and returns the loss. Throws the ports'
    * errors.
    */
-  settle(rewrite: () => void, what: string): readonly Loss[] {
+  repair(rewrite: () => void, what: string): readonly Loss[] {
     if (this.#count === 0) return [];
     const { options: { sync }, openFiles } = this.#context;
     const { path, file } = this.#handle;
     const content = new Uint8Array(file.size() - VERSION_SIZE);
     file.readAt(content, VERSION_SIZE);
-    openFiles.create(path + DAMAGED_SUFFIX, sync, content);
+    openFiles.create(path + QUARANTINE_SUFFIX, sync, content);
     rewrite();
     const more = this.#count === 1 ? "" : `, and ${this.#count - 1} more`;
-    const kept = `the damaged file is kept as "${path}${DAMAGED_SUFFIX}"`;
+    const kept = `the damaged file is kept as "${path}${QUARANTINE_SUFFIX}"`;
     return [{ problem: `file "${path}" was damaged at ${this.#first}${more}: ${what}; ${kept}` }];
   }
 }

@@ -39,7 +39,7 @@ export interface LatencyReports {
 }
 
 /** An account's imports and exports. */
-export interface SharingAccount {
+export interface ImportingAccount {
   readonly name: string;
   readonly imports?: readonly AccountImport[];
   readonly exports?: readonly AccountExport[];
@@ -48,7 +48,7 @@ export interface SharingAccount {
 /** Returns the export for an import: the one with the same subject, or else the first that covers it. */
 export function exportFor(
   { kind, subject }: Pick<AccountImport, "kind" | "subject">,
-  { exports = [] }: SharingAccount,
+  { exports = [] }: ImportingAccount,
 ): AccountExport | undefined {
   const ofKind = exports.filter((one) => one.kind === kind);
   return ofKind.find((one) => one.subject === subject) ?? ofKind.find((one) => covers(one.subject, subject));
@@ -88,8 +88,8 @@ export function wantedThere({ here, outwards }: ImportNames, subscribed: string)
 /** Returns why an import is invalid, in the Go server's words. `before` are the account's earlier imports. */
 export function importFault(
   one: AccountImport,
-  importer: SharingAccount,
-  accounts: ReadonlyMap<string, SharingAccount>,
+  importer: ImportingAccount,
+  accounts: ReadonlyMap<string, ImportingAccount>,
   before: readonly AccountImport[],
 ): string | undefined {
   const { kind, account, subject, to } = one;
@@ -123,9 +123,13 @@ function mayImport({ accounts = [], accountToken }: AccountExport, subject: stri
  * Whether an import forms a cycle. Like the Go server's check, it follows local subjects only, so it misses cycles that
  * rename. Those are broken when a message travels them.
  */
-function formsCycle({ kind, account, to }: AccountImport, name: string, accounts: ReadonlyMap<string, SharingAccount>) {
+function formsCycle(
+  { kind, account, to }: AccountImport,
+  name: string,
+  accounts: ReadonlyMap<string, ImportingAccount>,
+) {
   const seen = new Set<string>([name]);
-  const leadsBack = (exporter: SharingAccount | undefined, subject: string): boolean => {
+  const leadsBack = (exporter: ImportingAccount | undefined, subject: string): boolean => {
     const { imports = [], exports = [] } = exporter ?? {};
     if (kind === "stream" && !exports.some((one) => one.kind === kind && covers(one.subject, subject))) return false;
     return imports.some((next) => {

@@ -10,7 +10,7 @@ import { utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import type { NatsSubscription, Target } from "../subjects/mod.ts";
-import { SharingSubscription } from "./sharing_subscription.ts";
+import { ImportSubscription } from "./import_subscription.ts";
 
 /** The limit on tracked requests, on either side. The oldest are evicted first. */
 const MAX_WAITING = 10_000;
@@ -79,7 +79,7 @@ export class RemoteLatency implements Target {
       this.#forget(oldest);
     }
     // The subscription only observes, so its interest is not announced.
-    const place = new SharingSubscription(this, reply, undefined, "");
+    const place = new ImportSubscription(this, reply, undefined, "");
     account.tree.insert(place);
     this.#expected.set(reply, { account, place, since: now });
   }

@@ -1,5 +1,5 @@
 /** A service import: forwards requests to the exporting account, and replies back. */
-import { type AccountExport, type AccountImport, namesOf } from "../../../protocol/account_sharing.ts";
+import { type AccountExport, type AccountImport, namesOf } from "../../../protocol/imports_exports.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
@@ -10,7 +10,7 @@ import type { NatsSubscription, Target } from "../subjects/mod.ts";
 import { ReplyRouter } from "./reply_router.ts";
 import type { RemoteLatency } from "./remote_latency.ts";
 import { addRequestInfo, requestInfoIn } from "./request_info.ts";
-import { SharingSubscription } from "./sharing_subscription.ts";
+import { ImportSubscription } from "./import_subscription.ts";
 
 export interface ServiceHost {
   readonly delivery: Delivery;
@@ -31,7 +31,7 @@ export class ServiceImport implements Target {
   readonly #isShared: boolean;
   readonly #exporter: Account;
   readonly #outwards: (subject: string) => string;
-  readonly #responses: ReplyRouter;
+  readonly #replies: ReplyRouter;
   readonly #subscription: NatsSubscription;
   /** Set during a delivery, to break cycles of imports. */
   #busy = false;
@@ -48,8 +48,8 @@ export class ServiceImport implements Target {
     this.#isShared = one.share === true;
     this.#exporter = exporter;
     this.#outwards = outwards;
-    this.#responses = new ReplyRouter(host, exporter, importer, relied);
-    this.#subscription = new SharingSubscription(this, here, undefined, "");
+    this.#replies = new ReplyRouter(host, exporter, importer, relied);
+    this.#subscription = new ImportSubscription(this, here, undefined, "");
     importer.addService(this.#subscription);
   }
 
@@ -60,9 +60,9 @@ export class ServiceImport implements Target {
       ? this.#askerOf(message, message.origin)
       : { ...message.requester, svc: this.#importer.name };
     const reply = message.hasReply && !message.replyText.startsWith(ACK_PREFIX)
-      ? this.#responses.open(message, requester)
+      ? this.#replies.open(message, requester)
       : undefined;
-    if (!message.hasReply) this.#responses.notWanted(message, requester);
+    if (!message.hasReply) this.#replies.notWanted(message, requester);
     const subject = this.#outwards(message.subjectText);
     const request = readdressed(message, latin1Bytes(this.#exporter.map?.(subject) ?? subject), reply);
     request.crossed = true;
@@ -73,7 +73,7 @@ export class ServiceImport implements Target {
     const interested = cache.find(request.buffer, 0, request.subjectEnd);
     const delivered = this.#host.delivery.fromClient(name, interested, request);
     this.#busy = false;
-    if (!delivered && reply !== undefined) this.#responses.forget(request.replyText);
+    if (!delivered && reply !== undefined) this.#replies.forget(request.replyText);
     return delivered;
   }
 
@@ -85,6 +85,6 @@ export class ServiceImport implements Target {
 
   close(): void {
     this.#importer.removeService(this.#subscription);
-    this.#responses.close();
+    this.#replies.close();
   }
 }

@@ -2,4 +2,4 @@
 import { NatsSubscription } from "../subjects/mod.ts";
 
 /** Such a subscription does not itself trigger imports. */
-export class SharingSubscription extends NatsSubscription {}
+export class ImportSubscription extends NatsSubscription {}

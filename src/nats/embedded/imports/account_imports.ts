@@ -1,11 +1,11 @@
 /** Applies the accounts' imports, at the start and after each change. */
-import { type AccountImport, exportFor, type SharingAccount } from "../../../protocol/account_sharing.ts";
+import { type AccountImport, exportFor, type ImportingAccount } from "../../../protocol/imports_exports.ts";
 import type { Account } from "../delivery/mod.ts";
 import { type Interest, RemoteInterest } from "../subjects/mod.ts";
 import { type ServiceHost, ServiceImport } from "./service_import.ts";
 import { StreamImports } from "./stream_imports.ts";
 
-export interface SharingHost extends ServiceHost {
+export interface ImportHost extends ServiceHost {
   account(name: string): Account;
 }
 
@@ -17,20 +17,20 @@ interface InEffect {
   readonly services: readonly ServiceImport[];
 }
 
-export class Sharing {
-  readonly #host: SharingHost;
+export class AccountImports {
+  readonly #host: ImportHost;
   readonly #inEffect = new Map<string, InEffect>();
 
-  constructor(host: SharingHost) {
+  constructor(host: ImportHost) {
     this.#host = host;
   }
 
   /** Unchanged imports are kept, together with their pending requests. */
-  change(changed: readonly SharingAccount[], find: (name: string) => SharingAccount | undefined): void {
+  change(changed: readonly ImportingAccount[], find: (name: string) => ImportingAccount | undefined): void {
     for (const { name, imports = [] } of changed) this.#set(name, imports, find);
   }
 
-  #set(name: string, imports: readonly AccountImport[], find: (name: string) => SharingAccount | undefined): void {
+  #set(name: string, imports: readonly AccountImport[], find: (name: string) => ImportingAccount | undefined): void {
     const relied = imports.map((one) => {
       const exporter = find(one.account);
       return exporter === undefined ? undefined : exportFor(one, exporter);

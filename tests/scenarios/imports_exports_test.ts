@@ -4,7 +4,7 @@ import { eventually } from "../support/deadline.ts";
 import { optionsFrom, withConfigured } from "../support/configured_nats.ts";
 import { startEmbedded, withEmbedded } from "../support/embedded_nats.ts";
 import { hubOptions, leafed, leafOptions, leafPort } from "../support/leaves.ts";
-import { bytes, closeAll, gather, meshed, responds, routePort, serve, startMember } from "../support/mesh.ts";
+import { bytes, closeAll, collect, meshed, responds, routePort, serve, startMember } from "../support/mesh.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
 import { TRIED_ACCOUNTS, tryAccounts } from "../support/account_trials.ts";
 import { blocksOf } from "./docs/page.ts";
@@ -68,7 +68,7 @@ Deno.test("a leaf node gets the imports of its account", async () => {
     await withEmbedded(leafOptions(leafPort(hub)), async (leaf) => {
       await Promise.all([leafed(hub), leafed(leaf)]);
       const below = leaf.openBus("below");
-      const [news, all] = [gather(below, "a.news.x"), gather(below, "a.>")];
+      const [news, all] = [collect(below, "a.news.x"), collect(below, "a.>")];
       hub.localBuses.own = { account: hub.account("A"), user: "" };
       const above = hub.openBus("above");
       await eventually(() => hub.account("A").tree.localCount === 2 || undefined, "the leaf's interest");

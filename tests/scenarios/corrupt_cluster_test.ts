@@ -1,7 +1,7 @@
 /** Flipped bits and a lost file on cluster nodes: subscribers notice nothing, and the nodes repair their stores. */
 import assert from "node:assert/strict";
 import { Cluster, type ClusterNode } from "../support/cluster.ts";
-import { spoil } from "../support/damage.ts";
+import { spoil } from "../support/corruption.ts";
 import { eventually } from "../support/deadline.ts";
 import { scenario } from "../support/scenario.ts";
 

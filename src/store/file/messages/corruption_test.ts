@@ -83,13 +83,13 @@ Deno.test("index entries corrupted under a running store are rebuilt without los
     for (let i = random.between(1, 4); i > 0; i--) {
       flip(place, INDEX, 4 + random.below(32 * COUNT), 1 << random.below(8));
     }
-    const damaged = readFile(place.files, INDEX);
+    const corrupt = readFile(place.files, INDEX);
     assert.deepEqual(
       (await messagesOf(messages)).map(textOf),
       Array.from({ length: COUNT }, (_, i) => `message ${i + 1}`),
     );
     assert.deepEqual(readFile(place.files, INDEX), before);
-    if (damaged.some((byte, i) => byte !== before[i])) {
+    if (corrupt.some((byte, i) => byte !== before[i])) {
       assert.match(
         log.lines.join("\n"),
         /WRN File ".*msgs\.1\.idx" was damaged at offset \d+: its entry of message \d+ is rebuilt/,

@@ -10,12 +10,12 @@
 import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
 import type { Random } from "../../ports/random.ts";
-import { type NoteLog, StoreFailed } from "../../ports/store.ts";
+import { type MetadataLog, StoreFailed } from "../../ports/store.ts";
 import { STREAM_KEY } from "../../protocol/jetstream/mod.ts";
-import { SEALED_NOTE } from "../../protocol/sealed_notes.ts";
+import { SEALED_METADATA } from "../../protocol/sealed_metadata.ts";
 import { type Cipher, derivedKey, SealBroken, type Sealer, sealerWithRandomNonce } from "./sealer.ts";
 
-export class NoteCipher {
+export class MetadataCipher {
   readonly #sealer: Sealer;
   readonly #hashKey: Buffer;
 
@@ -25,7 +25,7 @@ export class NoteCipher {
     this.#hashKey = derivedKey(master, " note keys");
   }
 
-  wrap(inner: NoteLog): NoteLog {
+  wrap(inner: MetadataLog): MetadataLog {
     return {
       set: (key, text) => inner.set(this.#storedKey(key), this.#storedText(key, text)),
       delete: (key) => inner.delete(this.#storedKey(key)),
@@ -38,14 +38,14 @@ export class NoteCipher {
    * counts. Throws StoreFailed `corrupt` for a wrong key.
    */
   open(stored: ReadonlyMap<string, string>): Map<string, string> {
-    const notes = new Map(plainNotes(stored));
-    for (const text of stored.values()) if (text.startsWith(SEALED_NOTE)) notes.set(...this.#openOne(text));
-    return notes;
+    const metadata = new Map(plainMetadata(stored));
+    for (const text of stored.values()) if (text.startsWith(SEALED_METADATA)) metadata.set(...this.#openOne(text));
+    return metadata;
   }
 
   /** Encrypts the records that were stored in plain text, and returns whether there were any. The caller flushes. */
-  migrate(stored: ReadonlyMap<string, string>, inner: NoteLog): boolean {
-    const plain = plainNotes(stored);
+  migrate(stored: ReadonlyMap<string, string>, inner: MetadataLog): boolean {
+    const plain = plainMetadata(stored);
     // The configuration comes first: once a record is hidden from older releases, they must not start.
     for (const [key, text] of plain.sort(([a], [b]) => Number(b === STREAM_KEY) - Number(a === STREAM_KEY))) {
       const storedKey = this.#storedKey(key);
@@ -62,11 +62,11 @@ export class NoteCipher {
 
   #storedText(key: string, text: string): string {
     const { buffer, length } = this.#sealer.sealed(Buffer.from(`${key.length}:${key}${text}`));
-    return SEALED_NOTE + Buffer.from(buffer, 0, length).toString("base64");
+    return SEALED_METADATA + Buffer.from(buffer, 0, length).toString("base64");
   }
 
   #openOne(stored: string): [key: string, text: string] {
-    const sealed = Buffer.from(stored.slice(SEALED_NOTE.length), "base64");
+    const sealed = Buffer.from(stored.slice(SEALED_METADATA.length), "base64");
     try {
       const plain = new TextDecoder().decode(this.#sealer.open(sealed, 0, sealed.length));
       const keyStart = plain.indexOf(":") + 1;
@@ -81,6 +81,6 @@ export class NoteCipher {
   }
 }
 
-function plainNotes(stored: ReadonlyMap<string, string>): [key: string, text: string][] {
-  return [...stored].filter(([, text]) => !text.startsWith(SEALED_NOTE));
+function plainMetadata(stored: ReadonlyMap<string, string>): [key: string, text: string][] {
+  return [...stored].filter(([, text]) => !text.startsWith(SEALED_METADATA));
 }

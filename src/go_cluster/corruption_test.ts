@@ -5,7 +5,7 @@ import { readFile, writeFile } from "../../tests/support/store_fixtures.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { goLogOpener } from "../store/mod.ts";
 import { crc64 } from "./crc64.ts";
-import { GoFileDamaged, readNodePast, SealedWithAnotherKey } from "./mod.ts";
+import { GoFileCorrupt, readNodePast, SealedWithAnotherKey } from "./mod.ts";
 
 const PATH = "/data/a/log/test-cluster";
 const LOG = `${PATH}/raft.log`;
@@ -20,10 +20,10 @@ Deno.test("one corrupt meta page is tolerated, two are not", () => {
   const files = goClusterInMemory("single");
   const whole = readNodePast(files, PATH);
   files.rot(LOG, 64);
-  const { last, damages } = readNodePast(files, PATH);
+  const { last, corruptions } = readNodePast(files, PATH);
   // The last transaction may have been the other page's.
   assert.ok(last.index >= whole.last.index - 1, `the log ends at ${last.index}`);
-  assert.match(damages.join(), /raft\.log: one of its two meta pages is damaged, the other one is used/);
+  assert.match(corruptions.join(), /raft\.log: one of its two meta pages is damaged, the other one is used/);
   files.rot(LOG, 4096 + 64);
   assert.throws(
     () => readNodePast(files, PATH),
@@ -52,7 +52,7 @@ Deno.test("whatever is in the file, reading ends with a state or with GoFileDama
     try {
       readNodePast(files, PATH);
     } catch (error) {
-      if (!(error instanceof GoFileDamaged || error instanceof SealedWithAnotherKey)) throw error;
+      if (!(error instanceof GoFileCorrupt || error instanceof SealedWithAnotherKey)) throw error;
       refused++;
     }
   }
@@ -74,7 +74,7 @@ Deno.test({
     );
     files.removeTree(newer!.slice(0, -"/state.bin".length));
     files.rot(older!, 100);
-    assert.throws(() => readNodePast(files, PATH), GoFileDamaged);
+    assert.throws(() => readNodePast(files, PATH), GoFileCorrupt);
   },
 });
 

@@ -1,18 +1,18 @@
 /** Stream imports: each matching interest gets a shadow subscription in the exporting account. */
-import { type AccountImport, type ImportNames, namesOf, wantedThere } from "../../../protocol/account_sharing.ts";
+import { type AccountImport, type ImportNames, namesOf, wantedThere } from "../../../protocol/imports_exports.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { Account, InterestListener, ServerLink } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
 import { type Interest, NatsSubscription, type RemoteInterest, type Target } from "../subjects/mod.ts";
-import { SharingSubscription } from "./sharing_subscription.ts";
+import { ImportSubscription } from "./import_subscription.ts";
 
 interface Stream extends ImportNames {
   readonly exporter: Account;
 }
 
 /** The shadow of an interest in the exporting account. It shares a queue group with that account's own members. */
-class ShadowSubscription extends SharingSubscription {
+class ShadowSubscription extends ImportSubscription {
   readonly exporter: Account;
 
   constructor(target: Target, subject: string, { queue }: Interest, exporter: Account) {
@@ -48,7 +48,7 @@ export class StreamImports implements InterestListener {
   }
 
   added(interest: Interest): void {
-    if (interest instanceof SharingSubscription) return;
+    if (interest instanceof ImportSubscription) return;
     const give = interest instanceof NatsSubscription
       ? (message: Message) => interest.target.deliver(interest, message)
       : (message: Message) => this.#send(interest as RemoteInterest<ServerLink>, message);

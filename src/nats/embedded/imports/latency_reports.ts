@@ -1,5 +1,5 @@
 /** Publishes the latency of a service in its account, if the export asks for that. */
-import type { LatencyReports as Rules } from "../../../protocol/account_sharing.ts";
+import type { LatencyReports as Rules } from "../../../protocol/imports_exports.ts";
 import { type Millis, nanosFromMillis } from "../../../protocol/units.ts";
 import { textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";

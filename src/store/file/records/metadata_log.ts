@@ -1,11 +1,11 @@
 /** A channel's key-value metadata records, in `.notes`. The file is created with the first record. */
-import { type NoteLog, StoreFailed } from "../../../ports/store.ts";
+import { type MetadataLog, StoreFailed } from "../../../ports/store.ts";
 import { type Message, message, string } from "../../../protocol/schema.ts";
 import type { Awaitable, Offset } from "../../../protocol/units.ts";
 import { type FileContext, join } from "../context.ts";
 import { diskFailure, type WriteSteps } from "../disk/mod.ts";
 import { MAX_TYPED_PAYLOAD } from "../format/mod.ts";
-import { rewriteNotes } from "./compaction.ts";
+import { rewriteMetadata } from "./compaction.ts";
 import { RecordLog } from "./record_log.ts";
 
 /** The types of records. */
@@ -15,26 +15,26 @@ const COMPACT_SIZE = 64 * 1024;
 /** The file is compacted when it is this many times larger than its live records. */
 const COMPACT_RATIO = 4;
 
-const Note = message({ key: string(1), text: string(2) });
-type Note = Message<typeof Note>;
+const MetadataRecord = message({ key: string(1), text: string(2) });
+type MetadataRecord = Message<typeof MetadataRecord>;
 
 /** Applies one record to `notes`. Throws Malformed, or an Error for an unknown type. */
-export function replayNote(
-  notes: Map<string, string>,
+export function replayMetadata(
+  metadata: Map<string, string>,
   type: number,
   bytes: Uint8Array,
   start: Offset,
   end: Offset,
 ): void {
-  const { key, text } = Note.decode(bytes, start, end);
-  if (type === SET) notes.set(key, text);
-  else if (type === DELETE) notes.delete(key);
+  const { key, text } = MetadataRecord.decode(bytes, start, end);
+  if (type === SET) metadata.set(key, text);
+  else if (type === DELETE) metadata.delete(key);
   else throw new Error(`invalid note record type: ${type}`);
 }
 
-export class FileNoteLog extends RecordLog implements NoteLog {
+export class FileNoteLog extends RecordLog implements MetadataLog {
   readonly #directory: string;
-  #notes = new Map<string, string>();
+  #metadata = new Map<string, string>();
   /** The encoded size of the live records. */
   #liveBytes = 0;
   #isMade = false;
@@ -47,42 +47,42 @@ export class FileNoteLog extends RecordLog implements NoteLog {
   }
 
   /** Installs the recovered state. `end` is the offset after the last valid record. */
-  adopt(notes: ReadonlyMap<string, string>, end: Offset): void {
+  adopt(metadata: ReadonlyMap<string, string>, end: Offset): void {
     this.standAt(end);
     this.#isMade = true;
-    this.#notes = new Map(notes);
+    this.#metadata = new Map(metadata);
     this.#liveBytes = 0;
-    for (const [key, text] of notes) this.#liveBytes += Note.size({ key, text });
+    for (const [key, text] of metadata) this.#liveBytes += MetadataRecord.size({ key, text });
     this.handle.unsynced = this.context.unclean;
   }
 
   set(key: string, text: string): void {
-    if (this.#notes.get(key) === text) return;
-    const note = { key, text };
-    const size = Note.size(note);
+    if (this.#metadata.get(key) === text) return;
+    const entry = { key, text };
+    const size = MetadataRecord.size(entry);
     if (size > MAX_TYPED_PAYLOAD) throw new StoreFailed("refused", `note ${key} takes ${size} bytes`);
-    this.#add(SET, note);
+    this.#add(SET, entry);
     this.#forget(key);
-    this.#notes.set(key, text);
+    this.#metadata.set(key, text);
     this.#liveBytes += size;
   }
 
   delete(key: string): void {
-    if (!this.#notes.has(key)) return;
+    if (!this.#metadata.has(key)) return;
     this.#add(DELETE, { key, text: "" });
     this.#forget(key);
   }
 
-  #add(type: number, note: Note): void {
+  #add(type: number, entry: MetadataRecord): void {
     this.flushes.check();
-    this.buffer.add(type, Note.size(note), (into, at) => Note.encodeInto(note, into, at));
+    this.buffer.add(type, MetadataRecord.size(entry), (into, at) => MetadataRecord.encodeInto(entry, into, at));
     this.added();
   }
 
   #forget(key: string): void {
-    const text = this.#notes.get(key);
-    if (text !== undefined) this.#liveBytes -= Note.size({ key, text });
-    this.#notes.delete(key);
+    const text = this.#metadata.get(key);
+    if (text !== undefined) this.#liveBytes -= MetadataRecord.size({ key, text });
+    this.#metadata.delete(key);
   }
 
   override get makesFiles(): boolean {
@@ -141,8 +141,8 @@ export class FileNoteLog extends RecordLog implements NoteLog {
 
   /** Rewrites the file with the live records. Throws the ports' errors, leaving the old file in place. */
   rewrite(): void {
-    const notes = [...this.#notes].map(([key, text]) => ({ key, text }));
-    const end = rewriteNotes(notes, Note, SET, this.handle, this.context);
+    const metadata = [...this.#metadata].map(([key, text]) => ({ key, text }));
+    const end = rewriteMetadata(metadata, MetadataRecord, SET, this.handle, this.context);
     this.buffer.clear();
     this.standAt(end);
     this.#isFileStale = false;
