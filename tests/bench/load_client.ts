@@ -5,6 +5,8 @@ const load = decodeURIComponent(new URL("streaming_load.ts", import.meta.url).pa
 export interface LoadClient {
   readonly ready: Promise<unknown>;
   readonly seconds: Promise<number>;
+  /** Milliseconds from each publish to its ack, once `seconds` has resolved. Empty unless the window is 1. */
+  readonly latencies: readonly number[];
   stop(): void;
 }
 
@@ -16,6 +18,7 @@ export function client(url: string, role: string, ...args: string[]): LoadClient
     stdout: "piped",
   }).spawn();
   const ready = Promise.withResolvers<void>();
+  const latencies: number[] = [];
   const seconds = (async () => {
     let text = "";
     for await (const part of process.stdout.pipeThrough(new TextDecoderStream())) {
@@ -24,9 +27,10 @@ export function client(url: string, role: string, ...args: string[]): LoadClient
     }
     const { success } = await process.status;
     if (!success) throw new Error(`the load's ${role} failed`);
+    for (const each of /^latencies (.+)/m.exec(text)?.[1]?.split(" ") ?? []) latencies.push(Number(each));
     return Number(text.trim().split("\n").at(-1));
   })();
   seconds.catch((error) => ready.reject(error));
   ready.promise.catch(() => {});
-  return { ready: ready.promise, seconds, stop: () => process.kill("SIGKILL") };
+  return { ready: ready.promise, seconds, latencies, stop: () => process.kill("SIGKILL") };
 }

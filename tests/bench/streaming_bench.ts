@@ -1,19 +1,21 @@
 /**
  * Measures whole servers under load, standalone and clustered, against the Go server if it is installed: throughput of
- * 256 B messages, its ratio, and the CPU microseconds per message of all server processes together. Servers are
- * restarted for each round, in turn, and medians are shown. In a row marked "synced", this server fsyncs its Raft log
- * and the Go server does not, as are their defaults.
+ * 256 B messages, its ratio, and the CPU microseconds per message of all server processes together. Rows in which a
+ * publisher waits for each ack also have p50 and p99 in milliseconds. Servers are restarted for each round, in turn, and
+ * medians are shown. In a row marked "synced", this server fsyncs its Raft log and the Go server does not, as are their
+ * defaults.
  *
  *     deno run -A tests/bench/streaming_bench.ts [part of a row's name] [rounds] [messages before]
  *
  * `messages before` warms a server up before it is measured, because a new process is still compiling its hot code.
+ * The default is 100,000. Rows that publish one at a time add a fiftieth of that number in the same way.
  */
 import { Scenario } from "../support/scenario.ts";
 import { arrange, type Arrangement, cpuOf } from "./arrangements.ts";
 import { type Candidate, candidates, median } from "./comparison.ts";
 import { client } from "./load_client.ts";
 
-const [only = "", rounds = "3", before = "0"] = Deno.args;
+const [only = "", rounds = "3", before = "100000"] = Deno.args;
 
 interface Row {
   readonly name: string;
@@ -31,6 +33,9 @@ interface Row {
 interface Figures {
   readonly perSecond: number;
   readonly cpu: number;
+  /** NaN if the row has no latencies. */
+  readonly p50: number;
+  readonly p99: number;
 }
 
 /** The limit of unacknowledged messages for an asynchronous publisher. */
@@ -66,7 +71,10 @@ async function measure(candidate: Candidate, row: Row): Promise<Figures> {
   try {
     const args = [...row.args ?? [], ...candidate.isOwn ? row.own ?? [] : []];
     const { url, pids } = await arrange(fixture, row.arrangement, args, { command: candidate.command });
-    if (before !== "0") await publish({ ...row, messages: Number(before), single: false }, url, pids);
+    if (before !== "0") {
+      await publish({ ...row, messages: Number(before), publishers: 1, single: false }, url, pids);
+      if (row.single) await publish({ ...row, messages: Math.ceil(Number(before) / 50), publishers: 1 }, url, pids);
+    }
     return await publish(row, url, pids);
   } finally {
     await fixture.end(false);
@@ -81,11 +89,13 @@ async function publish(row: Row, url: string, pids: readonly number[]): Promise<
   const args = [String(messages / publishers), "256", single ? "1" : String(WINDOW)];
   const sent = Array.from({ length: publishers }, () => client(url, "pub", ...args));
   const seconds = Math.max(...await Promise.all([...sent, ...heard].map((each) => each.seconds)));
-  return { perSecond: messages / seconds, cpu: (cpuOf(pids) - used) / messages * 1e6 };
+  const latencies = sent.flatMap((each) => each.latencies).sort((a, b) => a - b);
+  const [p50 = NaN, p99 = NaN] = [0.5, 0.99].map((share) => latencies[Math.floor(share * latencies.length)]);
+  return { perSecond: messages / seconds, cpu: (cpuOf(pids) - used) / messages * 1e6, p50, p99 };
 }
 
 const measured = candidates();
-const titles = [...measured.map(({ name }) => `${name}/s`), ...measured.map(({ name }) => `${name} us`)];
+const titles = ["/s", " us", " p50", " p99"].flatMap((unit) => measured.map(({ name }) => name + unit));
 const columns = (texts: readonly string[]) => texts.map((text) => text.padStart(13)).join("");
 console.log(`${"256 B".padEnd(36)}${columns(titles)}${measured.length > 1 ? columns(["ratio"]) : ""}`);
 for (const row of rows.filter(({ name }) => name.includes(only))) {
@@ -95,7 +105,10 @@ for (const row of rows.filter(({ name }) => name.includes(only))) {
   }
   const rates = figures.map((each) => median(each.map(({ perSecond }) => perSecond)));
   const costs = figures.map((each) => median(each.map(({ cpu }) => cpu)).toFixed(1));
+  const latencies = (["p50", "p99"] as const)
+    .flatMap((key) => figures.map((each) => row.single ? median(each.map((round) => round[key])).toFixed(2) : ""));
   const ratio = rates.length > 1 ? [(rates[0]! / rates[1]!).toFixed(2)] : [];
-  console.log(row.name.padEnd(36) + columns([...rates.map((rate) => rate.toFixed(0)), ...costs, ...ratio]));
+  const cells = [...rates.map((rate) => rate.toFixed(0)), ...costs, ...latencies, ...ratio];
+  console.log(row.name.padEnd(36) + columns(cells));
 }
 Deno.exit(0);

@@ -4,8 +4,9 @@
  *     deno run -A streaming_load.ts <nats url> <cluster id> pub <messages> <size> <window> [channel]
  *     deno run -A streaming_load.ts <nats url> <cluster id> sub <messages> [first]
  *
- * `pub` keeps up to `window` publishes in flight and prints the seconds until all are acknowledged. `sub` prints
- * `ready`, acknowledges new messages, or all with `first`, and prints the seconds from the first message to the last.
+ * `pub` keeps up to `window` publishes in flight and prints the seconds until all are acknowledged. With a window of 1
+ * it first prints `latencies` and the milliseconds from each publish to its ack. `sub` prints `ready`, acknowledges
+ * new messages, or all with `first`, and prints the seconds from the first message to the last.
  */
 import { readVarint } from "./varint_reader.ts";
 import {
@@ -157,9 +158,12 @@ async function publish(session: Session, count: number, size: number, window: nu
   const inbox = `_INBOX.acks.${clientId}`;
   let acked = 0;
   let wake = () => {};
+  let sentAt = 0;
+  const latencies: number[] = [];
   link.subscribe(inbox, (buffer, start, end) => {
     if (end - start !== GUID_LENGTH + 2) throw new Error(decoder.decode(buffer.subarray(start, end)));
     acked++;
+    if (window === 1) latencies.push(performance.now() - sentAt);
     wake();
   });
   const data = new Uint8Array(size).fill(MARK);
@@ -187,10 +191,13 @@ async function publish(session: Session, count: number, size: number, window: nu
       if (size >= DIGITS_MAX) writeDigits(sent + i, block, i * frame.length + dataEnd);
     }
     sent += batch;
+    sentAt = performance.now();
     await link.send(block);
   }
   while (acked < count) await new Promise<void>((resolve) => wake = resolve);
-  console.log((performance.now() - begun) / 1_000);
+  const seconds = (performance.now() - begun) / 1_000;
+  if (window === 1) console.log(`latencies ${latencies.map((each) => each.toFixed(3)).join(" ")}`);
+  console.log(seconds);
 }
 
 /** Writes `value` in decimal so that it ends before `end`. */
