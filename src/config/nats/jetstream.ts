@@ -1,5 +1,6 @@
 /** Reads the JetStream settings of the server and of accounts. */
 import { type TierLimits, UNLIMITED_TIER } from "../../protocol/jetstream/account_limits.ts";
+import type { BatchLimits } from "../../protocol/jetstream/server_limits.ts";
 import type { NatsAccount, NatsOptions } from "../nats_options.ts";
 import { ConfigMap, type Entry, natsKind } from "../language/mod.ts";
 import { canonicalKey } from "../rows/mod.ts";
@@ -9,6 +10,8 @@ import type { NatsProblems } from "./problems.ts";
 
 /** nats-server's cipher names, and this server's. */
 const CIPHERS: ReadonlyMap<string, string> = new Map([["aes", "AES"], ["chacha", "CHACHA"], ["chachapoly", "CHACHA"]]);
+
+const BATCH_KEYS = ["max_inflight_per_stream", "max_inflight_total", "max_msgs", "timeout"] as const;
 
 /** The top-level key: a switch, or a map that switches it on. */
 export function readJetStream(entry: Entry, nats: NatsOptions, problems: NatsProblems): void {
@@ -44,10 +47,27 @@ function readServerLimits({ entries }: ConfigMap, nats: NatsOptions, problems: N
   const limits = nats.jetstreamServerLimits ??= {};
   for (const part of entries.values()) {
     const key = part.key.toLowerCase();
-    if (key === "max_ack_pending" || key === "max_request_batch") limits[key] = problems.integer(part) ?? 0;
-    else if (key === "duplicate_window") limits[key] = readDuration(part, problems) * 1e6;
-    else nats.jetstreamUnused.push(`limits.${part.key}`);
+    if (key === "max_ack_pending" || key === "max_request_batch" || key === "max_ha_assets") {
+      limits[key] = problems.integer(part) ?? 0;
+    } else if (key === "duplicate_window") limits[key] = readDuration(part, problems) * 1e6;
+    else if (key === "batch" && part.value instanceof ConfigMap) {
+      limits[key] = readBatchLimits(part.value, nats, problems);
+    } else nats.jetstreamUnused.push(`limits.${part.key}`);
   }
+}
+
+/** As on nats-server, a value that is not positive selects the default. */
+function readBatchLimits({ entries }: ConfigMap, nats: NatsOptions, problems: NatsProblems): BatchLimits {
+  const limits: BatchLimits = {};
+  for (const part of entries.values()) {
+    const key = BATCH_KEYS.find((each) => each === part.key.toLowerCase());
+    if (key === undefined) nats.jetstreamUnused.push(`limits.batch.${part.key}`);
+    else if (key !== "timeout" || !String(part.value).startsWith("-")) {
+      const value = key === "timeout" ? readDuration(part, problems) : problems.integer(part) ?? 0;
+      if (value > 0) limits[key] = value;
+    }
+  }
+  return limits;
 }
 
 /** A number of bytes, or a string such as "10G" or "10Gi" whose unit is a power of 1024. Returns -1 for no limit. */

@@ -37,8 +37,14 @@ Deno.test("a quoted number or boolean gets a hint after the Go server's error", 
 });
 
 Deno.test("the server's limits are read, and those without effect are named", () => {
-  const text = 'jetstream { limits { max_ack_pending: 9, duplicate_window: "30s", max_ha_assets: 2 } }';
+  const text = 'jetstream { limits { max_ack_pending: 9, duplicate_window: "30s", max_ha_assets: 2, other: 1,' +
+    'batch { max_msgs: 5, timeout: "2s", max_inflight_per_stream: 3, max_inflight_total: -1, other: 1 } } }';
   const { nats } = parse(text) as Options;
-  assert.deepEqual(nats.jetstreamServerLimits, { max_ack_pending: 9, duplicate_window: 30e9 });
-  assert.deepEqual(nats.jetstreamUnused, ["limits.max_ha_assets"]);
+  assert.deepEqual(nats.jetstreamServerLimits, {
+    max_ack_pending: 9,
+    duplicate_window: 30e9,
+    max_ha_assets: 2,
+    batch: { max_msgs: 5, timeout: 2_000, max_inflight_per_stream: 3 },
+  });
+  assert.deepEqual(nats.jetstreamUnused, ["limits.other", "limits.batch.other"]);
 });

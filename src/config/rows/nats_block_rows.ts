@@ -163,8 +163,11 @@ const jetstreamRows: readonly OptionRow[] = [
   {
     ...JETSTREAM,
     keys: ["limits"],
-    help: "Upper limits for all accounts: `max_ack_pending`, `max_request_batch` and `duplicate_window`",
-    more: "Other keys have no effect, and the log names them.",
+    help:
+      "Upper limits for all accounts: `max_ack_pending`, `max_request_batch`, `duplicate_window`, `max_ha_assets` and " +
+      "[`batch`](publishing.md#atomic-batches)",
+    more: "`max_ha_assets` counts a cluster's streams and consumers that ask for more than one replica; " +
+      "concurrent requests can exceed it.",
     type: "any",
   },
   { ...JETSTREAM, keys: ["max_outstanding_catchup"], help: "No effect", type: "any" },

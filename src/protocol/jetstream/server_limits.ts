@@ -1,4 +1,5 @@
 /** The `limits` of the server's `jetstream` block, which cap settings of the streams and consumers of all accounts. */
+import type { Millis } from "../units.ts";
 import { type ApiError, invalidStream } from "./api_error.ts";
 import type { ConsumerConfig } from "./consumer_config.ts";
 import type { StreamConfig } from "./stream_config.ts";
@@ -9,6 +10,17 @@ export interface ServerLimits {
   max_request_batch?: number;
   /** In nanoseconds. */
   duplicate_window?: number;
+  /** The most streams and consumers with more than one replica. */
+  max_ha_assets?: number;
+  batch?: BatchLimits;
+}
+
+/** An absent limit has its default. All are positive. */
+export interface BatchLimits {
+  max_inflight_per_stream?: number;
+  max_inflight_total?: number;
+  max_msgs?: number;
+  timeout?: Millis;
 }
 
 /** Lowers a default duplicate window to the limit, and refuses a larger one that the client has asked for. */

@@ -15,12 +15,17 @@ import {
   PublishErrors,
   readBatchSequence,
 } from "../../protocol/jetstream/mod.ts";
+import type { BatchLimits } from "../../protocol/jetstream/server_limits.ts";
 import { exceedsApiLevel } from "../../protocol/jetstream_level.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { PlainPublish } from "../requests/mod.ts";
 
-const PER_STREAM_MAX = 50;
-const BATCHES_MAX = 1_000;
+const DEFAULT_LIMITS: Required<BatchLimits> = {
+  max_inflight_per_stream: 50,
+  max_inflight_total: 1_000,
+  max_msgs: ATOMIC_MESSAGES_MAX,
+  timeout: BATCH_TIMEOUT,
+};
 /** A batch is one log entry, and a cluster commits nothing else while that is replicated and synced. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -40,12 +45,14 @@ export interface BatchDependencies {
   readonly clock: Clock;
   /** The most bytes of all open batches. One batch may have at most half of them. */
   readonly maxBytes: number;
+  readonly limits?: BatchLimits | undefined;
   /** Called for a batch that is dropped. With a reason, its publisher may not learn of that. */
   readonly abandoned: (batch: OpenBatch, reason: AbandonReason | undefined) => void;
 }
 
 export class OpenBatches {
   readonly #deps: BatchDependencies;
+  readonly #limits: Required<BatchLimits>;
   /** By channel and id. */
   readonly #streams = new Map<string, Map<string, OpenBatch>>();
   /** In the order of their deadlines. */
@@ -55,6 +62,7 @@ export class OpenBatches {
 
   constructor(deps: BatchDependencies) {
     this.#deps = deps;
+    this.#limits = { ...DEFAULT_LIMITS, ...deps.limits };
   }
 
   /**
@@ -97,9 +105,12 @@ export class OpenBatches {
   }
 
   #open(channel: string, id: string, sequence: number, count: number): OpenBatch | ApiError {
-    if (sequence !== 1) return count > ATOMIC_MESSAGES_MAX ? TOO_MANY_MESSAGES : PublishErrors.atomicIncomplete;
+    const { max_msgs: maxMessages, max_inflight_per_stream: perStream, max_inflight_total: total } = this.#limits;
+    if (sequence !== 1) {
+      return count > maxMessages ? atomicTooLarge(String(maxMessages)) : PublishErrors.atomicIncomplete;
+    }
     const batches = this.#streams.get(channel) ?? new Map<string, OpenBatch>();
-    if (batches.size >= PER_STREAM_MAX || this.#all.size >= BATCHES_MAX) return PublishErrors.atomicTooMany;
+    if (batches.size >= perStream || this.#all.size >= total) return PublishErrors.atomicTooMany;
     const batch: OpenBatch = { channel, id, messages: [], bytes: 0, problem: undefined, deadline: 0 };
     this.#streams.set(channel, batches.set(id, batch));
     return batch;
@@ -118,14 +129,14 @@ export class OpenBatches {
       return [ApiErrors.apiLevelRequired, "unsupported"];
     }
     if (sequence !== batch.messages.length + 1 || count === 0) return [PublishErrors.atomicIncomplete, "incomplete"];
-    if (count > ATOMIC_MESSAGES_MAX) return [TOO_MANY_MESSAGES, "large"];
+    if (count > this.#limits.max_msgs) return [atomicTooLarge(String(this.#limits.max_msgs)), "large"];
     const limit = Math.min(BATCH_BYTES_MAX, Math.floor(maxBytes / 2));
     if (batch.bytes + bytes > limit) return [atomicTooLarge(`${limit} bytes`), "large"];
     return this.#bytes + bytes > maxBytes ? [PublishErrors.atomicTooMany, "large"] : undefined;
   }
 
   #extend(batch: OpenBatch): void {
-    batch.deadline = this.#deps.clock.now() + BATCH_TIMEOUT;
+    batch.deadline = this.#deps.clock.now() + this.#limits.timeout;
     this.#all.delete(batch);
     this.#all.add(batch);
     if (this.#timer === undefined) this.#expire();
@@ -159,5 +170,3 @@ export class OpenBatches {
     this.#timer = undefined;
   }
 }
-
-const TOO_MANY_MESSAGES = atomicTooLarge(String(ATOMIC_MESSAGES_MAX));

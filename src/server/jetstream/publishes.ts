@@ -10,7 +10,6 @@ import {
   MAX_HEADER_BYTES,
   notStored,
   type PublishConditions,
-  PublishErrors,
   readPublishConditions,
   refusalHeaders,
 } from "../../protocol/jetstream/mod.ts";
@@ -23,6 +22,7 @@ import type { Channel, Machine, Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
 import { copyOf, type PlainReplies, type PublishBatch, type Publisher } from "../requests/mod.ts";
 import type { Advisories } from "./advisories.ts";
+import { refusalOfFastBatch } from "./fast_batch_limits.ts";
 import { type AbandonReason, type OpenBatch, OpenBatches } from "./open_batches.ts";
 import { admitPublish } from "./publish_admission.ts";
 import { Republishing, SubjectRewriting } from "./republishing.ts";
@@ -48,6 +48,7 @@ export interface PublishDependencies {
   readonly publisher: Publisher;
   readonly advisories: Pick<Advisories, "batchAbandoned">;
   readonly domain: string;
+  readonly serverLimits?: CapacityDependencies["serverLimits"];
   readonly storeLimits?: CapacityDependencies["storeLimits"];
   /** Buffers a publish while another server leads; absent on a standalone server. */
   readonly keep: ((message: Inbound, stream: TakeLate) => void) | undefined;
@@ -82,7 +83,8 @@ export class StreamPublishes implements PlainReplies {
   constructor(deps: PublishDependencies) {
     this.#deps = deps;
     const maxBytes = deps.publisher.maxWaitingBytes / 2;
-    this.#batches = new OpenBatches({ clock: deps.clock, maxBytes, abandoned: (...args) => this.#abandoned(...args) });
+    const { clock, serverLimits: { batch: limits } = {} } = deps;
+    this.#batches = new OpenBatches({ clock, maxBytes, limits, abandoned: (...args) => this.#abandoned(...args) });
   }
 
   /** Updates the subscriptions for the channel's stream, which may have been created, updated or deleted. */
@@ -190,9 +192,8 @@ export class StreamPublishes implements PlainReplies {
   /** Every message of a fast batch goes through the log, which has the batch's progress: see `fast_batches.ts`. */
   #admitFast(channel: Channel, endpoint: Endpoint, received: Inbound, admitted: Inbound | ApiError): void {
     const stream = channel.stream!;
-    if (stream.config.allow_batched !== true) {
-      return this.#refuse(stream, endpoint, received, PublishErrors.fastDisabled);
-    }
+    const refusal = refusalOfFastBatch(this.#deps, stream, received);
+    if (refusal !== undefined) return this.#refuse(stream, endpoint, received, refusal);
     const { requiredLevel = "0" } = headersOf(received) ?? {};
     const message = exceedsApiLevel(requiredLevel) ? ApiErrors.apiLevelRequired : admitted;
     if (!("err_code" in message)) return this.#propose(channel, endpoint, message, true);

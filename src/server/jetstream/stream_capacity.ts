@@ -10,6 +10,7 @@ import { EXTENDED_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { reservedBytes, type StorageBytes, type Stream } from "../../streaming/mod.ts";
 import { INSUFFICIENT, type QuotaDependencies, refusalOfGrowth, refusalOfStream } from "./account_quota.ts";
 import { refusalByVersion } from "./errors.ts";
+import { refusalOfReplicatedStream } from "./replicated_assets.ts";
 
 export interface CapacityDependencies extends QuotaDependencies {
   /** In bytes; negative or absent: no limit. */
@@ -25,7 +26,8 @@ export function refusalToReserve(
   const outdated = state.account === STREAMING_ACCOUNT
     ? undefined
     : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, "a stream outside the streaming account");
-  return outdated ?? refusalOfStream(deps, config) ?? refusalByServer(deps, config);
+  return outdated ?? refusalOfStream(deps, config) ?? refusalByServer(deps, config) ??
+    refusalOfReplicatedStream(deps, config);
 }
 
 /** An update that reserves no more than before is never refused. */
