@@ -55,6 +55,16 @@ export function readConsumerConfig(
   stream: StreamConfig,
   isClustered: boolean = stream.num_replicas > 1,
 ): ConsumerConfig | ApiError {
+  const config = readConsumerRequest(request, stream, isClustered);
+  return "err_code" in config ? config : workQueueProblem(config, stream) ?? config;
+}
+
+/** As {@link readConsumerConfig} without {@link workQueueProblem}, which a request gets only for a new consumer. */
+export function readConsumerRequest(
+  request: unknown,
+  stream: StreamConfig,
+  isClustered: boolean,
+): ConsumerConfig | ApiError {
   try {
     const fields = new JsonFields(request);
     const config = read(fields, stream.consumer_limits ?? {});
@@ -62,7 +72,7 @@ export function readConsumerConfig(
       redeliveryProblem(config) ??
       (config.deliver_subject === undefined ? pullProblem(config, stream) : pushProblem(config, stream)) ??
       limitsProblem(config, stream) ?? filtersProblem(config) ?? startProblem(config) ?? optionsProblem(config) ??
-      prioritiesProblem(config) ?? workQueueProblem(config, stream) ?? unsupportedOption(fields) ??
+      prioritiesProblem(config) ?? unsupportedOption(fields) ??
       withMetadataOptions(config, stream);
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);
@@ -284,7 +294,7 @@ function optionsProblem(config: ConsumerConfig): ApiError | undefined {
   return pinTimeout > 0 && !hasPriorities ? ApiErrors.consumerPinTimeoutWithoutPolicy : undefined;
 }
 
-function workQueueProblem(config: ConsumerConfig, stream: StreamConfig): ApiError | undefined {
+export function workQueueProblem(config: ConsumerConfig, stream: StreamConfig): ApiError | undefined {
   if (stream.retention !== "workqueue" || config.direct === true) return undefined;
   if (config.ack_policy === "none" || config.ack_policy === "all") return ApiErrors.consumerWorkQueueNeedsAcks;
   return config.deliver_policy === "all" ? undefined : ApiErrors.consumerWorkQueueNeedsAll;

@@ -3,7 +3,7 @@ import { AtTurnEnd } from "../../ports/clock.ts";
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { type Millis, type Nanos, nanosFromMillis, type Sequence } from "../../protocol/units.ts";
-import { type Consumer, cursorOf } from "../../streaming/mod.ts";
+import { type Channel, type Consumer, cursorOf } from "../../streaming/mod.ts";
 import type { ConsumerUse } from "./consumer_info.ts";
 import { ConsumerService, type ServiceDependencies } from "./consumer_service.ts";
 import { pendingAfter } from "./contents.ts";
@@ -29,6 +29,8 @@ export class ConsumerServices {
   /** The services whose next pass is due, in the order in which they run. */
   readonly #due = new Set<ConsumerService>();
   readonly #turnEnd: AtTurnEnd;
+  /** The consumers whose create request has no reply yet, by channel and name. */
+  readonly #starting = new Set<string>();
 
   constructor(deps: ServicesDependencies) {
     this.#deps = {
@@ -38,6 +40,25 @@ export class ConsumerServices {
       schedule: (service) => this.#schedule(service),
     };
     this.#turnEnd = new AtTurnEnd(deps.clock, this.#runPasses);
+  }
+
+  /**
+   * Runs `create` and delays the new consumer's first pass until after the turn in which it resolves. The reply is
+   * written in that turn, so the client gets it before any message.
+   */
+  async whileCreating<T>({ name: channel, consumers }: Channel, name: string, create: () => Promise<T>): Promise<T> {
+    const key = `${channel} ${name}`;
+    this.#starting.add(key);
+    try {
+      return await create();
+    } finally {
+      this.#deps.clock.soon(() => {
+        this.#starting.delete(key);
+        const consumer = consumers.get(name);
+        const service = consumer && this.#services.get(consumer);
+        if (service !== undefined) this.#schedule(service);
+      });
+    }
   }
 
   /** The consumer was deleted. */
@@ -182,7 +203,8 @@ export class ConsumerServices {
     for (const service of this.#due) {
       if (count-- === 0 || clock.now() > until) return this.#turnEnd.schedule();
       this.#due.delete(service);
-      service.dispatch();
+      const { name, sub } = service.consumer;
+      if (this.#starting.size === 0 || !this.#starting.has(`${sub.channel.name} ${name}`)) service.dispatch();
     }
   };
 }

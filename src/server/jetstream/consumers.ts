@@ -13,14 +13,13 @@ import {
   ORDER_NEEDS_INDEX,
   parseApiTime,
   pauseLeft,
-  readConsumerConfig,
   refusalToChangeConsumer,
 } from "../../protocol/jetstream/mod.ts";
+import { readConsumerRequest, workQueueProblem } from "../../protocol/jetstream/consumer_request.ts";
 import { withinBatchLimit } from "../../protocol/jetstream/server_limits.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { EXTENDED_STREAMS_VERSION, type Operation, type Start } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
-import { overlap } from "../../protocol/subjects.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { ackFloorOf, type Consumer, consumerGroup, consumerInUse } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
@@ -34,10 +33,12 @@ import { errorOf, refusalByAge, refusalByVersion } from "./errors.ts";
 import type { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
 import { isDurableSourcing, type NamedConfig, planSourcing, sourcingConfig } from "./mirror_consumers.ts";
+import { refusalOfReplicatedConsumer } from "./replicated_assets.ts";
 import { sharedGroups, type ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "./stored_copy.ts";
 import { clusterInfo, type StreamChannel } from "./stream_info.ts";
 import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
+import { refusalOfOverlap, refusalOfQueue } from "./work_queue_consumers.ts";
 
 export interface ConsumerDependencies extends StreamDependencies {
   readonly nuid: Nuid;
@@ -47,7 +48,7 @@ export interface ConsumerDependencies extends StreamDependencies {
    * after its predecessor has been applied, so the conditions are decided in log order.
    */
   readonly mutations: KeyedQueue;
-  readonly services: Pick<ConsumerServices, "restarted">;
+  readonly services: Pick<ConsumerServices, "restarted" | "whileCreating">;
   readonly useOf: (consumer: Consumer) => ConsumerUse;
 }
 
@@ -131,7 +132,7 @@ export function consumersOf(channel: StreamChannel): ShownConsumer[] {
 function infoOf(deps: ConsumerDependencies, channel: StreamChannel, shown: ShownConsumer): object {
   const consumer = channel.consumers.get(shown.name);
   const use = consumer === undefined ? { waiting: 0, isBound: undefined } : deps.useOf(consumer);
-  const cluster = clusterInfo(deps.journal.describe?.(), deps.clusterName);
+  const cluster = clusterInfo(deps.journal.describe?.(), deps.clusterName, shown.config.num_replicas);
   const now = deps.clock.wall();
   const info = { ...consumerInfo(channel, shown, messagesOf(deps, channel), use, cluster), ts: apiTime(now) };
   const left = pauseLeft(shown.config, now);
@@ -161,7 +162,7 @@ function create(deps: ConsumerDependencies, request: ApiRequest, durably: boolea
     if (changed !== undefined) return changed;
     // As on nats-server, the subject's name replaces that of a durable's configuration.
     const named = name !== "" && new JsonFields(given).text("durable_name") === name ? { ...given, name } : given;
-    const read = readConsumerConfig(named, channel.stream.config, deps.journal.describe !== undefined);
+    const read = readConsumerRequest(named, channel.stream.config, deps.journal.describe !== undefined);
     const config = isApiError(read) ? read : withinBatchLimit(deps.serverLimits ?? {}, read);
     if (isApiError(config)) return config;
     if (config.order_by !== undefined && channel.stream.index === undefined) return ORDER_NEEDS_INDEX;
@@ -195,6 +196,8 @@ async function createOrReset(
   wanted: NamedConfig,
 ): Promise<ApiReply> {
   const { name } = wanted;
+  const problem = workQueueProblem(wanted, channel.stream.config);
+  if (problem !== undefined) return problem;
   const requested = await startOf(deps, channel, wanted);
   if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
@@ -237,31 +240,20 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
     const isMoved = subject !== undefined && subject !== config.deliver_subject;
     if (isMoved && deps.bus.isHeard!(new TextEncoder().encode(subject))) return ApiErrors.consumerNameExists;
   }
+  const unfit = (present === undefined ? refusalOfQueue(channel, config) : undefined) ??
+    refusalOfReplicatedConsumer(deps, channel, config);
+  if (unfit !== undefined) return unfit;
   const shared = sharedGroups(channel).get(name)?.group.name;
   const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);
   const start = present === undefined ? await startOf(deps, channel, config) : undefined;
   const setting = settingOf(deps, channel, { name, config, group: { name: group } }, start);
-  const refusal = await withinConsumerLimit(deps, channel, config, () => commitOn(deps, [setting]));
+  const propose = () => withinConsumerLimit(deps, channel, config, () => commitOn(deps, [setting]));
+  const refusal = await (present === undefined ? deps.services.whileCreating(channel, name, propose) : propose());
   if (refusal !== undefined) return refusal;
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
-}
-
-/**
- * The filters of a work queue's consumers stay disjoint after an update. This is checked before the commit, because nodes
- * of earlier releases apply every update.
- */
-function refusalOfOverlap({ stream, consumers }: StreamChannel, config: ConsumerConfig): ApiError | undefined {
-  if (stream.config.retention !== "workqueue") return undefined;
-  const filters = (each: ConsumerConfig) => each.filter_subjects ?? [each.filter_subject ?? ">"];
-  const own = filters(config);
-  if (own.join(" ") === filters(consumers.get(config.name!)!.config).join(" ")) return undefined;
-  const others = [...consumers.values()].filter(({ name }) => name !== config.name).flatMap((each) =>
-    filters(each.config)
-  );
-  return own.some((a) => others.some((b) => overlap(a, b))) ? ApiErrors.consumerWorkQueueNotUnique : undefined;
 }
 
 /** A mirror takes its start position from the reply, so the reply must not reflect deliveries that have begun since. */

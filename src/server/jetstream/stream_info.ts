@@ -2,6 +2,7 @@
 import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
 import { shownStreamConfig } from "../../protocol/jetstream/mod.ts";
+import { EXTENDED_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { subjectFilter } from "../../protocol/subject_filter.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
@@ -35,14 +36,18 @@ export async function streamInfo(
   cluster: ClusterPage | undefined,
   details: InfoDetails = {},
 ): Promise<object> {
-  const { config, created } = channel.stream;
+  const { config, created, version } = channel.stream;
   const { messages } = stores.recorder.channels.get(channel.name)!;
   const { first, count, bytes, gone, subjects } = contentsOf(channel, messages);
   const oldest = count === 0 ? undefined : await readStored(stores, channel, first, channel.last);
   const list = details.subjects === undefined ? undefined : await listSubjects(stores.clock, channel, details);
   return {
     ...list?.paging,
-    config: shownStreamConfig(config, stores.recorder.compresses(channel.name)),
+    config: {
+      ...shownStreamConfig(config, stores.recorder.compresses(channel.name)),
+      // nats-server omits a mirror's subjects. A mirror that an earlier release has configured keeps its empty list.
+      ...(config.mirror !== undefined && version >= EXTENDED_STREAMS_VERSION && { subjects: undefined }),
+    },
     created: apiTime(created),
     state: {
       messages: count,
@@ -104,8 +109,11 @@ function lastTime({ last, lastTimestamp }: Channel): Nanos {
   return last === 0 ? 0n : lastTimestamp;
 }
 
-/** Returns the leader and the replicas; empty on a standalone server. `name` is the name of the NATS cluster. */
-export function clusterInfo(cluster: ClusterPage | undefined, name: string): object {
+/**
+ * Returns the leader and the replicas; empty on a standalone server. `name` is the name of the NATS cluster. If `copies`
+ * is positive, only that many nodes are listed, those that lag least.
+ */
+export function clusterInfo(cluster: ClusterPage | undefined, name: string, copies = 0): object {
   if (cluster === undefined) return {};
   const { leader, members, last_index: last } = cluster;
   const replicas = members.filter(({ id, voter }) => voter && id !== leader).map(({ id, match = 0, silent = 0 }) => ({
@@ -117,5 +125,9 @@ export function clusterInfo(cluster: ClusterPage | undefined, name: string): obj
     active: Math.max(1, silent * 1_000_000_000),
     ...(match < last ? { lag: last - match } : {}),
   }));
+  if (copies > 0 && copies <= replicas.length) {
+    replicas.sort((a, b) => Number(a.offline ?? 0) - Number(b.offline ?? 0) || (a.lag ?? 0) - (b.lag ?? 0));
+    replicas.length = copies - 1;
+  }
   return { cluster: { ...(name === "" ? {} : { name }), leader, replicas } };
 }
