@@ -1,7 +1,6 @@
 /** The differences from nats-server that the test tolerates. Any other difference fails it. */
 import { DELIBERATE_DIFFERENCES } from "./deliberate_differences.ts";
 import { ORACLE_FAULTS } from "./oracle_faults.ts";
-import { PUBLISH_DIFFERENCES } from "./publish_differences.ts";
 import type { Sighting } from "./sighting.ts";
 
 export interface KnownDifference {
@@ -14,5 +13,4 @@ export interface KnownDifference {
 export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   ...ORACLE_FAULTS,
   ...DELIBERATE_DIFFERENCES,
-  ...PUBLISH_DIFFERENCES,
 ];

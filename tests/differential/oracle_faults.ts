@@ -5,6 +5,7 @@ import {
   at,
   changesFilter,
   consumerField,
+  firstMessage,
   happened,
   isGreater,
   isLastDeleted,
@@ -181,10 +182,46 @@ export const ORACLE_FAULTS: readonly KnownDifference[] = [
         ["num_waiting", "num_pending"].every((field) => Number(at(oracle, `consumers.${step.consumer}.${field}`)) > 0)),
   },
   {
+    name: "nats-server does not wake a consumer when it is paused, so its no-wait pulls end only at the next event",
+    diverges: true,
+    matches: (sighting) =>
+      sighting.step.kind === "pause" && consumerField(sighting)?.field === "num_waiting" && isGreater(sighting),
+  },
+  {
     name: "nats-server does not wake a push consumer when its pause is lifted",
     diverges: true,
     matches: (sighting) =>
       sighting.step.kind === "pause" && !("pause_until" in sighting.step.fields) && isUnderserved(sighting) &&
       sighting.path.endsWith("delivered.consumer_seq"),
+  },
+  {
+    name: "after an update of an interest stream, nats-server keeps messages that no consumer will ever receive",
+    diverges: true,
+    matches: (sighting) =>
+      sighting.path === "stream.state.messages" && isGreater(sighting) && sighting.step.kind === "update stream" &&
+      at(sighting.oracle, "stream.config.retention") === "interest" &&
+      (happened(sighting, switchesToInterest) ||
+        happened(sighting, (step) => "fields" in step && String(step.fields.opt_start_seq).startsWith("@last+"))),
+  },
+  {
+    name: "nats-server does not acknowledge the refused messages of a fast batch with gaps, so its publisher can stall",
+    diverges: true,
+    matches: ({ step, path, expected, actual }) =>
+      /\.ok\.\d+\.4$/.test(firstMessage(step)?.fast ?? "") && path === "received.fast.0.seq" &&
+      Number(actual) > Number(expected),
+  },
+  {
+    name: "for a fast batch's expected sequence, nats-server counts the messages of a refused atomic batch",
+    diverges: true,
+    matches: ({ step, path, before }) =>
+      firstMessage(step)?.fields["Nats-Expected-Last-Sequence"] !== undefined && path.startsWith("received.fast") &&
+      before.some((earlier) => firstMessage(earlier)?.fields["Nats-Batch-Commit"] !== undefined),
+  },
+  {
+    name: "nats-server never ends a fast batch with gaps in which a refused message is repeated",
+    diverges: true,
+    matches: ({ step, path, expected, ours }) =>
+      /\.ok\./.test(firstMessage(step)?.fast ?? "") && path === "received.fast" && expected === undefined &&
+      Number(at(ours, "received.fast.0.count")) >= Number(firstMessage(step)!.fast!.split(".")[3]),
   },
 ];

@@ -1,6 +1,7 @@
 /** Starts the servers under comparison. They serve all histories of a run and end with the scenario. */
 import { connect } from "@nats-io/transport-node";
 import { configuration } from "../../scripts/cluster.ts";
+import { STEADY } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePort } from "../support/ports.ts";
 import { findProgram } from "../support/programs.ts";
@@ -33,7 +34,8 @@ export async function startOurs(scenario: Scenario, nodes: 1 | 3): Promise<strin
   if (nodes === 1) return [(await scenario.server(["-js", "-store", "file", "-dir", "store"])).url];
   const ports = [0, 1, 2].map(() => ({ client: freePort(), monitor: freePort(), route: freePort() }));
   const urls = await Promise.all(ports.map((_, i) => {
-    Deno.writeTextFileSync(`${scenario.folder}/${i}.conf`, configuration(i, ports, scenario.folder));
+    const text = configuration(i, ports, scenario.folder).replace("node_id:", `${STEADY}, node_id:`);
+    Deno.writeTextFileSync(`${scenario.folder}/${i}.conf`, text);
     return scenario.launch(["-js", "-c", `${i}.conf`]).natsUrl();
   }));
   for (const url of urls) await waitForJetStream(url);

@@ -1,6 +1,6 @@
 /** A difference together with its circumstances, and the questions that known differences ask about them. */
 import { matches } from "../../src/protocol/subjects.ts";
-import type { Fields, History, Json, Step } from "./history.ts";
+import type { Fields, History, Json, Message, Step } from "./history.ts";
 import type { Difference } from "./observation.ts";
 
 export interface Sighting extends Difference {
@@ -27,6 +27,10 @@ export function happened({ step, before }: Sighting, test: (step: Step) => boole
 export function purges(step: Step): boolean {
   return step.kind === "purge" ||
     (step.kind === "publish" && step.messages.some(({ fields }) => "Nats-Rollup" in fields));
+}
+
+export function firstMessage(step: Step): Message | undefined {
+  return step.kind === "publish" ? step.messages[0] : undefined;
 }
 
 export function naks(step: Step): boolean {
