@@ -3,7 +3,7 @@ import { type Journal, NotCommitted } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import type { Operation } from "../protocol/operations.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
-import type { State } from "../streaming/mod.ts";
+import { isIndexed, type State } from "../streaming/mod.ts";
 
 /**
  * Calls `prepare` before the first commit with an operation that `needsIt`, by default one with messages. While it fails, e.g.
@@ -43,7 +43,7 @@ export function beforeFirstPublish(
  * a channel again, but not those of an indexed stream, which has gaps, nor a stream that its log does not have.
  */
 export function isBeyondCluster({ channels }: State, operation: Operation): boolean {
-  if (operation.kind === "publish") return channels.get(operation.channel)?.stream?.index !== undefined;
+  if (operation.kind === "publish") return isIndexed(channels.get(operation.channel));
   return operation.kind === "begin load" ||
     (operation.kind === "set stream" && channels.get(operation.channel)?.stream === undefined);
 }

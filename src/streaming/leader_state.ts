@@ -144,7 +144,7 @@ function resumeAckWaits(
     const estimate = known === REASSIGNED ? now : known > 0 ? known : sentAt + waitOf(sub, sequence);
     setDeadline(sub, sequence, deadlines.get(sequence) ?? estimate);
   }
-  if (sub.channel.stream!.index?.isComplete !== false) consumer.storedAckState = undefined;
+  if (sub.channel.stream!.contents.knowsSequences) consumer.storedAckState = undefined;
   resumeKeyOrder(context, consumer);
   expire(context, sub, now);
 }

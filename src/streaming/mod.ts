@@ -63,6 +63,7 @@ export {
   emptyState,
   filtersOf,
   isAhead,
+  isIndexed,
   type KnownPublishes,
   ownerOf,
   publishTime,

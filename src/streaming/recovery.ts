@@ -112,7 +112,8 @@ function recoverStream(state: State, channel: Channel, metadata: ReadonlyMap<str
   restoreExhausted(stream, metadata);
   restoreOrigins(stream, metadata);
   const checkpoints = readCheckpoints(stream.checkpoints, metadata);
-  if (stream.index === undefined) return stream.contents.removeBefore(stream.checkpoints.latest?.first ?? 0);
+  stream.contents.followStore(stream.checkpoints.latest?.first ?? 0);
+  if (stream.index === undefined) return;
   stream.recorded = { ...checkpoints, legacy: new LegacyRemovals(metadata), schedules: readScheduleRecords(metadata) };
   stream.index.isComplete = false;
 }

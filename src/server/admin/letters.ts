@@ -7,7 +7,7 @@ import type { Operation, Publish } from "../../protocol/operations.ts";
 import { isRefusal, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { type Channel, isLeft } from "../../streaming/mod.ts";
+import { type Channel, isIndexed, isLeft } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { findChannel } from "./channels.ts";
@@ -113,7 +113,7 @@ function returning(deps: AdminDependencies, from: Channel, sequence: Sequence, s
 }
 
 function hasIndex({ machine: { state } }: AdminDependencies, ...channels: readonly string[]): boolean {
-  return channels.some((name) => state.channels.get(name)?.stream?.index !== undefined);
+  return channels.some((name) => isIndexed(state.channels.get(name)));
 }
 
 function creation({ machine: { state } }: AdminDependencies, channel: string): readonly Operation[] {

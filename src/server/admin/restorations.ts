@@ -198,7 +198,7 @@ function publishes({ name: channel, last, stream }: Channel, messages: readonly 
   const subject = new TextEncoder().encode(channel);
   const operations: Operation[] = [];
   // In an indexed stream messages keep their subjects, and the mark keeps their publish conditions from being checked again.
-  const hasSubjects = stream?.index !== undefined;
+  const hasSubjects = stream !== undefined && stream.contents.fixedSubject === undefined;
   const markOf = (i: number) => copyMark({ origin: "backup", after: last + i, sequence: last + i + 1 });
   for (let i = 0; i < messages.length;) {
     const { timestamp: time } = messages[i]!;

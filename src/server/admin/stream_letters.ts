@@ -6,7 +6,7 @@ import type { Operation } from "../../protocol/operations.ts";
 import { isRefusal, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { Channel } from "../../streaming/mod.ts";
+import { type Channel, isIndexed } from "../../streaming/mod.ts";
 import { packStored } from "../replica/mod.ts";
 import { commit } from "../requests/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
@@ -39,9 +39,7 @@ export async function requeueInTwoSteps(
   const failures = new Map(unstored.flatMap(({ index, why }) => "duplicateOf" in why ? [] : [[index, why] as const]));
   const [failure] = failures;
   // A channel removes only its oldest messages.
-  const stored = from.stream?.index === undefined
-    ? letters.slice(0, failure?.[0])
-    : letters.filter((_, i) => !failures.has(i));
+  const stored = isIndexed(from) ? letters.filter((_, i) => !failures.has(i)) : letters.slice(0, failure?.[0]);
   const removals = stored.length === 0 ? [] : await commit(deps, [removalOf(from, stored)]);
   if (failure === undefined) return removals.find(isRefusal);
   const [index, { description }] = failure;
@@ -50,7 +48,7 @@ export async function requeueInTwoSteps(
 
 function removalOf({ name: channel, incarnation, stream }: Channel, letters: readonly Returning[]): Operation {
   const sequences = letters.map(({ sequence }) => sequence);
-  return stream?.index === undefined
-    ? { kind: "expire", channel, incarnation, first: sequences.at(-1)! + 1, ordered: true }
-    : { kind: "settle messages", channel, incarnation, removed: runsOf(sequences), exhausted: [] };
+  return isIndexed({ stream })
+    ? { kind: "settle messages", channel, incarnation, removed: runsOf(sequences), exhausted: [] }
+    : { kind: "expire", channel, incarnation, first: sequences.at(-1)! + 1, ordered: true };
 }

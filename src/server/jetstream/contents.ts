@@ -14,12 +14,9 @@ export interface Contents {
 }
 
 export function contentsOf({ stream, last }: Channel, log: MessageLog): Contents {
-  const { contents, deletions, index } = stream!;
+  const { contents } = stream!;
   const first = contents.first || last + 1;
-  // Only the store knows which messages of a channel are lost.
-  const count = index === undefined
-    ? Math.min(contents.size, log.count - deletions.countFrom(log.first))
-    : contents.size;
+  const count = contents.countReadable(log);
   const gone = count === 0 ? 0 : last - first + 1 - count;
   return { first, count, bytes: contents.bytes, gone, subjects: contents.subjectCount };
 }

@@ -15,7 +15,7 @@ const SKIPPED_MAX = 64;
 /** Loads the counter of every subject. The stream's index must be complete. Rejects with StoreFailed. */
 export async function loadCounters({ reader, clock }: StreamDependencies, { name, stream }: Channel): Promise<void> {
   if (stream!.config.allow_msg_counter !== true) return;
-  const wanted = Float64Array.from(stream!.index!.subjects(), ({ last }) => last).sort();
+  const wanted = Float64Array.from(stream!.contents.subjects(), ({ last }) => last).sort();
   const parts = new MessageParts();
   const pauses = new Pauses(clock);
   for (let i = 0; i < wanted.length; await pauses.pause()) {

@@ -77,7 +77,7 @@ export class AckedMessageRemover {
       channel.consumers.values().some(({ dispatch }) => dispatch.exhausted.get(sequence) === "exhausted")
     );
     const { name, incarnation, stream } = channel;
-    if (this.#deps.machine.state.channels.get(name) !== channel || !stream!.index!.isComplete) return [];
+    if (this.#deps.machine.state.channels.get(name) !== channel || !stream!.contents.isComplete) return [];
     const gone = removable(channel, candidates);
     const operations: Operation[] = [];
     const base = { kind: "settle messages", channel: name, incarnation } as const;

@@ -43,7 +43,7 @@ export class MessageExpirer {
       for (const channel of [...machine.state.streams.values()].filter(hasExpiringMessages)) {
         const wall = clock.wall();
         const isDone = await this.#removeFrom(channel, wall);
-        const left = (channel.stream?.index?.ending.next ?? Infinity) - millisFromNanos(wall);
+        const left = (channel.stream?.contents.nextExpiry ?? Infinity) - millisFromNanos(wall);
         if (isDone) next = Math.min(next, clock.now() + left);
       }
     }
@@ -144,7 +144,7 @@ export class MessageExpirer {
 
 function hasExpiringMessages({ stream }: Channel): boolean {
   const { index, config } = stream!;
-  return index !== undefined && !config.sealed && (config.allow_msg_ttl === true || index.ending.next < Infinity);
+  return index !== undefined && !config.sealed && (config.allow_msg_ttl === true || index.nextExpiry < Infinity);
 }
 
 /** Whether the message is itself a marker or a KV purge. It then expires without leaving a marker. */

@@ -12,7 +12,11 @@ function watched() {
   const index = new SubjectIndex();
   for (const [sequence, subject] of [[1, "a"], [2, "b"]] as const) index.add(sequence, subject, 10);
   index.ending.add(1, millisFromNanos(clock.wall()) + 1_000, index);
-  const channel = { name: "s", incarnation: 7, stream: { index, config: { max_age: 0, allow_msg_ttl: true } } };
+  const channel = {
+    name: "s",
+    incarnation: 7,
+    stream: { index, contents: index, config: { max_age: 0, allow_msg_ttl: true } },
+  };
   const commits: { readonly at: number; readonly operations: readonly Operation[] }[] = [];
   const journal = {
     mayServe: true,

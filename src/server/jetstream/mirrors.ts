@@ -68,7 +68,7 @@ export class Mirrors {
     const { machine, domain } = this.#deps;
     const stream = machine.state.channels.get(channel)?.stream;
     // The position of a stream that could not be read at startup is unknown.
-    if (stream === undefined || stream.config.sealed || stream.index?.isComplete === false) return new Map();
+    if (stream === undefined || stream.config.sealed || !stream.contents.knowsSequences) return new Map();
     return new Map(originsOf(stream.config).map((origin) => [consumerIdentity(stream, origin, domain).name, origin]));
   }
 }

@@ -66,8 +66,8 @@ export class OutgoingMessage {
     this.sequence = sequence;
     this.#varint.reset(stored, parts.timeStart, end);
     const timestamp = this.timestamp = parts.timeStart === 0 ? 0n : this.#varint.readInt64();
-    const isIndexed = consumer.sub.channel.stream?.index !== undefined;
-    this.#subject = isIndexed ? stored.subarray(parts.subjectStart, parts.subjectEnd) : envelope.subject;
+    const hasOwnSubject = consumer.sub.channel.stream!.contents.fixedSubject === undefined;
+    this.#subject = hasOwnSubject ? stored.subarray(parts.subjectStart, parts.subjectEnd) : envelope.subject;
     const itself = consumer.dispatch.keys?.unsent.has(sequence) === true ? 1 : 0;
     const pending = pendingAfter(consumer, log, Math.max(sequence, consumer.group.lastSent)) - itself;
     const numbers = { deliveries: prior + 1, sequence, number: consumer.delivered + 1, timestamp, pending };

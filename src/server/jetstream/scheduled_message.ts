@@ -82,7 +82,7 @@ export async function scheduledMessage(
 }
 
 async function read(stores: MessageStores, channel: Channel, sequence: Sequence): Promise<StoredCopy | NotProduced> {
-  return await readStored(stores, channel, sequence) ?? (channel.stream!.index!.has(sequence) ? UNREADABLE : CHANGED);
+  return await readStored(stores, channel, sequence) ?? (channel.stream!.contents.has(sequence) ? UNREADABLE : CHANGED);
 }
 
 /** After an outage, a schedule can be due although it has expired and is not removed yet. */

@@ -80,7 +80,7 @@ export class SnapshotMessages {
     else contents.visitSequences(this.#next, (sequence) => sequence <= last && ++this.#unread > 0);
     // Such a publish may have replaced a message already.
     if (this.#channel.stream.staged > 0) this.#unread++;
-    this.#live = index?.shareSequences();
+    this.#live = index?.liveRecords();
     this.last = last;
     this.lastTimestamp = lastTimestamp;
   }

@@ -56,7 +56,7 @@ export class StreamBackups {
     };
     const { deliverSubject } = options;
     if (!isLiteralSubject(deliverSubject) || isReservedDestination(deliverSubject)) return INVALID_DELIVER_SUBJECT;
-    if (channel.stream.index?.isComplete === false) return snapshotFailed("the stream could not be read at startup");
+    if (!channel.stream.contents.knowsSequences) return snapshotFailed("the stream could not be read at startup");
     if (this.#transfers.size >= TRANSFERS_MAX) return snapshotFailed(TOO_MANY);
     // Both take the stream's state in this turn.
     const transfer = new SnapshotTransfer(this.#deps, channel, options);

@@ -10,6 +10,7 @@ import {
   type ConditionName,
   conditionOf,
   conditionPage,
+  isIndexed,
   isStalled,
   nextFor,
   ownerOf,
@@ -21,7 +22,7 @@ import type { Monitored } from "./pages.ts";
 import { byBytes, highestFirst, sortedPage } from "./paging.ts";
 import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } from "./status_query.ts";
 import type { RateOf } from "./rates.ts";
-import { isIndexed, kindOf, nameOf } from "./status_streams.ts";
+import { kindOf, nameOf } from "./status_streams.ts";
 import { findSubscriptions, type FoundSubscription } from "./subscription_list.ts";
 
 export async function channelRows(

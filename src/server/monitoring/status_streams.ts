@@ -2,7 +2,7 @@
 import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
-import type { Channel, Consumer } from "../../streaming/mod.ts";
+import { type Channel, type Consumer, isIndexed } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 import { byBytes, highestFirst, sortedPage } from "./paging.ts";
 import type { RateOf } from "./rates.ts";
@@ -75,11 +75,6 @@ export function streamDetails(server: Monitored, name: string, rateOf: RateOf): 
     indexed: isIndexed(channel),
     stan_subscriptions: channel.subscriptions.size - channel.consumers.size,
   };
-}
-
-/** An indexed stream has an internal channel, which STAN clients cannot use. */
-export function isIndexed({ stream }: Channel): boolean {
-  return stream?.index !== undefined;
 }
 
 function rowOf(server: Monitored, channel: Channel, rateOf: RateOf, listed: number): object {

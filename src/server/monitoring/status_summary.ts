@@ -1,9 +1,9 @@
 /** The status page's totals and its headline. */
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
-import { conditionNameOf, isStalled } from "../../streaming/mod.ts";
+import { conditionNameOf, isIndexed, isStalled } from "../../streaming/mod.ts";
 import { type Health, healthOf } from "./health.ts";
 import type { Monitored } from "./pages.ts";
-import { isIndexed, kindOf, type StreamKind } from "./status_streams.ts";
+import { kindOf, type StreamKind } from "./status_streams.ts";
 
 export interface Summary {
   /** Streams count with the size that `STREAM.INFO` reports. */

@@ -143,15 +143,7 @@ export class Expiry {
 
 /** Returns `first`, or an earlier sequence where removing all messages below it from an index would stall the server. */
 function endOfSlice({ stream, last }: Channel, first: Sequence): Sequence {
-  const index = stream?.index;
-  if (index === undefined || first > last || first - index.first <= EXPIRED_AT_ONCE) return first;
-  let end = first;
-  let left = EXPIRED_AT_ONCE;
-  index.visitSequences(0, (sequence) => {
-    if (left-- === 0) end = Math.min(first, sequence);
-    return left >= 0 && sequence < first;
-  });
-  return end;
+  return stream === undefined || first > last ? first : stream.contents.endOfRemovalStep(first, EXPIRED_AT_ONCE);
 }
 
 const NOTHING: Finding = { operation: undefined, next: Infinity };

@@ -2,7 +2,14 @@
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { ChannelStore } from "../../ports/store.ts";
 import type { SubscriptionState } from "../../protocol/stored_records.ts";
-import { type Channel, recordOf, standaloneRecords, type State, type Subscription } from "../../streaming/mod.ts";
+import {
+  type Channel,
+  isIndexed,
+  recordOf,
+  standaloneRecords,
+  type State,
+  type Subscription,
+} from "../../streaming/mod.ts";
 
 /** Each channel's first sequence comes from its store. */
 export function recordsOf(state: State, stores: ReadonlyMap<string, ChannelStore>): InheritedState {
@@ -31,7 +38,7 @@ function channelRecord(state: State, channel: Channel, store: ChannelStore | und
     highestSubscriptionId: lastSubscriptionId,
     ...(stream && {
       stream: {
-        ...{ config: stream.config, indexed: stream.index !== undefined },
+        ...{ config: stream.config, indexed: isIndexed(channel) },
         ...{ messages: store?.messages.count ?? 0, bytes: store?.messages.bytes ?? 0 },
         records: () => standaloneRecords(state, channel),
       },

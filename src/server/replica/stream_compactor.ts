@@ -96,9 +96,8 @@ export class StreamCompactor {
   async #compact(channel: Channel, messages: MessageLog): Promise<void> {
     const { machine, recorder, clock } = this.#deps;
     const { name, last, stream } = channel;
-    // STAN clients and the Go server expect no gaps, so a channel-backed stream loses only its evicted messages.
-    const live = stream!.index?.shareSequences();
-    const isLive = (sequence: Sequence) => live === undefined || sequence > last || live.has(sequence);
+    const live = stream!.contents.liveRecords();
+    const isLive = (sequence: Sequence) => sequence > last || live.has(sequence);
     const { size } = stream!.contents;
     const { footprint: footprintBefore = 0 } = messages;
     this.#isRunning = true;

@@ -16,6 +16,7 @@ import {
   accountState,
   deadLetterChannelOf,
   type Effect,
+  isIndexed,
   type Machine,
   namesOf,
   type Subscription,
@@ -129,7 +130,7 @@ export class DeadLetters {
     if (subject === undefined) return undefined;
     const consumer = subscription.group?.consumer;
     const isForStream = consumer?.config.dead_letter !== undefined ||
-      machine.state.channels.get(subject)?.stream?.index !== undefined;
+      isIndexed(machine.state.channels.get(subject));
     let copy: Uint8Array | undefined;
     await reader.read(channel, sequence, sequence, 1, (_sequence, buffer, start, end) => {
       const { fieldsStart, fieldsEnd } = splitStored(buffer, start, end);
@@ -139,7 +140,7 @@ export class DeadLetters {
       const names = consumer && {
         stream: stream!.config.name,
         consumer: consumer.name,
-        subject: stream!.index === undefined ? channel : decodeText(buffer, parts.subjectStart, parts.subjectEnd),
+        subject: stream!.contents.fixedSubject ?? decodeText(buffer, parts.subjectStart, parts.subjectEnd),
       };
       const fields = fieldsUnder(new TextEncoder().encode(subject), original);
       parts.find(fields, 0, fields.length);

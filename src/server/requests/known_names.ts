@@ -4,7 +4,7 @@ import { ofStream, Text } from "../../protocol/errors.ts";
 import type { PubMsgOffsets } from "../../protocol/publish_request.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import { isAccountChannel, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
-import type { Machine } from "../../streaming/mod.ts";
+import { isIndexed, type Machine } from "../../streaming/mod.ts";
 import { ByteTable } from "./byte_table.ts";
 
 /** The size of each cache. */
@@ -31,7 +31,7 @@ export class KnownNames {
     channel = new TextDecoder().decode(buffer.subarray(start, end));
     if (!isChannelName(channel) || isAccountChannel(channel)) return undefined;
     // STAN clients cannot publish to an indexed stream.
-    if (this.#machine.state.channels.get(channel)?.stream?.index !== undefined) return undefined;
+    if (isIndexed(this.#machine.state.channels.get(channel))) return undefined;
     this.#channels.add(buffer, start, end, channel);
     return channel;
   }

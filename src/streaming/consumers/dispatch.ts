@@ -39,7 +39,7 @@ import { releaseBefore, releaseMessage } from "./removed_messages.ts";
 export function nextDeliveries(context: Context, consumer: Consumer, limit: number, first: Sequence): Sequence[] {
   const { sub, dispatch } = consumer;
   const { channel } = sub;
-  if (!sub.initialised || channel.stream!.index?.isComplete === false) return [];
+  if (!sub.initialised || !channel.stream!.contents.knowsSequences) return [];
   channel.first = Math.max(first, channel.expiredBefore);
   resumeKeyOrder(context, consumer);
   releaseBefore(context, consumer, channel.first);

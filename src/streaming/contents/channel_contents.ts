@@ -11,7 +11,7 @@ import { decodeText } from "../../protocol/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { DeletedSequences } from "./deleted_sequences.ts";
 import { MessageSizes } from "./message_sizes.ts";
-import type { RemovedMessage, StreamContents, SubjectMessages } from "./stream_contents.ts";
+import type { RemovedMessage, StoredRange, StreamContents, SubjectMessages } from "./stream_contents.ts";
 
 export class ChannelContents implements StreamContents, SubjectMessages {
   readonly name: string;
@@ -23,6 +23,10 @@ export class ChannelContents implements StreamContents, SubjectMessages {
   #start: Sequence;
   #end: Sequence;
   bytes = 0;
+  readonly knowsSequences = true;
+  readonly nextExpiry = Infinity;
+  /** Always empty, because the deleted sequences have their own records. */
+  removals: Sequence[] | undefined = [];
   /** The sizes of the messages up to this sequence are yet to be read from the store; 0 when all are known. */
   unmeasuredUpTo: Sequence;
 
@@ -39,6 +43,10 @@ export class ChannelContents implements StreamContents, SubjectMessages {
 
   get isComplete(): boolean {
     return this.unmeasuredUpTo === 0;
+  }
+
+  get fixedSubject(): string {
+    return this.name;
   }
 
   get size(): number {
@@ -68,6 +76,19 @@ export class ChannelContents implements StreamContents, SubjectMessages {
 
   has(sequence: Sequence): boolean {
     return sequence >= this.#start && sequence < this.#end && !this.#deleted.has(sequence);
+  }
+
+  retains(sequence: Sequence): boolean {
+    return !this.#deleted.has(sequence);
+  }
+
+  countReadable({ first, count }: StoredRange): number {
+    return Math.min(this.size, count - this.#deleted.countFrom(first));
+  }
+
+  /** STAN clients and the Go server expect no gaps, so the store keeps the records of deleted messages. */
+  liveRecords(): Pick<StreamContents, "has"> {
+    return { has: () => true };
   }
 
   sizeAt(sequence: Sequence): number {
@@ -126,6 +147,14 @@ export class ChannelContents implements StreamContents, SubjectMessages {
 
   removeBefore(sequence: Sequence): void {
     if (sequence > this.#start) this.#advanceTo(Math.min(sequence, this.#end));
+  }
+
+  endOfRemovalStep(sequence: Sequence): Sequence {
+    return sequence;
+  }
+
+  followStore(first: Sequence): void {
+    this.removeBefore(first);
   }
 
   #advanceTo(start: Sequence): void {

@@ -6,7 +6,7 @@
  * - `SubjectIndex` backs every other stream.
  */
 import type { ByteRun } from "../../protocol/bytes.ts";
-import type { Sequence } from "../../protocol/units.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
 
 /** The messages of one subject. Valid while the subject has at least one. */
 export interface SubjectMessages {
@@ -27,9 +27,19 @@ export interface RemovedMessage {
   readonly size: number;
 }
 
+/** The messages in a node's store. */
+export interface StoredRange {
+  readonly first: Sequence;
+  readonly count: number;
+}
+
 export interface StreamContents {
-  /** `false` while the messages are yet to be read from the store: nothing may be concluded from what is missing. */
+  /** Whether the sequences and the sizes are known. After a restart they must first be read from the store. */
   readonly isComplete: boolean;
+  /** Whether at least the sequences are known. If not, a message that is missing here may still exist. */
+  readonly knowsSequences: boolean;
+  /** The subject of every message, present and future. If it is `undefined`, each stored message names its own. */
+  readonly fixedSubject: string | undefined;
   /** The number of messages. */
   readonly size: number;
   /** The sum of their sizes, counted as nats-server counts them. */
@@ -38,8 +48,21 @@ export interface StreamContents {
   readonly first: Sequence;
   /** The number of subjects that have messages. */
   readonly subjectCount: number;
+  /** When the next per-message TTL ends (wall time); `Infinity` if no message has one. */
+  readonly nextExpiry: Millis;
+  /**
+   * The removals that the next checkpoint must list, because neither the first sequence nor other records show them.
+   * `undefined` until a checkpoint assigns an empty array.
+   */
+  removals: Sequence[] | undefined;
 
   has(sequence: Sequence): boolean;
+  /** Whether a message that was just read from the store still belongs to the stream. */
+  retains(sequence: Sequence): boolean;
+  /** Returns {@link size} without the messages that the node's store is known to have lost. */
+  countReadable(stored: StoredRange): number;
+  /** Returns the records that compaction must keep in the store. Later changes do not affect the result. */
+  liveRecords(): Pick<StreamContents, "has">;
   /** Returns 0 when there is no such message. */
   sizeAt(sequence: Sequence): number;
   /** Returns `undefined` when the subject has no messages. */
@@ -58,4 +81,11 @@ export interface StreamContents {
   /** Returns `undefined` when there is no such message. */
   remove(sequence: Sequence): RemovedMessage | undefined;
   removeBefore(sequence: Sequence): void;
+  /**
+   * Returns how far a {@link removeBefore} towards `sequence` may go so that it costs no more than `most` single
+   * removals.
+   */
+  endOfRemovalStep(sequence: Sequence, most: number): Sequence;
+  /** The node's store begins at `first`. Contents whose first sequence is replicated ignore this. */
+  followStore(first: Sequence): void;
 }

@@ -23,6 +23,11 @@ function sequencesOf(contents: StreamContents, from = 0): number[] {
   return sequences;
 }
 
+function filled<T extends StreamContents>(contents: T, count: number): T {
+  for (let sequence = 1; sequence <= count; sequence++) contents.add(sequence, SUBJECT, 50);
+  return contents;
+}
+
 function assertHolds(contents: StreamContents, sizes: ReadonlyMap<number, number>, probe: number): void {
   const sequences = [...sizes.keys()];
   const [first = 0, last = 0] = [sequences[0], sequences.at(-1)];
@@ -33,6 +38,8 @@ function assertHolds(contents: StreamContents, sizes: ReadonlyMap<number, number
     [sizes.size, sizes.values().reduce((sum, size) => sum + size, 0), first, Math.min(1, sizes.size)],
   );
   assert.deepEqual([contents.has(probe), contents.sizeAt(probe)], [sizes.has(probe), sizes.get(probe) ?? 0]);
+  assert.equal(contents.countReadable({ first: 1, count: Infinity }), sizes.size);
+  if (probe >= first && probe <= last && first > 0) assert.equal(contents.retains(probe), sizes.has(probe));
   assert.deepEqual([contents.lastOf("a.*"), contents.firstOf("a.x", probe)], [last, next]);
   assert.deepEqual([contents.lastOf("b"), contents.firstOf("b.>", 0), [...contents.subjects("b")]], [0, 0, []]);
   const described = Array.from(contents.subjects("*.x"), (subject) => {
@@ -111,7 +118,58 @@ for (const [kind, create] of Object.entries(IMPLEMENTATIONS)) {
     contents.add(5_001, SUBJECT, 60);
     assertHolds(contents, new Map([[5_001, 60]]), 7);
   });
+
+  Deno.test(`${kind} contents stop retaining a removed message, and let compaction keep every live one`, () => {
+    const contents = filled(create(), 5);
+    contents.remove(2);
+    const live = contents.liveRecords();
+    contents.remove(4);
+    assert.deepEqual([1, 2, 3, 4, 5].filter((each) => contents.retains(each)), [1, 3, 5]);
+    assert.ok([1, 3, 4, 5].every((each) => live.has(each)));
+    assert.equal(live.has(2), contents.fixedSubject !== undefined, "only a store that STAN clients read has no gaps");
+  });
+
+  Deno.test(`${kind} contents reach the same state whether a large removal is done in steps or at once`, () => {
+    const contents = filled(create(), 100);
+    for (const sequence of [2, 3, 50]) contents.remove(sequence);
+    for (let end = 0; end < 90;) {
+      const next = contents.endOfRemovalStep(90, 10);
+      assert.ok(next > end && next <= 90, `a step from ${end} to ${next}`);
+      contents.removeBefore(end = next);
+    }
+    assert.deepEqual([contents.first, contents.size], [90, 11]);
+  });
+
+  Deno.test(`${kind} contents start complete, without TTLs, and with no removals for a checkpoint`, () => {
+    const contents = filled(create(), 3);
+    assert.deepEqual([contents.isComplete, contents.knowsSequences, contents.nextExpiry], [true, true, Infinity]);
+    assert.ok([undefined, contents.subject(SUBJECT)!.name].includes(contents.fixedSubject));
+    contents.removals = [];
+    contents.remove(1);
+    assert.deepEqual(contents.removals, [], "the first sequence shows this removal");
+  });
 }
+
+Deno.test("channel-backed contents follow the node's store, and know their sequences before their sizes", () => {
+  const contents: StreamContents = new ChannelContents("a.x", new DeletedSequences(), 1, 10);
+  assert.deepEqual([contents.knowsSequences, contents.isComplete], [true, false]);
+  contents.followStore(4);
+  contents.remove(6);
+  assert.deepEqual([contents.first, contents.size, contents.countReadable({ first: 4, count: 5 })], [4, 6, 4]);
+});
+
+Deno.test("indexed contents ignore the node's store, bound a removal step, and list removals for a checkpoint", () => {
+  const index = filled(new SubjectIndex(), 10);
+  const contents: StreamContents = index;
+  contents.removals = [];
+  contents.followStore(4);
+  contents.remove(2);
+  assert.deepEqual([contents.first, contents.countReadable({ first: 4, count: 5 }), contents.removals], [1, 9, [2]]);
+  assert.equal(contents.endOfRemovalStep(10, 3), 5);
+  index.ending.add(3, 7_000, index);
+  index.isComplete = false;
+  assert.deepEqual([contents.nextExpiry, contents.knowsSequences], [7_000, false]);
+});
 
 Deno.test("an estimate of a channel's older messages has their exact total", () => {
   const deleted = new DeletedSequences();

@@ -5,7 +5,7 @@
 import type { ByteRun } from "../../protocol/bytes.ts";
 import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
 import { hasWildcard } from "../../protocol/subjects.ts";
-import type { Sequence } from "../../protocol/units.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
 import { MessageExpiries } from "./message_ttl.ts";
 import { MessageRows } from "./message_rows.ts";
 import type { RemovedMessage, StreamContents } from "./stream_contents.ts";
@@ -52,13 +52,9 @@ export class SubjectIndex implements StreamContents {
   /** During a bulk removal: the reports beyond one per message, and the watcher that no longer gets any. */
   #bulk: { reports: number; muted?: IndexWatcher } | undefined;
   isComplete = true;
+  readonly fixedSubject = undefined;
   size = 0;
   bytes = 0;
-
-  /**
-   * The messages removed since the last checkpoint, except those that were the first one; `undefined` when there are no
-   * checkpoints.
-   */
   removals: Sequence[] | undefined;
 
   /** `seed`: a hash seed that publishers do not know. */
@@ -76,8 +72,7 @@ export class SubjectIndex implements StreamContents {
     return shared;
   }
 
-  /** Returns the sequences as they are now, unaffected by later changes. */
-  shareSequences(): Pick<StreamContents, "has"> {
+  liveRecords(): Pick<StreamContents, "has"> {
     const rows = this.#rows.share();
     return { has: (sequence) => rows.find(sequence) };
   }
@@ -113,7 +108,14 @@ export class SubjectIndex implements StreamContents {
     this.bytes = other.bytes;
   }
 
-  /** 0 when there is no message. */
+  get knowsSequences(): boolean {
+    return this.isComplete;
+  }
+
+  get nextExpiry(): Millis {
+    return this.ending.next;
+  }
+
   get first(): Sequence {
     return this.#rows.first;
   }
@@ -123,12 +125,10 @@ export class SubjectIndex implements StreamContents {
     return this.#rows.last;
   }
 
-  /** How many subjects have messages. */
   get subjectCount(): number {
     return this.table.size;
   }
 
-  /** Returns `undefined` if the subject has no messages. */
   subject(name: string | ByteRun): Subject | undefined {
     const id = this.table.find(runOf(name));
     return id === 0 ? undefined : new Subject(this, id);
@@ -151,7 +151,6 @@ export class SubjectIndex implements StreamContents {
     for (let id = 0; (id = this.table.nextMatch(wanted, id)) > 0;) yield new Subject(this, id);
   }
 
-  /** The last message whose subject matches; 0: there is none. */
   lastOf(pattern: string): Sequence {
     if (!hasWildcard(pattern)) return this.subject(pattern)?.last ?? 0;
     const patterns = new SubjectPatterns([pattern]);
@@ -164,7 +163,15 @@ export class SubjectIndex implements StreamContents {
     return this.#rows.find(sequence);
   }
 
-  /** The first message from `from` on whose subject matches; 0: there is none. */
+  retains(sequence: Sequence): boolean {
+    return this.#rows.find(sequence);
+  }
+
+  /** Recovery indexes only the messages that the store has. */
+  countReadable(): number {
+    return this.size;
+  }
+
   firstOf(pattern: string, from: Sequence): Sequence {
     if (!hasWildcard(pattern)) return this.subject(pattern)?.firstFrom(from) ?? 0;
     let first = 0;
@@ -260,7 +267,6 @@ export class SubjectIndex implements StreamContents {
     return sequences;
   }
 
-  /** Returns the size that a message counts in {@link bytes}; 0 if there is no such message. */
   sizeAt(sequence: Sequence): number {
     return this.#rows.find(sequence) ? this.#rows.size : 0;
   }
@@ -304,6 +310,19 @@ export class SubjectIndex implements StreamContents {
     if (this.size > 0 && sequence - this.first > RECOUNT_COST) this.#inBulk(() => this.#removeEachBefore(sequence));
     else this.#removeEachBefore(sequence);
   }
+
+  endOfRemovalStep(sequence: Sequence, most: number): Sequence {
+    if (sequence - this.first <= most) return sequence;
+    let end = sequence;
+    let left = most;
+    this.visitSequences(0, (each) => {
+      if (left-- === 0) end = Math.min(sequence, each);
+      return left >= 0 && each < sequence;
+    });
+    return end;
+  }
+
+  followStore(): void {}
 
   #removeEachBefore(sequence: Sequence): void {
     for (let { first } = this; first > 0 && first < sequence; first = this.first) this.remove(first);

@@ -59,9 +59,9 @@ export class CheckpointLog {
 
 /** Writes a checkpoint if messages were removed since the last one. */
 export function checkpointRemovals(context: Context, channel: Channel): void {
-  const { contents, index, checkpoints: { latest } } = channel.stream!;
+  const { contents, checkpoints: { latest } } = channel.stream!;
   const hasMoved = (contents.first || channel.last + 1) !== latest?.first;
-  if (hasMoved || (index?.removals?.length ?? 0) > 0) checkpoint(context, channel);
+  if (hasMoved || (contents.removals?.length ?? 0) > 0) checkpoint(context, channel);
 }
 
 /** Writes a checkpoint if enough messages were published since the last one. */
@@ -80,14 +80,13 @@ export function checkpoint(context: Context, channel: Channel): void {
   if (context.settings.clustered !== false || !isQuiescent(stream)) return;
   const { index, contents, checkpoints: log } = stream;
   const { latest } = log;
-  const isUntracked = index !== undefined && index.removals === undefined;
-  if (latest === undefined || isUntracked) return restateAll(context, channel);
-  const removals = index?.removals ?? [];
+  const { removals } = contents;
+  if (latest === undefined || removals === undefined) return restateAll(context, channel);
   const now = stateOf(channel);
   if (now.last === latest.last && now.first === latest.first && now.bytes === latest.bytes && removals.length === 0) {
     return;
   }
-  if (index !== undefined) index.removals = [];
+  contents.removals = [];
   if (log.restating === undefined && log.weight > 2 * log.baseWeight + SLACK + (index?.size ?? 0) / 8) {
     beginRestating(log);
   }
@@ -97,8 +96,8 @@ export function checkpoint(context: Context, channel: Channel): void {
 
 /** Writes a checkpoint that replaces all earlier ones. */
 export function restateAll(context: Context, channel: Channel): void {
-  const { index, checkpoints } = channel.stream!;
-  if (index !== undefined) index.removals = [];
+  const { contents, checkpoints } = channel.stream!;
+  contents.removals = [];
   beginRestating(checkpoints);
   write(context, channel, [restate(channel, Infinity)]);
 }

@@ -65,6 +65,7 @@ export {
   type Client,
   type Consumer,
   emptyState,
+  isIndexed,
   type QueueGroup,
   type State,
   type Stream,

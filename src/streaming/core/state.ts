@@ -171,6 +171,14 @@ export interface Channel {
   givenUp: number;
 }
 
+/**
+ * Whether the channel holds an indexed stream, which STAN clients cannot use. Questions about a stream's messages go to
+ * {@link Stream.contents} instead.
+ */
+export function isIndexed(channel: Pick<Channel, "stream"> | undefined): boolean {
+  return channel?.stream?.index !== undefined;
+}
+
 /** The streams of one account. */
 export interface AccountStreams {
   readonly streams: Map<string, Channel>;

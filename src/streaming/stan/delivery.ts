@@ -13,6 +13,7 @@ import {
   DELIVERY_BATCH,
   FIRST_RETRY,
   isFull,
+  isIndexed,
   isShared,
   keepDelivered,
   markAckOfExhausted,
@@ -27,7 +28,7 @@ import { chooseForNew, holderOf, loadOf } from "./queue_group.ts";
 /** Runs one delivery round on a channel: plain subscriptions and durables first, then groups. */
 export function deliver(context: Context, channel: Channel, now: Millis): void {
   channel.moreAsked = false;
-  if (channel.stream?.index !== undefined) {
+  if (isIndexed(channel)) {
     // An indexed stream has only JetStream consumers.
     for (const consumer of consumerIndexOf(channel)?.takeArrivals(channel.last) ?? []) {
       askDispatchIfWanted(context, consumer);

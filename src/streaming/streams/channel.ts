@@ -17,7 +17,15 @@ import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts"
 import { foldCase } from "../../protocol/subjects.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
-import { type Channel, type Context, countUsage, type State, timestampsOf, unregisterStream } from "../core/mod.ts";
+import {
+  type Channel,
+  type Context,
+  countUsage,
+  isIndexed,
+  type State,
+  timestampsOf,
+  unregisterStream,
+} from "../core/mod.ts";
 import { limit, sizeOf, trim, trimTo } from "./retention.ts";
 import { recordOrigins } from "./mirror_positions.ts";
 import { forgetDeleted } from "./message_deletion.ts";
@@ -48,7 +56,7 @@ export function refusalToCreate(state: State, name: string, planned = NOTHING_PL
 
 /** Returns the name of the indexed stream that captures the subject. */
 function streamCapturing({ streams, subjects }: State, subject: string): string | undefined {
-  return subjects.findCovering(subject, ({ value }) => streams.get(value)!.stream!.index !== undefined)?.value;
+  return subjects.findCovering(subject, ({ value }) => isIndexed(streams.get(value)))?.value;
 }
 
 /** Like {@link refusalToCreate}, for several names before any is created. Each allowed name counts as a channel. */
@@ -110,7 +118,7 @@ export function createChannel(context: Context, operation: CreateChannel, index:
 /** Returns a channel's limits. A stream has its own, and is never deleted for inactivity. */
 export function channelLimits(state: State, { name, stream }: Pick<Channel, "name" | "stream">): ChannelLimits {
   const limits = limitsOf(name, state.limits);
-  return stream === undefined ? limits : streamLimits(limits, stream.config, stream.index !== undefined);
+  return stream === undefined ? limits : streamLimits(limits, stream.config, isIndexed({ stream }));
 }
 
 /** Applies a batch that is already in the store. */

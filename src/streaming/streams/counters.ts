@@ -98,7 +98,7 @@ export function restoreCounter({ counters }: Stream, sequence: Sequence, counter
 export function loadCounter(stream: Stream, sequence: Sequence, bytes: Uint8Array, parts: MessageParts): void {
   if (stream.config.allow_msg_counter !== true) return;
   const { subjectStart: start, subjectEnd: end, headersStart, headersEnd, dataStart, dataEnd } = parts;
-  stream.counters.delete(stream.index!.subject({ bytes, start, end })?.last ?? 0);
+  stream.counters.delete(stream.contents.subject({ bytes, start, end })?.last ?? 0);
   const sources = readPublishConditions(bytes, headersStart, headersEnd)?.counterSources;
   restoreCounter(stream, sequence, readCounter(bytes.subarray(dataStart, dataEnd), sources));
 }

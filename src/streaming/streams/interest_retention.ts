@@ -15,6 +15,7 @@ import {
   consumersMatching,
   type Context,
   cursorOf,
+  isIndexed,
   mayBeHeld,
   mayHaveExhausted,
   ordersByKey,
@@ -28,8 +29,8 @@ import { addSchedule, updateSchedules } from "./schedules.ts";
 import type { Subject } from "../contents/mod.ts";
 
 /** Whether the stream has work-queue or interest retention. */
-export function removesAcked({ stream }: Channel): boolean {
-  return stream?.index !== undefined && stream.config.retention !== "limits";
+export function removesAcked(channel: Channel): boolean {
+  return isIndexed(channel) && channel.stream!.config.retention !== "limits";
 }
 
 /** Whether the stream retains a new message on this subject. */

@@ -44,15 +44,15 @@ export function deleteMessage(context: Context, operation: DeleteMessage): Outco
 }
 
 /** Whether the stream still has a message that its store has. */
-export function isLeft({ deletions, index }: Stream, sequence: Sequence): boolean {
-  return index === undefined ? !deletions.has(sequence) : index.has(sequence);
+export function isLeft({ contents }: Stream, sequence: Sequence): boolean {
+  return contents.retains(sequence);
 }
 
 /** Removes the messages below `first` from a channel-backed stream, together with the deleted sequences among them. */
 export function forgetDeleted(context: Context, channel: Channel, first: Sequence): void {
   const { stream } = channel;
   if (stream === undefined) return;
-  if (stream.index === undefined) stream.contents.removeBefore(first);
+  stream.contents.followStore(first);
   for (const span of new Set(stream.deletions.takeBefore(first).map(spanOf))) record(context, channel, span);
 }
 

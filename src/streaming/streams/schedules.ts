@@ -88,7 +88,7 @@ export function refusalToSchedule(stream: Stream, arrival: Arrival | undefined):
   const cancelled = headers.next === PURGE ? schedulerOf(stream, headers) : undefined;
   if (cancelled !== undefined && schedules.get(cancelled.last) === undefined) return ScheduleErrors.scheduler;
   if (!headers.pattern || schedules.size < SCHEDULES_MAX) return undefined;
-  const isReplacement = schedules.get(stream.index!.subject(subject)?.first ?? 0) !== undefined;
+  const isReplacement = schedules.get(stream.contents.subject(subject)?.first ?? 0) !== undefined;
   return isReplacement ? undefined : notStored(`the stream has ${SCHEDULES_MAX} schedules, which is the maximum`);
 }
 

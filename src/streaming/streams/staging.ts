@@ -49,7 +49,7 @@ export class Staging {
     this.#last = last;
     this.time = time;
     this.#newestBefore = stream.ids.newest;
-    this.#removalsBefore = stream.index?.removals?.length ?? 0;
+    this.#removalsBefore = stream.contents.removals?.length ?? 0;
     if (stream.schedules !== undefined) stream.schedules.changes = this.#scheduleChanges;
     stream.ids.forgetBefore(time - stream.config.duplicate_window / MILLISECOND);
   }
@@ -104,12 +104,12 @@ export class Staging {
   /** Stores a message without any check. `counter` is the one that it holds. */
   store(message: StagedMessage, counter?: Counter): void {
     const { place, bytes, conditions: { id }, arrival, isCopy } = message;
-    const { ids, index, counters } = this.stream;
+    const { ids, contents, counters } = this.stream;
     this.#kept.push(message);
     this.#last++;
     if (bytes !== this.#messages.bytes) this.describe(place, { fields: bytes });
     if (counter !== undefined) {
-      this.set(counters, index!.subject(arrival!.subject)?.last ?? 0, undefined);
+      this.set(counters, contents.subject(arrival!.subject)?.last ?? 0, undefined);
       this.set(counters, this.#last, counter);
       this.describe(place, { value: counter.value });
     }
@@ -144,8 +144,8 @@ export class Staging {
   }
 
   #retain(arrival: Arrival): void {
-    const { index, config } = this.stream;
-    if (config.republish !== undefined) this.#previous.push(index!.subject(arrival.subject)?.last ?? 0);
+    const { contents, config } = this.stream;
+    if (config.republish !== undefined) this.#previous.push(contents.subject(arrival.subject)?.last ?? 0);
     const removed: Removed[] = [];
     retainArrival(this.channel, this.#last, arrival, removed);
     this.#changes.push({ added: this.#last, removed });
@@ -154,7 +154,7 @@ export class Staging {
   /** Returns what the message's conditions are checked against. */
   endFor({ arrival, conditions: { expectedSubject } }: StagedMessage): StreamEnd {
     const last = this.#last;
-    const { index, config, ids } = this.stream;
+    const { contents, config, ids } = this.stream;
     return {
       stream: config.name,
       last,
@@ -163,8 +163,8 @@ export class Staging {
           const isOther = expectedSubject !== undefined && !matches(expectedSubject, this.channel.name);
           return isOther && isStrict(this.stream) ? 0 : this.#lastOfChannel();
         }
-        if (expectedSubject !== undefined) return index!.lastOf(expectedSubject);
-        return index!.subject(arrival.subject)?.last ?? 0;
+        if (expectedSubject !== undefined) return contents.lastOf(expectedSubject);
+        return contents.subject(arrival.subject)?.last ?? 0;
       },
       lastId: ids.lastId(last),
       allowsRollup: config.allow_rollup_hdrs,
@@ -195,7 +195,7 @@ export class Staging {
   }
 
   #undo(): void {
-    const { ids, index } = this.stream;
+    const { ids, index, contents } = this.stream;
     for (const [map, key, value] of this.#replaced.toReversed()) {
       if (value === undefined) map.delete(key);
       else map.set(key, value);
@@ -203,13 +203,13 @@ export class Staging {
     for (const id of this.#ids) ids.remove(id);
     ids.newest = this.#newestBefore;
     for (const { added, removed } of this.#changes.toReversed()) {
-      index!.remove(added);
+      contents.remove(added);
       index!.ending.delete(added);
       for (const { sequence, name, size } of removed.toReversed()) {
         if (sequence !== added) index!.putBack(sequence, name, size);
       }
     }
     this.stream.schedules?.undo(this.#scheduleChanges);
-    if (index?.removals !== undefined) index.removals.length = this.#removalsBefore;
+    if (contents.removals !== undefined) contents.removals.length = this.#removalsBefore;
   }
 }

@@ -103,6 +103,6 @@ export function* restoreStreamFrom(
   restorePublishState(stream, snapshot);
   for (const index of snapshot.indexes) if (stream.index !== undefined) yield* restoreIndex(stream.index, index);
   stream.schedules?.restore(snapshot.schedules);
-  if (stream.index === undefined) stream.contents.removeBefore(first);
+  stream.contents.followStore(first);
   countUsage(state, stream);
 }

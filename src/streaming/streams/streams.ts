@@ -105,7 +105,8 @@ function refusalToSet(state: State, channel: Channel, config: StreamConfig, vers
   if (present !== undefined && present.name !== config.name) return refused(ApiErrors.subjectOverlap.description);
   // Without their index it is not known which of the channel's messages were removed.
   if (
-    present === undefined && isIndexed(channel, config, version) && channel.last >= Math.max(channel.expiredBefore, 1)
+    present === undefined && startsIndexed(channel, config, version) &&
+    channel.last >= Math.max(channel.expiredBefore, 1)
   ) {
     return refused(`the channel "${channel.name}" holds messages of an earlier stream: remove it first`);
   }
@@ -141,13 +142,13 @@ export function refusalToCapture(state: State, config: StreamConfig, own: string
 }
 
 /** Whether a new stream in this channel is an indexed one. */
-function isIndexed({ name }: Channel, config: StreamConfig, version: number): boolean {
+function startsIndexed({ name }: Channel, config: StreamConfig, version: number): boolean {
   return !isChannel(config) || (version >= STRICT_STREAMS_VERSION && channelOf(config) !== name);
 }
 
 function createStream(channel: Channel, config: StreamConfig, created: Nanos, version: number): Stream {
   const sizing = version >= STRICT_STREAMS_VERSION ? config.storage : "file";
-  return newStream(channel, { config, created, version, sizing }, isIndexed(channel, config, version));
+  return newStream(channel, { config, created, version, sizing }, startsIndexed(channel, config, version));
 }
 
 function newStream(
