@@ -62,6 +62,7 @@ import {
   markSent,
   nextDeliveries,
   postpone,
+  recordCursors,
   releaseRemoved,
   skipMissing,
 } from "./consumers/mod.ts";
@@ -312,6 +313,11 @@ export class Machine {
   checkpoint(channel: Channel): boolean {
     checkpoint(this.#changing.channel(channel), channel);
     return isQuiescent(channel.stream!);
+  }
+
+  /** Standalone: after {@link apply}, records some cursors that a purge has moved. Returns whether more are left. */
+  recordCursors(): boolean {
+    return recordCursors(this.#changing.unreplicated);
   }
 
   /** Begins a dispatch pass: returns the messages to offer to the consumer's receivers. See `dispatch.ts`. */

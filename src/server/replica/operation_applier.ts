@@ -24,6 +24,7 @@ import type { Outbound, RefusedRecord } from "./outbound.ts";
 import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { measureStreams } from "./stream_sizes.ts";
+import { doInSlices } from "./time_slices.ts";
 
 /** A client's publish is applied sooner than this after it got its timestamp. */
 const RESTORED_AGE: Nanos = 10_000_000_000n;
@@ -302,12 +303,20 @@ export class OperationApplier {
     const first = outcomes.length - run.length;
     this.#outbound.perform(this.#machine.takeEffects());
     this.#revoke(run, outcomes, first, this.#outbound.takeRefused());
-    const flushed = this.#flushSubscriptions(run, outcomes, first);
+    const flush = () => this.#flushSubscriptions(run, outcomes, first);
+    const recorded = doInSlices(this.#recordCursors, this.#clock);
+    const flushed = isLater(recorded) ? recorded.then(flush) : flush();
     const finish = () => this.#finishStreams(deletions, updated);
     const finished = isLater(flushed) ? flushed.then(finish) : finish();
     if (isLater(finished)) (waiting ??= []).push(finished);
     if (waiting !== undefined) return Promise.all(waiting).then(() => undefined);
   }
+
+  readonly #recordCursors = (): boolean => {
+    const hasMore = this.#machine.recordCursors();
+    this.#outbound.perform(this.#machine.takeEffects());
+    return hasMore;
+  };
 
   /** A message is erased only after its deletion is durable: a replay may need it until then. */
   #finishStreams(deletions: readonly DeleteMessage[], updated: readonly string[]): Awaitable<void> {

@@ -18,6 +18,9 @@ import {
 import { isLeft } from "../streams/mod.ts";
 import { forgetRedeliveries, release, storeRecord } from "../stan/mod.ts";
 
+/** The records of this many cursors take about a millisecond. */
+const CURSORS_AT_ONCE = 100;
+
 /** Brings the consumers of a stream up to date with an operation that has just been applied. */
 export function releaseRemoved(context: Context, operation: Operation): void {
   const channel = "channel" in operation ? context.state.channels.get(operation.channel) : undefined;
@@ -44,6 +47,7 @@ function skipPurged(context: Context, channel: Channel, filter: string): void {
   const { index } = channel.stream!;
   const first = index === undefined ? channel.expiredBefore : index.first || channel.last + 1;
   let firstOfFilter: Sequence | undefined;
+  let moved = 0;
   for (const consumer of channel.consumers.values()) {
     const { group, sub } = consumer;
     // The filters make no difference if the purge has covered all subjects.
@@ -53,9 +57,28 @@ function skipPurged(context: Context, channel: Channel, filter: string): void {
     const next = isCovered ? firstOfFilter ??= index.firstOf(filter, 0) || channel.last + 1 : first;
     if (next - 1 <= group.lastSent) continue;
     group.lastSent = sub.lastSent = next - 1;
-    storeRecord(context, sub, "update");
-    keepDelivered(context, consumer);
+    if (context.settings.clustered === false && ++moved > CURSORS_AT_ONCE) context.unrecordedCursors.push(consumer);
+    else recordCursor(context, consumer);
   }
+}
+
+/**
+ * Writes the records of some cursors that a purge has moved, and returns whether more are left. Deliveries may happen between
+ * two calls, so each record states the consumer's current position. A crash before the last call leaves cursors before
+ * purged messages, which dispatch skips; the purge has not been acknowledged then.
+ */
+export function recordCursors(context: Context): boolean {
+  for (const consumer of context.unrecordedCursors.splice(-CURSORS_AT_ONCE)) {
+    const { channel } = consumer.sub;
+    const exists = context.state.channels.get(channel.name) === channel;
+    if (exists && channel.consumers.get(consumer.name) === consumer) recordCursor(context, consumer);
+  }
+  return context.unrecordedCursors.length > 0;
+}
+
+function recordCursor(context: Context, consumer: Consumer): void {
+  storeRecord(context, consumer.sub, "update");
+  keepDelivered(context, consumer);
 }
 
 /** Releases the pending messages below `first`. Costs nothing while `first` stays the same. */

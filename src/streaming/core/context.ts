@@ -45,6 +45,8 @@ export class Context {
   readonly stagedPublishes = new Map<Publish, StagedPublish>();
   /** Members of groups that have fresh acks. */
   readonly withFreshAcks: Subscription[] = [];
+  /** Standalone: consumers whose cursors a purge has moved, and whose records are yet to be written. */
+  readonly unrecordedCursors: Consumer[] = [];
   #effects: Effect[] = [];
   /** The last effect, if it is one whose list of sequences may still grow. */
   #run:

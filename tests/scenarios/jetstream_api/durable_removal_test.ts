@@ -26,3 +26,20 @@ for (const { what, subject, api, request, left } of REMOVALS) {
     await server.stop();
   });
 }
+
+Deno.test("a purge records the cursors of many consumers before it succeeds", async () => {
+  const server = await new StandaloneStreams().start();
+  await server.set("CREATE", { name: "S", subjects: ["S.*"] });
+  const names = Array.from({ length: 350 }, (_, i) => `C${i}`);
+  const forAll = (api: string, request: (name: string) => string) =>
+    server.wait(names.map((name) => server.send(`$JS.API.CONSUMER.${api}.S.${name}`, request(name))));
+  await forAll("CREATE", (name) => JSON.stringify({ stream_name: "S", config: { durable_name: name } }));
+  for (let i = 0; i < 3; i++) await server.request("S.a", "x");
+  assert.equal((await server.api("STREAM.PURGE.S")).purged, 3);
+  await server.restart("kill");
+  const positions = (await forAll("INFO", () => "")).map((
+    { delivered },
+  ) => [delivered.consumer_seq, delivered.stream_seq]);
+  assert.deepEqual(positions, names.map(() => [0, 3]));
+  await server.stop();
+});
