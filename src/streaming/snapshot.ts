@@ -22,7 +22,7 @@ import type { Sequence } from "../protocol/units.ts";
 import {
   addChannel,
   channelLimits,
-  concatenated,
+  concatenation,
   fieldOf,
   newChannel,
   type Pieces,
@@ -180,6 +180,8 @@ export class SnapshotWriter {
   readonly #digest: number;
   #nextClient = 0;
   #nextChannel = 0;
+  #joining: Steps<Uint8Array> | undefined;
+  #joined: Uint8Array | undefined;
   /** The channels whose stream is not written yet, with their piece indexes. */
   readonly #streams: { readonly place: number; readonly channel: Uint8Array; readonly stream: Writing }[] = [];
 
@@ -222,7 +224,7 @@ export class SnapshotWriter {
       return true;
     }
     const next = this.#streams.at(-1);
-    if (next === undefined) return false;
+    if (next === undefined) return this.#join();
     const step = next.stream.next();
     if (!step.done) return true;
     this.#streams.pop();
@@ -232,8 +234,18 @@ export class SnapshotWriter {
 
   /** Returns the snapshot. {@link step} must have returned `false`. */
   finish(): Uint8Array {
-    this.#pieces.push(StateSnapshot.encode({ digest: this.#digest, digestScheme: DIGEST_SCHEME }));
-    return concatenated(this.#pieces.flat());
+    return this.#joined!;
+  }
+
+  #join(): boolean {
+    if (this.#joined !== undefined) return false;
+    this.#joining ??= concatenation([
+      ...this.#pieces.splice(0).flat(),
+      StateSnapshot.encode({ digest: this.#digest, digestScheme: DIGEST_SCHEME }),
+    ]);
+    const step = this.#joining.next();
+    if (step.done) this.#joined = step.value;
+    return !step.done;
   }
 }
 

@@ -1,5 +1,5 @@
 /** Applies committed entries to the replica in order, and resolves their proposals. */
-import { type Cancel, type Clock, sleep } from "../../ports/clock.ts";
+import { type Cancel, type Clock, Pauses, sleep } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { decodeFacts, decodeOperations } from "../../protocol/operation_codec.ts";
@@ -176,8 +176,9 @@ export class EntryApplier {
     void this.#loop();
   }
 
-  /** Stays synchronous unless the replica returns a promise. */
+  /** Stays synchronous unless the replica returns a promise, or the entries take longer than a time slice. */
   async #loop(): Promise<void> {
+    const pauses = new Pauses(this.#clock);
     try {
       while (this.#next < this.#queue.length && !this.#held && !this.#stopped) {
         const run = this.#unfinished ?? this.#nextRun();
@@ -195,6 +196,7 @@ export class EntryApplier {
           this.#next = 0;
         }
         this.#done(run);
+        if (this.#next < this.#queue.length && pauses.isDue) await pauses.pause();
       }
     } catch (error) {
       if (!this.#stopped) this.#events.failed(error);

@@ -9,6 +9,7 @@ const LF = 0x0a;
 const VARINT_MAX = 8;
 const SMALLEST_PIECE = 32;
 const LARGEST_PIECE = 256 * 1024;
+const JOINED_AT_ONCE = 1024 * 1024;
 
 export type Pieces = readonly Uint8Array[];
 
@@ -24,14 +25,23 @@ export function fieldOf(number: number, body: Pieces): Pieces {
   return [head.subarray(0, writeVarint(head, writeVarint(head, 0, number * 8 + LENGTH_DELIMITED), length)), ...body];
 }
 
-export function concatenated(pieces: Pieces): Uint8Array {
+/** Joins the pieces, about {@link JOINED_AT_ONCE} bytes per step. */
+export function* concatenation(pieces: Pieces): Steps<Uint8Array> {
   const bytes = new Uint8Array(pieces.reduce((sum, piece) => sum + piece.length, 0));
   let at = 0;
+  let stepEnd = JOINED_AT_ONCE;
   for (const piece of pieces) {
     bytes.set(piece, at);
     at += piece.length;
+    if (at < stepEnd) continue;
+    stepEnd = at + JOINED_AT_ONCE;
+    yield;
   }
   return bytes;
+}
+
+export function concatenated(pieces: Pieces): Uint8Array {
+  return runAtOnce(concatenation(pieces));
 }
 
 export function runAtOnce<Result>(steps: Steps<Result>): Result {
