@@ -103,10 +103,13 @@ export interface MessageLog {
   setLimits(limits: ChannelLimits): void;
 
   /**
-   * Evicts every message below `sequence`, which may be `last + 1`. `ordered` is true if neither limits nor age cause
+   * Evicts every message below `sequence`, which may be `last + 1`. `durably` is true if neither limits nor age cause
    * the eviction, so that the store must persist it across a restart.
    */
   evictBefore(sequence: Sequence, durably?: boolean): void;
+
+  /** Persists an eviction that was to be durable, if that has failed so far. Throws StoreFailed if it fails again. */
+  persistEvictions?(): void;
 
   /** Replaces a message with an empty one, also for servers that read the store later. A failure is logged. */
   erase(sequence: Sequence): Awaitable<void>;

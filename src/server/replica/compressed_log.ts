@@ -132,6 +132,9 @@ export class CompressedLog implements MessageLog {
   evictBefore(sequence: Sequence, ordered?: boolean): void {
     this.#inner.evictBefore(sequence, ordered);
   }
+  persistEvictions(): void {
+    this.#inner.persistEvictions?.();
+  }
   forgetAfter(sequence: Sequence): Awaitable<void> {
     return this.#inner.forgetAfter(sequence);
   }

@@ -132,6 +132,9 @@ export class EncryptedLog implements MessageLog {
   evictBefore(sequence: Sequence, durably?: boolean): void {
     this.#inner.evictBefore(sequence, durably);
   }
+  persistEvictions(): void {
+    this.#inner.persistEvictions?.();
+  }
   forgetAfter(sequence: Sequence): Awaitable<void> {
     return this.#inner.forgetAfter(sequence);
   }

@@ -34,13 +34,21 @@ async function purgedOnFullDisk() {
   messages.evictBefore(4, true);
   await store.maintain(0);
   assert.equal(log.lines.filter((line) => line.includes("the messages before 4 were removed")).length, 1);
-  return { place, store };
+  return { place, store, messages };
 }
 
 Deno.test("a purge that cannot be recorded is logged once, and recorded as soon as the disk allows", async () => {
   const { place, store } = await purgedOnFullDisk();
   place.files.onCall = undefined;
   await store.maintain(1000);
+  assert.deepEqual(await afterPowerLoss(place), [4, 5]);
+});
+
+Deno.test("the store reports whether a purge is recorded", async () => {
+  const { place, messages } = await purgedOnFullDisk();
+  assert.throws(() => messages.persistEvictions!(), { code: "full" });
+  place.files.onCall = undefined;
+  messages.persistEvictions!();
   assert.deepEqual(await afterPowerLoss(place), [4, 5]);
 });
 

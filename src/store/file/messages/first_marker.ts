@@ -88,7 +88,7 @@ export class FirstMarker {
     if (this.#unwritten !== undefined) this.persist(this.#unwritten);
   }
 
-  /** The last {@link retry}, when the store closes. Throws FileFailed. */
+  /** As {@link retry}, but throws FileFailed. */
   finish(): void {
     if (this.#unwritten !== undefined) this.#writeDurably(this.#unwritten);
   }

@@ -219,6 +219,14 @@ export class FileMessageLog implements MessageLog {
     if (durably) this.firstMarker.retry();
   }
 
+  persistEvictions(): void {
+    try {
+      this.firstMarker.finish();
+    } catch (error) {
+      throw diskFailure(error);
+    }
+  }
+
   flush(): Awaitable<void> {
     return this.#flusher.flush();
   }

@@ -61,20 +61,26 @@ export class FileNoteLog extends RecordLog implements MetadataLog {
     const entry = { key, text };
     const size = MetadataRecord.size(entry);
     if (size > MAX_TYPED_PAYLOAD) throw new StoreFailed("refused", `note ${key} takes ${size} bytes`);
-    this.#add(SET, entry);
     this.#forget(key);
     this.#metadata.set(key, text);
     this.#liveBytes += size;
+    this.#add(SET, entry);
   }
 
   delete(key: string): void {
     if (!this.#metadata.has(key)) return;
-    this.#add(DELETE, { key, text: "" });
     this.#forget(key);
+    this.#add(DELETE, { key, text: "" });
   }
 
+  /** A record that a full disk refuses stays in memory, and the next flush writes it. */
   #add(type: number, entry: MetadataRecord): void {
-    this.flushes.check();
+    try {
+      this.flushes.check();
+    } catch (error) {
+      this.#isFileStale = true;
+      throw error;
+    }
     this.buffer.add(type, MetadataRecord.size(entry), (into, at) => MetadataRecord.encodeInto(entry, into, at));
     this.added();
   }
