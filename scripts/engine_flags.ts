@@ -6,6 +6,7 @@ export const ENGINE_FLAGS = ["--v8-flags=--min-semi-space-size=16"] as const;
 
 /**
  * Makes Tokio poll for I/O between any two tasks. By default a busy runtime polls once in 61 tasks, which delays input
- * from clients and peers.
+ * from clients and peers. It also takes up to 1,024 events per poll, of which a task handles only 128 before it starts
+ * over, so thousands of sockets that become ready at once cost quadratic time.
  */
-export const RUNTIME_ENVIRONMENT = { DENO_TOKIO_EVENT_INTERVAL: "2" } as const;
+export const RUNTIME_ENVIRONMENT = { DENO_TOKIO_EVENT_INTERVAL: "2", DENO_TOKIO_MAX_IO_EVENTS_PER_TICK: "64" } as const;

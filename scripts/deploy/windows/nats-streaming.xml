@@ -10,8 +10,9 @@
   <description>Keeps messages and passes them on.</description>
   <executable>%BASE%\nats-streaming-server.exe</executable>
   <arguments>-c "%BASE%\server.conf"</arguments>
-  <!-- A busy server polls for I/O more often. -->
+  <!-- A busy server polls for I/O more often, in smaller batches. -->
   <env name="DENO_TOKIO_EVENT_INTERVAL" value="2" />
+  <env name="DENO_TOKIO_MAX_IO_EVENTS_PER_TICK" value="64" />
   <workingdirectory>%BASE%</workingdirectory>
   <!-- Ctrl+C stops the server. This allows time for a leadership transfer and the final flush. -->
   <stoptimeout>60 sec</stoptimeout>
