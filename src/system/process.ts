@@ -133,8 +133,9 @@ export function exit(code: number): never {
 /** Returns the number of open descriptors and their limit; zeros if unknown. */
 export function openFiles(): { open: number; max: number } {
   const { soft: max } = openFileLimits();
-  // Reading the directory opens one more.
-  return { open: max === 0 ? 0 : [...Deno.readDirSync("/proc/self/fd")].length - 1, max };
+  if (max === 0) return { open: 0, max };
+  // Since Linux 6.2 the directory's size is that number. Reading the directory is slow, and opens one more descriptor.
+  return { open: Deno.statSync("/proc/self/fd").size || [...Deno.readDirSync("/proc/self/fd")].length - 1, max };
 }
 
 /** Returns the soft and the hard limit on open files; zeros if unknown. */

@@ -3,6 +3,7 @@
  * A worker that pings one server and finds the most CPU time that the server spent between a PING and its PONG. Unlike
  * the round-trip time, that does not depend on the machine's load. The first message starts it and the second stops it.
  */
+import { setPriority } from "node:os";
 import { cpuTime, sleep, threadCpuTime } from "./usage.ts";
 
 export interface ProbeTarget {
@@ -17,8 +18,19 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 let isRunning = false;
 
+/** On a busy machine, the server's work would count as a stall while this thread waits for a CPU to read the PONG. */
+function raisePriority(): void {
+  try {
+    // On Linux this concerns only the calling thread.
+    setPriority(-15);
+  } catch {
+    // Without the privilege, stalls may be overestimated.
+  }
+}
+
 async function probe({ pid, port, isSingleThreaded }: ProbeTarget): Promise<void> {
   using connection = await Deno.connect({ hostname: "127.0.0.1", port });
+  raisePriority();
   const buffer = new Uint8Array(4_096);
   const used = () => isSingleThreaded ? threadCpuTime(pid, pid) : cpuTime(pid);
   const roundTrip = async (text: string) => {

@@ -13,6 +13,7 @@ import {
 } from "./page_texts.ts";
 import { userTokenView } from "./account_view.ts";
 import { type ConnectionView, viewOfBus, viewOfOpenSession } from "./connection_view.ts";
+import type { Client } from "../clients/mod.ts";
 import { GLOBAL_ACCOUNT } from "../delivery/mod.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import type { ShownServer } from "./shown_server.ts";
@@ -21,10 +22,15 @@ import { subscriptionView } from "./subsz.ts";
 /** Connections are listed in ascending order of this key. */
 type SortKey = (row: ConnectionView, now: Nanos) => number | bigint | string;
 
+/** An open client is described only on demand, because a page lists few of many. */
+type Row = ConnectionView | Client;
+
+const viewOf = (row: Row) => "connection" in row ? viewOfOpenSession(row) : row;
+const byId = (row: Row) => row.id;
 const age = (row: ConnectionView, now: Nanos) => (row.stopped || now) - row.started;
 
 const sortKeys = new Map<string, SortKey>([
-  ["cid", (row) => row.id],
+  ["cid", byId],
   ["start", (row) => row.started],
   ["subs", (row) => -row.subscriptionCount],
   ["pending", (row) => -row.pending],
@@ -60,10 +66,10 @@ export function connz(server: ShownServer, query: URLSearchParams): unknown {
   const { offset, limit } = pageParameters(query);
   const id = idParameter(query, "cid");
   const subject = subjectParameter(query);
-  const rows = rowsOf(server, id > 0 ? "any" : state)
-    .filter(rowFilter(query, id, subject))
-    .map((row) => ({ row, key: keyOf(row, now) }))
-    .sort((a, b) => a.key < b.key ? -1 : a.key > b.key ? 1 : a.row.id - b.row.id);
+  let rows = rowsOf(server, id > 0 ? "any" : state).filter((row) => id === 0 || row.id === id);
+  const isWanted = rowFilter(query, subject);
+  if (isWanted !== undefined) rows = rows.map(viewOf).filter(isWanted);
+  if (keyOf !== byId) rows = sortedBy(rows.map(viewOf), keyOf, now);
   const page = rows.slice(offset, offset + limit);
   return {
     server_id: server.serverId,
@@ -72,7 +78,7 @@ export function connz(server: ShownServer, query: URLSearchParams): unknown {
     total: rows.length,
     offset,
     limit,
-    connections: page.map(({ row }) => view(row, now, auth, subs)),
+    connections: page.map((row) => view(viewOf(row), now, auth, subs)),
   };
 }
 
@@ -96,23 +102,31 @@ function subjectParameter(query: URLSearchParams): string {
   throw new BadParameter("filter by subject only valid with account filtering");
 }
 
-function rowFilter(query: URLSearchParams, id: number, subject: string): (row: ConnectionView) => boolean {
+/** Returns `undefined` if the query selects all connections. */
+function rowFilter(query: URLSearchParams, subject: string): ((row: ConnectionView) => boolean) | undefined {
   const user = query.get("user") || undefined;
   const account = query.get("acc") || undefined;
+  if (user === undefined && account === undefined && subject === ">") return undefined;
   return (row) =>
-    (id === 0 || row.id === id) && (user === undefined || row.user === user) &&
-    (account === undefined || row.account === account) &&
+    (user === undefined || row.user === user) && (account === undefined || row.account === account) &&
     (subject === ">" || row.subscriptions().some((each) => overlap(readable(each.subject), subject)));
 }
 
-function rowsOf(server: ShownServer, state: "open" | "closed" | "any"): ConnectionView[] {
-  const rows: ConnectionView[] = [];
+/** Rows with equal keys keep their order. */
+function sortedBy(rows: readonly ConnectionView[], keyOf: SortKey, now: Nanos): ConnectionView[] {
+  return rows.map((row) => ({ row, key: keyOf(row, now) }))
+    .sort((a, b) => a.key < b.key ? -1 : a.key > b.key ? 1 : 0)
+    .map(({ row }) => row);
+}
+
+/** Returns the connections in the order of their ids. */
+function rowsOf(server: ShownServer, state: "open" | "closed" | "any"): Row[] {
+  const rows: Row[] = state === "open" ? [] : [...server.clients.closedClients.list()];
   if (state !== "closed") {
     for (const bus of server.localBuses.all) if (bus.id > 0) rows.push(viewOfBus(bus, server.address, server.version));
-    for (const session of server.sessions.values()) rows.push(viewOfOpenSession(session));
+    for (const session of server.sessions.values()) rows.push(session);
   }
-  if (state !== "open") rows.push(...server.clients.closedClients.list());
-  return rows;
+  return rows.sort((a, b) => a.id - b.id);
 }
 
 function view(
