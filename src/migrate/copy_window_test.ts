@@ -6,22 +6,25 @@ import { Pace } from "./pace.ts";
 import { verdictOn } from "./publish_reply.ts";
 
 Deno.test("an ack covers all earlier messages, and the window stays within its limits", () => {
-  fc.assert(fc.property(fc.nat(1_000), fc.array(fc.tuple(fc.nat(5_000), fc.nat(20))), (last, steps) => {
-    const window = new CopyWindow(last);
-    let next = last + 1;
-    for (const [size, confirmed] of steps) {
-      if (window.hasCapacity) {
-        assert.equal(window.next, next++);
-        window.sent(size);
+  fc.assert(
+    fc.property(fc.nat(1_000), fc.array(fc.tuple(fc.nat(5_000), fc.nat(20))), (last, steps) => {
+      const window = new CopyWindow(last);
+      let next = last + 1;
+      for (const [size, confirmed] of steps) {
+        if (window.hasCapacity) {
+          assert.equal(window.next, next++);
+          window.sent(size);
+        }
+        const upTo = window.stored + confirmed;
+        const before = window.stored;
+        assert.equal(window.confirm(upTo), window.stored - before);
+        assert.equal(window.stored, Math.min(upTo, next - 1));
+        assert.equal(window.isEmpty, window.stored === next - 1);
+        assert.ok(next - 1 - window.stored <= 512);
       }
-      const upTo = window.stored + confirmed;
-      const before = window.stored;
-      assert.equal(window.confirm(upTo), window.stored - before);
-      assert.equal(window.stored, Math.min(upTo, next - 1));
-      assert.equal(window.isEmpty, window.stored === next - 1);
-      assert.ok(next - 1 - window.stored <= 512);
-    }
-  }));
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("gap fillers do not count as messages", () => {

@@ -21,11 +21,14 @@ Deno.test("a plan's file contains the whole plan", () => {
     fc.record({ name: fc.string({ unit: "binary", minLength: 1 }), max_msgs: fc.nat(), hours: fc.nat(5_000) }),
     { selector: ({ name }) => name },
   );
-  fc.assert(fc.property(views, (all) => {
-    const channels = all.map(({ name, max_msgs, hours }) => channel(name, { max_msgs, max_age: `${hours}h0m0s` }));
-    const plan = new Planner({ replicas: 3 }).plan(channels);
-    assert.deepEqual(read(planText(plan)), plan.streams);
-  }));
+  fc.assert(
+    fc.property(views, (all) => {
+      const channels = all.map(({ name, max_msgs, hours }) => channel(name, { max_msgs, max_age: `${hours}h0m0s` }));
+      const plan = new Planner({ replicas: 3 }).plan(channels);
+      assert.deepEqual(read(planText(plan)), plan.streams);
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("limits carry over, with headroom for a stream's overhead per message", () => {

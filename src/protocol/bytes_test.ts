@@ -18,13 +18,16 @@ Deno.test("byte ranges are equal if their length and content are, regardless of 
 });
 
 Deno.test("copyBytes() moves exactly the bytes asked for, short runs and long", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(60), fc.nat(60), (source, a, b) => {
-    const [from, to] = [Math.min(a, b, source.length), Math.min(Math.max(a, b), source.length)];
-    const target = new Uint8Array(70).fill(1);
-    assert.equal(copyBytes(source, from, to, target, 3), 3 + to - from);
-    assert.deepEqual(target.slice(3, 3 + to - from), source.slice(from, to));
-    assert.ok(target.subarray(3 + to - from).every((byte) => byte === 1));
-  }));
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(60), fc.nat(60), (source, a, b) => {
+      const [from, to] = [Math.min(a, b, source.length), Math.min(Math.max(a, b), source.length)];
+      const target = new Uint8Array(70).fill(1);
+      assert.equal(copyBytes(source, from, to, target, 3), 3 + to - from);
+      assert.deepEqual(target.slice(3, 3 + to - from), source.slice(from, to));
+      assert.ok(target.subarray(3 + to - from).every((byte) => byte === 1));
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("base64 and hex encode only the bytes of a view", () => {

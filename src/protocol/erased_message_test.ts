@@ -14,13 +14,16 @@ Deno.test("an erased message keeps its sequence and length, and decodes as empty
     ),
     timestamp: fc.constantFrom(1n, 1_798_075_806_519_347_123n),
   });
-  fc.assert(fc.property(message, (message) => {
-    const bytes = MsgProto.encode(message);
-    const { length } = bytes;
-    eraseContent(bytes, 0, length);
-    const { sequence, subject, timestamp } = message;
-    const left = MsgProto.decode(bytes, 0, length);
-    assert.deepEqual([left.sequence, left.subject, left.timestamp], [sequence, subject, timestamp]);
-    assert.deepEqual([left.reply, left.data.length], ["", 0]);
-  }));
+  fc.assert(
+    fc.property(message, (message) => {
+      const bytes = MsgProto.encode(message);
+      const { length } = bytes;
+      eraseContent(bytes, 0, length);
+      const { sequence, subject, timestamp } = message;
+      const left = MsgProto.decode(bytes, 0, length);
+      assert.deepEqual([left.sequence, left.subject, left.timestamp], [sequence, subject, timestamp]);
+      assert.deepEqual([left.reply, left.data.length], ["", 0]);
+    }),
+    { seed: 1 },
+  );
 });

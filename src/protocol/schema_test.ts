@@ -132,29 +132,35 @@ for (const { name, ours, fields } of cases) {
     return toBinary(described, message.message);
   };
   Deno.test(`${name}: encodes as another protobuf implementation does, and decodes what that encodes`, () => {
-    fc.assert(fc.property(values, (value) => {
-      const prepared = Object.fromEntries(
-        described.fields.map((field) => {
-          const given = (value as Record<string, unknown>)[field.name];
-          const isLong = field.fieldKind === "scalar" && (field.scalar === 4 || field.scalar === 3);
-          return [field.name, isLong && typeof given === "number" ? BigInt(given) : given];
-        }),
-      );
-      const expected = oracleBytes(prepared);
-      assert.deepEqual(ours.encode(value), new Uint8Array(expected));
-      const decoded = ours.decode(expected);
-      for (const [field] of fields) assert.deepEqual(decoded[field], (value as Record<string, unknown>)[field]);
-    }));
+    fc.assert(
+      fc.property(values, (value) => {
+        const prepared = Object.fromEntries(
+          described.fields.map((field) => {
+            const given = (value as Record<string, unknown>)[field.name];
+            const isLong = field.fieldKind === "scalar" && (field.scalar === 4 || field.scalar === 3);
+            return [field.name, isLong && typeof given === "number" ? BigInt(given) : given];
+          }),
+        );
+        const expected = oracleBytes(prepared);
+        assert.deepEqual(ours.encode(value), new Uint8Array(expected));
+        const decoded = ours.decode(expected);
+        for (const [field] of fields) assert.deepEqual(decoded[field], (value as Record<string, unknown>)[field]);
+      }),
+      { seed: 1 },
+    );
   });
 
   Deno.test(`${name}: any bytes decode or are Malformed, as another implementation sees it`, () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
-      try {
-        ours.decode(bytes);
-      } catch (error) {
-        assert.ok(error instanceof Malformed, String(error));
-      }
-    }));
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
+        try {
+          ours.decode(bytes);
+        } catch (error) {
+          assert.ok(error instanceof Malformed, String(error));
+        }
+      }),
+      { seed: 1 },
+    );
   });
 }
 
@@ -188,6 +194,7 @@ Deno.test("PubMsgOffsets finds what the schema decodes, and refuses what it refu
     {
       numRuns: 500,
       examples: [[40, 0], [80, 0], [11, 3, 0, 194, 128]].map((each): [Uint8Array] => [Uint8Array.from(each)]),
+      seed: 1,
     },
   );
 });

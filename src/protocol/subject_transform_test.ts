@@ -55,10 +55,13 @@ const subject = fc.array(fc.constantFrom("a", "b", "c"), { minLength: 1, maxLeng
 );
 
 Deno.test("a subject matches the intersection exactly if it matches both patterns", () => {
-  fc.assert(fc.property(pattern, pattern, subject, (one, other, text) => {
-    const both = intersection(one, other);
-    assert.equal(both !== undefined && matches(both, text), matches(one, text) && matches(other, text));
-  }));
+  fc.assert(
+    fc.property(pattern, pattern, subject, (one, other, text) => {
+      const both = intersection(one, other);
+      assert.equal(both !== undefined && matches(both, text), matches(one, text) && matches(other, text));
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("the inverse transform restores the subject", () => {
@@ -69,8 +72,11 @@ Deno.test("the inverse transform restores the subject", () => {
       mixed,
     ) => [source, [...mixed, ...last].join(".")]);
   });
-  fc.assert(fc.property(reordered, subject, ([source, destination], text) => {
-    fc.pre(matches(source!, text));
-    assert.equal(inverse(source!, destination!).apply(new SubjectTransform(source!, destination!).apply(text)), text);
-  }));
+  fc.assert(
+    fc.property(reordered, subject, ([source, destination], text) => {
+      fc.pre(matches(source!, text));
+      assert.equal(inverse(source!, destination!).apply(new SubjectTransform(source!, destination!).apply(text)), text);
+    }),
+    { seed: 1 },
+  );
 });

@@ -49,8 +49,11 @@ Deno.test("serverChoice() handles any bytes", () => {
   const record = fc.uint8Array({ maxLength: 120 }).map((body) =>
     Uint8Array.from([22, 3, 3, 0, body.length, 2, ...body.subarray(1)])
   );
-  fc.assert(fc.property(fc.oneof(fc.uint8Array({ maxLength: 200 }), record), (bytes) => {
-    const choice = serverChoice(bytes);
-    assert.ok(choice === undefined || typeof choice.cipher === "string");
-  }));
+  fc.assert(
+    fc.property(fc.oneof(fc.uint8Array({ maxLength: 200 }), record), (bytes) => {
+      const choice = serverChoice(bytes);
+      assert.ok(choice === undefined || typeof choice.cipher === "string");
+    }),
+    { seed: 1 },
+  );
 });

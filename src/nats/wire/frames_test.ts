@@ -25,12 +25,15 @@ Deno.test("commands have the bytes that clients expect", () => {
 });
 
 Deno.test("numbers are written in decimal at any offset", () => {
-  fc.assert(fc.property(fc.nat(2 ** 31 - 1), fc.nat(5), (value, at) => {
-    const bytes = new Uint8Array(20);
-    const end = writeNumber(value, bytes, at);
-    assert.equal(textOf(bytes, at, end), String(value));
-    assert.ok(bytes.subarray(end).every((byte) => byte === 0));
-  }));
+  fc.assert(
+    fc.property(fc.nat(2 ** 31 - 1), fc.nat(5), (value, at) => {
+      const bytes = new Uint8Array(20);
+      const end = writeNumber(value, bytes, at);
+      assert.equal(textOf(bytes, at, end), String(value));
+      assert.ok(bytes.subarray(end).every((byte) => byte === 0));
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("the hash of bytes is FNV-1a", () => {

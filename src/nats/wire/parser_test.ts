@@ -202,7 +202,7 @@ Deno.test("FrameParser finds the same frames wherever the bytes are split", () =
         assert.deepEqual(parse(pieces), expected);
       },
     ),
-    { numRuns: rounds(200, 5_000) },
+    { numRuns: rounds(200, 5_000), seed: 1 },
   );
 });
 
@@ -223,7 +223,7 @@ Deno.test("FrameParser handles any bytes, with the same result wherever they are
       assert.deepEqual(single.frames, expected.frames);
       assert.equal(single.failure, expected.failure);
     }),
-    { numRuns: rounds(500, 10_000) },
+    { numRuns: rounds(500, 10_000), seed: 1 },
   );
 });
 
@@ -270,6 +270,6 @@ Deno.test("FrameParser parses repeated publish lines like separate ones, and mar
         assert.equal(numbers[i] === numbers[i - 1], same, `${i}: ${numbers}`);
       }
     }),
-    { numRuns: rounds(200, 5_000) },
+    { numRuns: rounds(200, 5_000), seed: 1 },
   );
 });

@@ -7,16 +7,19 @@ Deno.test("all texts get unique, valid JetStream names that later additions do n
   const texts = fc.uniqueArray(
     fc.oneof(fc.string({ unit: "binary", minLength: 1 }), fc.stringMatching(/^[a.b_]{1,4}$/)),
   );
-  fc.assert(fc.property(texts, texts, (first, later) => {
-    const names = new Names();
-    names.add(first);
-    const given = first.map((text) => names.of(text));
-    names.add([...first, ...later]);
-    assert.deepEqual(first.map((text) => names.of(text)), given);
-    const all = [...new Set([...first, ...later])].map((text) => names.of(text));
-    assert.equal(new Set(all).size, all.length);
-    for (const name of all) assert.match(name, /^[\w-]{1,255}$/);
-  }));
+  fc.assert(
+    fc.property(texts, texts, (first, later) => {
+      const names = new Names();
+      names.add(first);
+      const given = first.map((text) => names.of(text));
+      names.add([...first, ...later]);
+      assert.deepEqual(first.map((text) => names.of(text)), given);
+      const all = [...new Set([...first, ...later])].map((text) => names.of(text));
+      assert.equal(new Set(all).size, all.length);
+      for (const name of all) assert.match(name, /^[\w-]{1,255}$/);
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("a valid name is kept, and long texts get different names", () => {

@@ -18,9 +18,16 @@ const request: fc.Arbitrary<BulkRequest> = fc.oneof(
 );
 
 Deno.test("a bulk request survives encoding and decoding", () => {
-  fc.assert(fc.property(text, text, request, (clusterId, identity, asked) => {
-    assert.deepEqual(decodeRequest(encodeRequest(clusterId, identity, asked)), { clusterId, identity, request: asked });
-  }));
+  fc.assert(
+    fc.property(text, text, request, (clusterId, identity, asked) => {
+      assert.deepEqual(decodeRequest(encodeRequest(clusterId, identity, asked)), {
+        clusterId,
+        identity,
+        request: asked,
+      });
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("a corrupt request is rejected, because it could name another channel", () => {
@@ -30,17 +37,21 @@ Deno.test("a corrupt request is rejected, because it could name another channel"
       bytes[at % bytes.length]! ^= change;
       assert.throws(() => decodeRequest(bytes), Malformed);
     }),
+    { seed: 1 },
   );
 });
 
 Deno.test("random bytes are no request, and a corrupt reply is rejected", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 100 }), (noise) => {
-    try {
-      decodeRequest(noise);
-    } catch (error) {
-      assert.ok(error instanceof Malformed, String(error));
-    }
-  }));
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 100 }), (noise) => {
+      try {
+        decodeRequest(noise);
+      } catch (error) {
+        assert.ok(error instanceof Malformed, String(error));
+      }
+    }),
+    { seed: 1 },
+  );
   fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 100 }),
@@ -55,5 +66,6 @@ Deno.test("random bytes are no request, and a corrupt reply is rejected", () => 
         assert.throws(() => readReply(bytes), Malformed);
       },
     ),
+    { seed: 1 },
   );
 });

@@ -143,29 +143,38 @@ Deno.test("CRC-32C of the well-known check value, in one piece or several", () =
 });
 
 Deno.test("a message survives encoding and decoding", () => {
-  fc.assert(fc.property(message, (sent) => {
-    const { message: got, envelope: around } = decodeMessage(encodeMessage(sent, envelope), "test");
-    assert.deepEqual(got, sent);
-    assert.deepEqual(around, envelope);
-  }));
+  fc.assert(
+    fc.property(message, (sent) => {
+      const { message: got, envelope: around } = decodeMessage(encodeMessage(sent, envelope), "test");
+      assert.deepEqual(got, sent);
+      assert.deepEqual(around, envelope);
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("an entry survives encoding and decoding", () => {
-  fc.assert(fc.property(body, (one) => {
-    const entry = { ...one, index: 7, term: 3 } as Entry;
-    assert.deepEqual(entryFrom(entryKind(entry), 7, 3, entryPayload(entry)), entry);
-  }));
+  fc.assert(
+    fc.property(body, (one) => {
+      const entry = { ...one, index: 7, term: 3 } as Entry;
+      assert.deepEqual(entryFrom(entryKind(entry), 7, 3, entryPayload(entry)), entry);
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("any change or truncation of a message is detected", () => {
-  fc.assert(fc.property(message, fc.nat(), fc.integer({ min: 1, max: 255 }), (sent, where, change) => {
-    const bytes = encodeMessage(sent, envelope);
-    const at = where % bytes.length;
-    const flipped = bytes.slice();
-    flipped[at]! ^= change;
-    assert.throws(() => decodeMessage(flipped, "test"), Malformed);
-    assert.throws(() => decodeMessage(bytes.slice(0, at), "test"), Malformed);
-  }));
+  fc.assert(
+    fc.property(message, fc.nat(), fc.integer({ min: 1, max: 255 }), (sent, where, change) => {
+      const bytes = encodeMessage(sent, envelope);
+      const at = where % bytes.length;
+      const flipped = bytes.slice();
+      flipped[at]! ^= change;
+      assert.throws(() => decodeMessage(flipped, "test"), Malformed);
+      assert.throws(() => decodeMessage(bytes.slice(0, at), "test"), Malformed);
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("a message of another cluster id is refused by name", () => {
@@ -194,7 +203,7 @@ Deno.test("noise on the subjects is refused and nothing else happens", () => {
         assert.ok(error instanceof Malformed, String(error));
       }
     }),
-    { numRuns: rounds(300, 5_000) },
+    { numRuns: rounds(300, 5_000), seed: 1 },
   );
 });
 

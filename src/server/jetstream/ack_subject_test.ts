@@ -35,10 +35,13 @@ Deno.test("a subject with a missing, an extra or a malformed token is not an ack
 });
 
 Deno.test("writeDecimal() formats any non-negative integer", () => {
-  fc.assert(fc.property(fc.maxSafeNat(), (value) => {
-    const into = new Uint8Array(20);
-    assert.equal(decoder.decode(into.subarray(0, writeDecimal(value, into, 0))), String(value));
-  }));
+  fc.assert(
+    fc.property(fc.maxSafeNat(), (value) => {
+      const into = new Uint8Array(20);
+      assert.equal(decoder.decode(into.subarray(0, writeDecimal(value, into, 0))), String(value));
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("an ack payload is a keyword, for some followed by a delay, a reason or a pull request", () => {

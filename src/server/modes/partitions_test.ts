@@ -299,7 +299,7 @@ Deno.test("arbitrary bytes are handled without an error", async () => {
       await fixture.clock.settle();
       await bus.close();
     }),
-    { numRuns: 200 },
+    { numRuns: 200, seed: 1 },
   );
   assert.match(await fixture.start("b", "foo"), /causes conflict/);
 });
@@ -323,16 +323,22 @@ Deno.test("patterns overlap exactly when some subject matches both", () => {
   const subjects = everySubject();
   const takes = (text: string, name: string) =>
     new RegExp(`^${text.replaceAll(".", "\\.").replaceAll("*", "[^.]+").replace(">", ".+")}$`).test(name);
-  fc.assert(fc.property(pattern, pattern, (a, b) => {
-    assert.equal(overlap(a, b), subjects.some((name) => takes(a, name) && takes(b, name)), `${a} ${b}`);
-  }));
+  fc.assert(
+    fc.property(pattern, pattern, (a, b) => {
+      assert.equal(overlap(a, b), subjects.some((name) => takes(a, name) && takes(b, name)), `${a} ${b}`);
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("lists of names survive encoding, and each part is within the size limit", () => {
   const names = fc.array(fc.string({ minLength: 1, maxLength: 30 }), { minLength: 1, maxLength: 50 });
-  fc.assert(fc.property(names, fc.integer({ min: 200, max: 400 }), (list, sizeMax) => {
-    const parts = encodeLists(list, sizeMax);
-    assert.ok(parts.every((part) => part.length <= sizeMax));
-    assert.deepEqual(parts.flatMap((part) => decodeList(part)!), list);
-  }));
+  fc.assert(
+    fc.property(names, fc.integer({ min: 200, max: 400 }), (list, sizeMax) => {
+      const parts = encodeLists(list, sizeMax);
+      assert.ok(parts.every((part) => part.length <= sizeMax));
+      assert.deepEqual(parts.flatMap((part) => decodeList(part)!), list);
+    }),
+    { seed: 1 },
+  );
 });

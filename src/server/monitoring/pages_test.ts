@@ -34,17 +34,20 @@ Deno.test("names are sorted by their bytes", () => {
 Deno.test("paging returns the requested range, and invalid values select the default", () => {
   const names = Array.from({ length: 30 }, (_, i) => `c${String(i).padStart(2, "0")}`);
   const number = fc.oneof(fc.integer({ min: -5, max: 40 }).map(String), fc.constantFrom("", "x", "1.5", "0x1", " 1"));
-  fc.assert(fc.property(number, number, (offset, limit) => {
-    const from = /^\d+$/.test(offset) ? Number(offset) : 0;
-    const most = /^\d+$/.test(limit) && limit !== "0" ? Number(limit) : 1024;
-    const query = `offset=${encodeURIComponent(offset)}&limit=${encodeURIComponent(limit)}`;
-    const found = page(`channelsz?${query}`, server(names));
-    const expected = names.slice(from, from + most);
-    assert.deepEqual(
-      [found.offset, found.limit, found.count, found.total, found.names ?? []],
-      [from, most, expected.length, 30, expected],
-    );
-  }));
+  fc.assert(
+    fc.property(number, number, (offset, limit) => {
+      const from = /^\d+$/.test(offset) ? Number(offset) : 0;
+      const most = /^\d+$/.test(limit) && limit !== "0" ? Number(limit) : 1024;
+      const query = `offset=${encodeURIComponent(offset)}&limit=${encodeURIComponent(limit)}`;
+      const found = page(`channelsz?${query}`, server(names));
+      const expected = names.slice(from, from + most);
+      assert.deepEqual(
+        [found.offset, found.limit, found.count, found.total, found.names ?? []],
+        [from, most, expected.length, 30, expected],
+      );
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("on an empty server, clients are an empty list and names are absent", () => {

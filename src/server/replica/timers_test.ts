@@ -119,6 +119,6 @@ Deno.test("timers behave like a plain list of deadlines under random changes", a
         assert.equal(timers.size, expected.size);
       }
     }),
-    { numRuns: 50 },
+    { numRuns: 50, seed: 1 },
   );
 });

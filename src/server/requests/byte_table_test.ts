@@ -45,14 +45,17 @@ Deno.test("clear removes all entries, including the cached last match", () => {
 
 Deno.test("it is a map of byte strings", () => {
   const key = fc.uint8Array({ maxLength: 3, max: 2 });
-  fc.assert(fc.property(fc.array(key, { maxLength: 60 }), (keys) => {
-    const table = new ByteTable<number>(1_000);
-    const model = new Map<string, number>();
-    keys.forEach((bytes, i) => {
-      assert.equal(table.get(bytes, 0, bytes.length), model.get(bytes.join()));
-      if (model.has(bytes.join())) return;
-      table.add(bytes, 0, bytes.length, i);
-      model.set(bytes.join(), i);
-    });
-  }));
+  fc.assert(
+    fc.property(fc.array(key, { maxLength: 60 }), (keys) => {
+      const table = new ByteTable<number>(1_000);
+      const model = new Map<string, number>();
+      keys.forEach((bytes, i) => {
+        assert.equal(table.get(bytes, 0, bytes.length), model.get(bytes.join()));
+        if (model.has(bytes.join())) return;
+        table.add(bytes, 0, bytes.length, i);
+        model.set(bytes.join(), i);
+      });
+    }),
+    { seed: 1 },
+  );
 });

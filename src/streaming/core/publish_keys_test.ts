@@ -12,17 +12,20 @@ function message(client: Uint8Array, guid: Uint8Array): PackedMessages {
 
 Deno.test("PublishKeys behaves like a set of client and guid strings", () => {
   const part = (minLength: number) => fc.uint8Array({ minLength, maxLength: 3, max: 3 });
-  fc.assert(fc.property(fc.array(fc.tuple(part(1), part(1), fc.boolean()), { maxLength: 300 }), (steps) => {
-    const keys = new PublishKeys();
-    const model = new Set<string>();
-    for (const [client, guid, adds] of steps) {
-      const text = `${client.join()} ${guid.join()}`;
-      assert.equal(keys.has(client, 0, client.length, guid, 0, guid.length), model.has(text));
-      if (!adds) continue;
-      keys.add(message(client, guid));
-      model.add(text);
-    }
-  }));
+  fc.assert(
+    fc.property(fc.array(fc.tuple(part(1), part(1), fc.boolean()), { maxLength: 300 }), (steps) => {
+      const keys = new PublishKeys();
+      const model = new Set<string>();
+      for (const [client, guid, adds] of steps) {
+        const text = `${client.join()} ${guid.join()}`;
+        assert.equal(keys.has(client, 0, client.length, guid, 0, guid.length), model.has(text));
+        if (!adds) continue;
+        keys.add(message(client, guid));
+        model.add(text);
+      }
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("publishes without a client have no key", () => {

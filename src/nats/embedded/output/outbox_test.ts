@@ -90,7 +90,7 @@ Deno.test("Outbox keeps every byte in order, whatever the sizes", async () => {
       while (connection.writing) await connection.finish();
       assert.ok(Buffer.from(connection.written).equals(Buffer.from(expected)));
     }),
-    { numRuns: rounds(30, 500) },
+    { numRuns: rounds(30, 500), seed: 1 },
   );
 });
 

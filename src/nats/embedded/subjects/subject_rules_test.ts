@@ -27,7 +27,7 @@ Deno.test("a pattern matches every subject of a pattern that it covers", () => {
     fc.property(pattern, pattern, literal, (wide, narrow, subject) => {
       if (covers(wide, narrow) && matches(narrow, subject)) assert.ok(matches(wide, subject));
     }),
-    { numRuns: 5_000 },
+    { numRuns: 5_000, seed: 1 },
   );
 });
 

@@ -122,7 +122,7 @@ Deno.test("SubjectTree and its cache find what a plain list finds, while interes
       tree.forEach(() => left++);
       assert.equal(left, 0);
     }),
-    { numRuns: 500 },
+    { numRuns: 500, seed: 1 },
   );
 });
 
