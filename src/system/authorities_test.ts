@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { authority, certificatePath, serverIdentity } from "../../tests/support/certificates.ts";
 import { TEST_TIMEOUT } from "../../tests/support/deadline.ts";
+import { testInOwnProcess } from "../../tests/support/own_process.ts";
 import { machineAuthorities } from "./authorities.ts";
 import { systemNetwork } from "./network.ts";
 
-Deno.test("a server with a certificate of an authority that the machine trusts is trusted", async () => {
-  const before = Deno.env.get("SSL_CERT_FILE");
+testInOwnProcess(import.meta.url, "a certificate of an authority that the machine trusts is trusted", async () => {
   Deno.env.set("SSL_CERT_FILE", certificatePath("authority.pem"));
   const network = systemNetwork();
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
@@ -21,7 +21,5 @@ Deno.test("a server with a certificate of an authority that the machine trusts i
     await server.close();
   } finally {
     listener.close();
-    if (before === undefined) Deno.env.delete("SSL_CERT_FILE");
-    else Deno.env.set("SSL_CERT_FILE", before);
   }
 });

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { testInOwnProcess } from "../../tests/support/own_process.ts";
 import { returnMemory, ReturnPlan } from "./idle_memory.ts";
 
 /** Returns the memory that the kernel cannot reclaim from this process, in MB. */
@@ -7,13 +8,13 @@ function privateMemory(): number {
   return [...text.matchAll(/^Private_\w+:\s+(\d+)/gm)].reduce((sum, [, size]) => sum + Number(size), 0) / 1024;
 }
 
-Deno.test("memory goes back to the system", { ignore: Deno.build.os !== "linux" }, async () => {
+testInOwnProcess(import.meta.url, "memory goes back to the system", async () => {
   const held = Array.from({ length: 800 }, () => new Uint8Array(256 * 1024).fill(1));
   const before = privateMemory();
   held.length = 0;
   await returnMemory();
   assert.ok(privateMemory() < before - 150, `${before} MB before, ${privateMemory()} MB after`);
-});
+}, { ignore: Deno.build.os !== "linux" });
 
 Deno.test("memory is returned when the server is idle and has grown, and periodically under load", () => {
   const plan = new ReturnPlan();

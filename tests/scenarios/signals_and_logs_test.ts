@@ -37,9 +37,14 @@ scenario("a low limit of open files causes a warning with the remedy", async (fi
 
 scenario("a log file is rotated under load without a lost line", async (fixture) => {
   const server = fixture.launch([...loopback, "-l", "f.log", "-log_size_limit", "3000", "-mc", "0", "-m", "-1"]);
-  const url = await eventually(() => {
-    const line = files(fixture, "f.log").map((name) => /client connections on (\S+)$/m.exec(read(fixture, name))?.[1]);
-    return line.find((address) => address !== undefined);
+  const addressIn = async (name: string) => {
+    // A rotation may rename the file after it was listed.
+    const text = await Deno.readTextFile(`${fixture.folder}/${name}`).catch(() => "");
+    return /client connections on (\S+)\n/.exec(text)?.[1];
+  };
+  const url = await eventually(async () => {
+    const addresses = await Promise.all(files(fixture, "f.log").map(addressIn));
+    return addresses.find((address) => address !== undefined);
   }, "the line with the address");
   const client = await fixture.client(`nats://${url}`, "me");
   const count = 300;
@@ -166,10 +171,8 @@ scenario("a second server that is started by mistake leaves the pid file alone",
 });
 
 scenario("pid and ports files obey the umask, and the ports file is removed on exit", async (fixture) => {
-  const umask = Deno.umask(0o027);
-  const { server, url } = await fixture.server(["-P", "f.pid", "-ports_file_dir", "."]).finally(() =>
-    Deno.umask(umask)
-  );
+  const command = ["/bin/sh", "-c", 'umask 027; exec "$0" "$@"', ...serverCommand()];
+  const { server, url } = await fixture.server(["-P", "f.pid", "-ports_file_dir", "."], { command });
   const ports = await eventually(() => files(fixture, "").find((name) => name.endsWith(".ports")), "the ports file");
   // The file is created before it is written.
   const text = await eventually(() => read(fixture, ports) || undefined, "the contents of the ports file");

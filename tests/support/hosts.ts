@@ -3,10 +3,9 @@
  * No packet leaves the network, and it disappears with the test's process.
  */
 import { type Scenario, scenario } from "./scenario.ts";
+import { singleTestArguments } from "./own_process.ts";
 
 const INSIDE = "TEST_NETWORK";
-
-const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
 
 /**
  * Resumes the disks that an interrupted test has stalled. A process that is blocked on one cannot be killed, even by
@@ -55,8 +54,7 @@ export function networkScenario(
     name,
     ignore: ignore || !possible,
     fn: async () => {
-      const filter = `/^${name.replace(/[.*+?^${}()|[\]\\/]/g, "\\$&")}$/`;
-      const again = ["test", "-A", "--no-check", "--config", `${root}deno.json`, "--filter", filter, file];
+      const again = singleTestArguments(file, name);
       const [program, ...args] = [...ISOLATED, "sh", "-c", PREPARED, "sh", Deno.execPath(), ...again];
       const child = new Deno.Command(program!, { args, env: { [INSIDE]: "1" }, stdin: "null" }).spawn();
       const { success } = await child.status;
