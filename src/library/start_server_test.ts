@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { builtIns, Registry, ServerFailed, startServer, type StorePlugin } from "../../mod.ts";
 import { eventually } from "../../tests/support/deadline.ts";
 import { ownMemory } from "../../tests/support/own_memory.ts";
+import { testInOwnProcess } from "../../tests/support/own_process.ts";
+import { freePorts, isFree } from "../../tests/support/ports.ts";
 import { RecordingLog } from "../../tests/support/recording_log.ts";
 import { rounds } from "../../tests/support/series.ts";
 import { StanClient } from "../../tests/support/stan_client.ts";
@@ -37,6 +39,17 @@ Deno.test("a server started twice on one folder keeps its messages", withClient,
   await Deno.remove(dir, { recursive: true });
 });
 
+Deno.test("every port is free as soon as a server has stopped", async () => {
+  const [port, http_port, route, leaf] = freePorts(4) as [number, number, number, number];
+  const config = await Deno.makeTempFile();
+  const text = `cluster { name: c, listen: "127.0.0.1:${route}" }\nleafnodes { listen: "127.0.0.1:${leaf}" }`;
+  await Deno.writeTextFile(config, text);
+  const server = await startServer({ ...here, port, http_port, config });
+  await server.stop();
+  assert.deepEqual([port, http_port, route, leaf].filter((each) => !isFree(each)), []);
+  await Deno.remove(config);
+});
+
 Deno.test("a server uses an external NATS server", withClient, async () => {
   await using nats = await startServer({ ...here, cluster_id: "nats-only" });
   await using server = await startServer({ cluster_id: "mine", nats_server: nats.url });
@@ -65,7 +78,7 @@ Deno.test("a custom store is selected by its name", withClient, async () => {
 const GROWTH_MAX = 5_000_000;
 
 // The test runner itself finds timers and sockets that are left open.
-Deno.test(`after ${rounds(20, 1_000)} starts and stops nothing is left`, async () => {
+testInOwnProcess(import.meta.url, `after ${rounds(20, 1_000)} starts and stops nothing is left`, async () => {
   const dir = await Deno.makeTempDir();
   const files = () => [...Deno.readDirSync("/proc/self/fd")].length;
   const servers: WeakRef<object>[] = [];

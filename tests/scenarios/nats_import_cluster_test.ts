@@ -1,9 +1,8 @@
 /** Three nats-servers become three nodes, with streams of one and of three replicas. */
 import assert from "node:assert/strict";
-import { eventually } from "../support/deadline.ts";
 import { api } from "../support/jetstream_dump.ts";
 import { assertServes, OldDirectory } from "../support/nats_import.ts";
-import { freePorts, isFree } from "../support/ports.ts";
+import { freePorts } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
 function oldCluster(fixture: Scenario) {
@@ -11,10 +10,8 @@ function oldCluster(fixture: Scenario) {
   const routes = JSON.stringify(ports.map((port) => `nats://127.0.0.1:${port}`));
   const directories = ports.map((_, server) => new OldDirectory(fixture, "2.14-cluster", server));
   // The messages of LOCAL1 are larger than a chunk of the transfer between nodes.
-  const start = async (server: number, args: readonly string[] = []) => {
-    // The runtime releases the port of a server that has just stopped in a later turn.
-    await eventually(() => isFree(ports[server]!) || undefined, "a free port");
-    return await directories[server]!.start(
+  const start = (server: number, args: readonly string[] = []) => {
+    return directories[server]!.start(
       args,
       `server_name: n${server}\ncluster { name: c, listen: "127.0.0.1:${ports[server]}", routes: ${routes} }`,
     );

@@ -53,6 +53,7 @@ export class LeafPort implements LeafAcceptor {
   readonly #refusals: LimitedLog;
   /** The connections that are not authenticated yet. */
   readonly #unauthenticated = new Set<Connection>();
+  readonly #accepting: Promise<void>;
   #options: LeafPortOptions;
   #authorization: Authenticator;
   #webSocketAuthorization: Authenticator;
@@ -66,7 +67,7 @@ export class LeafPort implements LeafAcceptor {
     this.#authorization = deps.authorizationOf(options, "LEAFNODE");
     this.#webSocketAuthorization = deps.authorizationOf(options, "LEAFNODE_WS");
     this.#refusals = new LimitedLog(host.log, host.clock, "refused connections");
-    void this.#accept();
+    this.#accepting = this.#accept();
   }
 
   get address(): Address {
@@ -107,11 +108,13 @@ export class LeafPort implements LeafAcceptor {
     this.#deps.listener.close();
   }
 
-  close(): void {
+  /** Resolves when the port is free. */
+  close(): Promise<void> {
     this.#isClosed = true;
     this.#refusals.close();
     this.stop();
     for (const connection of this.#unauthenticated) void connection.close();
+    return this.#accepting;
   }
 
   admission(leaf: AcceptedLeaf, request: LeafConnect): Awaitable<Admission | undefined> {

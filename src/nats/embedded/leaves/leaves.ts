@@ -146,10 +146,10 @@ export class Leaves implements LeafTable, LeafRegistry {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#endWatch();
-    this.#port?.close();
+    const accepting = this.#port?.close();
     const leaves = [...this.#leaves];
     for (const leaf of leaves) leaf.close("Server Shutdown", true);
-    await Promise.all([...this.#hubs.map((hub) => hub.stop()), ...leaves.map(({ ended }) => ended)]);
+    await Promise.all([accepting, ...this.#hubs.map((hub) => hub.stop()), ...leaves.map(({ ended }) => ended)]);
   }
 
   markOf(account: Account): string {

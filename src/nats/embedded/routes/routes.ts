@@ -86,6 +86,7 @@ export class Routes implements RouteMesh, RouteTable {
   readonly #host: RouteHost;
   readonly #passwords: PasswordHasher | undefined;
   readonly #listener: Listener;
+  readonly #accepting: Promise<void>;
   readonly #dialer: RouteDialer;
   readonly #renewals: RouteRenewals;
   readonly #refusals: LimitedLog;
@@ -120,7 +121,7 @@ export class Routes implements RouteMesh, RouteTable {
       secured: (connection, url) => this.#secured(connection, url),
       request: (route, received) => this.#connectLine(route, received),
     }, options.tls !== undefined);
-    void this.#accept();
+    this.#accepting = this.#accept();
     this.#endWatch = watchWrites(host, () => this.#sessions);
   }
 
@@ -173,7 +174,7 @@ export class Routes implements RouteMesh, RouteTable {
     }
   }
 
-  /** Pending output is flushed for a second at most. Idempotent. */
+  /** Pending output is flushed for a second at most. Resolves when the port is free. Idempotent. */
   async close(): Promise<void> {
     if (this.#closing) return;
     this.#closing = true;
@@ -184,7 +185,7 @@ export class Routes implements RouteMesh, RouteTable {
     this.#refusals.close();
     const sessions = [...this.#sessions];
     for (const session of sessions) session.close("Server Shutdown", true);
-    await Promise.all(sessions.map((session) => session.ended));
+    await Promise.all([this.#accepting, ...sessions.map((session) => session.ended)]);
   }
 
   admits(session: Route, connect: PeerConnect): Awaitable<boolean> {
