@@ -66,12 +66,12 @@ scenario("64 MB are enough for the compiled binary, whatever publishers send at 
 scenario("three nodes of the compiled binary survive the loss of their leader", async (fixture) => {
   const cluster = await Cluster.ofThree(fixture, "embedded", { command: [built], clearEnv: true });
   const client = await fixture.client(cluster.url, "me", { ackTimeout: 2_000 });
-  await client.publishMany("foo", 20);
+  await (await fixture.client(cluster.url, "first")).publishMany("foo", 20);
   await (await cluster.leader()).process.kill();
   await cluster.leader();
   await eventually(() => client.publish("foo", "21").catch(() => undefined), "a publish after the kill");
   const reader = await fixture.client(cluster.url, "reader");
-  const messages = await (await reader.subscribe("foo", { start: "first" })).take(21);
+  const messages = await (await reader.subscribe("foo", { start: "first" })).takeDistinct(21);
   assert.deepEqual(messages.map(({ text }) => text), Array.from({ length: 21 }, (_, i) => String(i + 1)));
 }, { ignore });
 

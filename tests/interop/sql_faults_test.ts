@@ -5,6 +5,7 @@ import type { DatabaseKind, DatabaseServer } from "../support/database_servers.t
 import { eventually } from "../support/deadline.ts";
 import { freePort } from "../support/ports.ts";
 import type { Scenario } from "../support/scenario.ts";
+import { connect } from "../support/sql_place.ts";
 import { sqlScenarios } from "../support/sql_scenario.ts";
 import type { StanClient } from "../support/stan_client.ts";
 
@@ -63,8 +64,9 @@ interface Ways {
   readonly fill: string;
   readonly empty: string;
   readonly full: RegExp;
-  /** Locks the messages table for some seconds. */
-  readonly occupy: string;
+  /** Statements that lock the messages table, and the one that unlocks it. */
+  readonly lock: readonly string[];
+  readonly unlock: string;
 }
 
 const ways: Readonly<Record<DatabaseKind, Ways>> = {
@@ -76,7 +78,8 @@ const ways: Readonly<Record<DatabaseKind, Ways>> = {
       "create trigger no_room before insert on Messages for each row execute function no_room()",
     empty: "drop trigger no_room on Messages",
     full: /^sql: pq: could not extend file: No space left on device$/,
-    occupy: "begin; lock table Messages; select pg_sleep(11); commit",
+    lock: ["begin", "lock table Messages"],
+    unlock: "commit",
   },
   mysql: {
     guest: (database) =>
@@ -87,7 +90,8 @@ const ways: Readonly<Record<DatabaseKind, Ways>> = {
       "signal sqlstate 'HY000' set mysql_errno = 1114, message_text = 'The table is full'",
     empty: "drop trigger no_room",
     full: /^sql: Error 1114 \(HY000\): The table is full$/,
-    occupy: "lock tables Messages write; select sleep(11); unlock tables",
+    lock: ["lock tables Messages write"],
+    unlock: "unlock tables",
   },
 };
 
@@ -222,14 +226,16 @@ for (const kind of kinds) {
     await client.publish("x".repeat(1024), "hello");
   });
 
-  sql("a database that takes too long is not waited for", async (fixture, args, at) => {
+  sql("a database that takes too long is not waited for", async (fixture, args) => {
     const { url } = await fixture.server(args);
     const publishing = new Publishing(await fixture.client(url, "me"));
     await publishing.once();
-    const occupied = at.run(databaseOf(args.at(-1)!), `${way.occupy};`);
+    const session = await connect(kind, args.at(-1)!, 1);
+    fixture.finally(() => session.close());
+    for (const text of way.lock) await session.query({ text });
     assert.match(await publishing.untilRefused(), /^sql: cannot reach the database at .*: no answer in time$/);
+    await session.query({ text: way.unlock });
     await publishing.untilTaken();
-    await occupied;
     // A write that timed out may have completed later, but must not appear among the messages.
     await publishing.check();
   });

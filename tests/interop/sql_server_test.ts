@@ -12,7 +12,7 @@ import type { Scenario } from "../support/scenario.ts";
 import { serverCommand, type ServerProcess } from "../support/server_process.ts";
 import { makeTables } from "../support/sql_place.ts";
 import { sqlScenarios } from "../support/sql_scenario.ts";
-import type { StanClient } from "../support/stan_client.ts";
+import type { Received, StanClient } from "../support/stan_client.ts";
 
 const reference = findGoStreamingServer();
 const kinds: readonly DatabaseKind[] = ["postgres", "mysql"];
@@ -217,6 +217,8 @@ for (const kind of kinds) {
     const leader = await Promise.any(nodes.map((node) => node.leads()));
     const client = await fixture.client(cluster.url, "me");
     await client.publishMany("foo", 50);
+    // The third node may still be starting, and the next leader needs its vote.
+    await cluster.haveAll(50);
     await leader.kill();
     await client.publishMany("foo", 50, 51);
     cluster.start(names[nodes.indexOf(leader)]!);
@@ -340,7 +342,10 @@ async function nodesOf(fixture: Scenario, args: readonly string[], at: DatabaseS
     /** Waits until each database has `count` messages. */
     async haveAll(count: number): Promise<void> {
       await eventually(async () => {
-        const databases = names.map((name) => at.run(`${prefix}_${name}`, "select count(*) from Messages;"));
+        // A node that is still starting has not created its tables.
+        const databases = names.map((name) =>
+          at.run(`${prefix}_${name}`, "select count(*) from Messages;").catch(() => "")
+        );
         return (await Promise.all(databases)).every((text) => text.trim() === String(count)) ? true : undefined;
       }, `${count} messages in all databases`);
     },
@@ -351,9 +356,11 @@ async function nodesOf(fixture: Scenario, args: readonly string[], at: DatabaseS
 async function readAll(client: StanClient, channel: string, wanted: ReadonlySet<string>) {
   const subscription = await client.subscribe(channel, { start: "first" });
   const missing = new Set(wanted);
-  const all = [];
+  const all: Received[] = [];
   while (missing.size > 0) {
     const message = await subscription.next();
+    // A leader change may redeliver any message.
+    if (message.redelivered && message.sequence <= (all.at(-1)?.sequence ?? 0)) continue;
     all.push(message);
     missing.delete(message.text);
   }

@@ -5,7 +5,7 @@ import { Kvm } from "@nats-io/kv";
 import { Objm } from "@nats-io/obj";
 import { connect, nanos, type NatsConnection } from "@nats-io/transport-node";
 import { BrowserPage, hasBrowser } from "../support/browser.ts";
-import { eventually } from "../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../support/deadline.ts";
 import { scenario } from "../support/scenario.ts";
 
 const MARKUP = `<img src=x onerror=alert(1)>`;
@@ -18,8 +18,8 @@ const SCREENSHOTS = Deno.env.get("STATUS_PAGE_SCREENSHOTS");
 const keyOf = (i: number) => `user.${String(i).padStart(6, "0")}`;
 
 async function populate(nats: NatsConnection): Promise<void> {
-  const manager = await jetstreamManager(nats);
-  const client = jetstream(nats);
+  const manager = await jetstreamManager(nats, { timeout: TEST_TIMEOUT });
+  const client = jetstream(nats, { timeout: TEST_TIMEOUT });
   await manager.streams.add({ name: "ORDERS", subjects: ["orders.>"], max_bytes: 2 ** 30, max_age: nanos(86_400_000) });
   await manager.streams.add({ name: "ORDERS_BACKUP", mirror: { name: "ORDERS" } });
   await manager.streams.add({ name: MARKUP_NAME, subjects: [`<b.${"long".repeat(40)}.*`], description: MARKUP });
@@ -32,7 +32,7 @@ async function populate(nats: NatsConnection): Promise<void> {
   await manager.consumers.add("ORDERS", config);
   await (await client.consumers.get("ORDERS", "billing")).next();
 
-  const bucket = await new Kvm(nats).create("users", { history: 5 });
+  const bucket = await new Kvm(client).create("users", { history: 5, timeout: TEST_TIMEOUT });
   for (let i = 0; i < KEYS; i++) {
     if (i % 2_000 === 1_999) await bucket.put(keyOf(i), `value ${i}`);
     else nats.publish(`$KV.users.${keyOf(i)}`, `value ${i}`);

@@ -21,11 +21,14 @@ function start(operator: Operator, dir: string, peer?: NatsServer): Promise<Nats
   });
 }
 
-/** Sends a request in the system account and returns the reply. */
+let requests = 0;
+
+/** Sends a request in the system account and returns the first reply. Every server of a cluster replies. */
 async function ask(system: RawNatsClient, subject: string, text: string): Promise<string> {
-  await system.ask("SUB in 9\r\n");
-  await system.send(`PUB ${subject} in ${text.length}\r\n${text}\r\n`);
-  return await system.until((received) => received.includes("MSG in 9")).then(() => system.ask("UNSUB 9\r\n"));
+  const inbox = `in.${++requests}`;
+  await system.ask(`SUB ${inbox} 9\r\n`);
+  await system.send(`PUB ${subject} ${inbox} ${text.length}\r\n${text}\r\n`);
+  return await system.until((received) => received.includes(`MSG ${inbox} 9`)).then(() => system.ask("UNSUB 9\r\n"));
 }
 
 Deno.test("accounts are pushed, found by other servers, kept across a restart, updated and removed", async () => {

@@ -51,9 +51,9 @@ scenario("admin commands run exactly once when the leader is killed meanwhile", 
   await publish(client, "orders", 1, 20);
   await publish(client, "old", 1, 3);
   const subscription = await client.subscribe("orders", { start: "first" });
-  await subscription.take(20);
+  await subscription.takeDistinct(20);
   const away = await fixture.client(cluster.url, "away");
-  await (await away.subscribe("orders", { start: "first", durable: "d" })).take(20);
+  await (await away.subscribe("orders", { start: "first", durable: "d" })).takeDistinct(20);
   await away.close();
 
   const before = (await run("cluster", "info", "--json")).json;
@@ -103,7 +103,7 @@ scenario("every admin command gets a reply even if the leader is killed as it is
   await publish(me, "old", 1, 3);
   for (const durable of ["kept", "gone"]) {
     const away = await fixture.client(cluster.url, "away");
-    await (await away.subscribe("orders", { start: "first", durable })).take(10);
+    await (await away.subscribe("orders", { start: "first", durable })).takeDistinct(10);
     await away.close();
   }
   const file = `${fixture.folder}/backup`;

@@ -77,7 +77,7 @@ scenario("backup and restore survive the kill of leaders", async (fixture) => {
   const client = await fixture.client(cluster.url, "me");
   const large = "x".repeat(100_000);
   await Promise.all(Array.from({ length: 60 }, (_, i) => client.publish("orders", `${i + 1} ${large}`)));
-  await (await client.subscribe("orders", { start: { sequence: 41 }, durable: "d" })).take(20);
+  await (await client.subscribe("orders", { start: { sequence: 41 }, durable: "d" })).takeDistinct(20);
   for (const node of cluster.nodes.values()) {
     const page = () =>
       node.fetch<{ subscriptions?: { last_sent: number }[] }>("/streaming/channelsz?channel=orders&subs=1");
@@ -97,7 +97,7 @@ scenario("backup and restore survive the kill of leaders", async (fixture) => {
   cluster.start(second.id);
   const reader = await fixture.client(cluster.url, "reader");
   const read = async (channel: string) =>
-    (await (await reader.subscribe(channel, { start: "first" })).take(60)).map(({ text }) => text);
+    (await (await reader.subscribe(channel, { start: "first" })).takeDistinct(60)).map(({ text }) => text);
   assert.deepEqual(await read("orders.copy"), await read("orders"));
   const subscriptions = (await run("sub", "ls", "orders.copy", "--json")).json;
   const durable = subscriptions.find((each: Record<string, unknown>) => each["durable_name"] === "d");
@@ -180,8 +180,9 @@ scenario("data that NATS cannot carry is reported, with the remedy", async (fixt
   });
   const messages = await subscription.take(1_200);
   for (const message of messages) if (message.sequence % 2 === 0) message.ack();
+  let attempts = 0;
   const { code, errors } = await eventually(async () => {
-    const done = await order(["backup", `${fixture.folder}/backup`, "-nats_server", url]);
+    const done = await order(["backup", `${fixture.folder}/backup${++attempts}`, "-nats_server", url]);
     // Acks are in flight until then.
     return done.code === 0 ? undefined : done;
   }, "a durable with many gaps");

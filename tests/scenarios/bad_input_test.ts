@@ -1,5 +1,6 @@
 /** Operator mistakes: each must give a clear error and the right exit code, and write nothing. */
 import assert from "node:assert/strict";
+import { freePort } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { isOwnServer } from "../support/server_process.ts";
 
@@ -112,9 +113,7 @@ scenario("a configuration file that is missing or broken is named with the place
 });
 
 scenario("an unreachable NATS server is reported at start-up", async (fixture) => {
-  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  const { port } = listener.addr;
-  listener.close();
+  const port = freePort();
   const { code, errors } = await run(fixture, "-ns", `nats://127.0.0.1:${port}`);
   assert.match(errors, /\[FTL\] STREAM: Failed to start: .*no servers available for connection/m);
   assert.equal(code, 1);

@@ -137,7 +137,7 @@ scenario("acks remove a work queue's messages, and the others survive a kill", a
   await fixture.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...ARGS]).ready();
   await eventually(() => manager.streams.info("jobs").catch(() => undefined), "the stream");
   assert.deepEqual(await contents(), [2, 2, [3, 4, 5]]);
-  const left = await takeAll(await consumer.fetch({ max_messages: 2, expires: 5_000 }));
+  const left = await takeAll(await consumer.fetch({ max_messages: 2, expires: 60_000 }));
   assert.deepEqual(left.map(({ seq }) => seq).sort(), [2, 6]);
 });
 
@@ -177,12 +177,15 @@ scenario("a paused consumer gets nothing until the pause ends", async (fixture) 
   await manager.consumers.add("jobs", { durable_name: "w", ack_policy: AckPolicy.Explicit });
   const js = jetstream(nc);
   await js.publish("jobs.a", "1");
-  const { paused } = await manager.consumers.pause("jobs", "w", new Date(Date.now() + 1_500));
+  const { paused } = await manager.consumers.pause("jobs", "w", new Date(Date.now() + 3_600_000));
   assert.ok(paused && (await manager.consumers.info("jobs", "w")).paused);
   const consumer = await js.consumers.get("jobs", "w");
-  const began = Date.now();
-  assert.equal((await consumer.next({ expires: 10_000 }))?.seq, 1);
-  assert.ok(Date.now() - began > 1_000, `it came after ${Date.now() - began} ms`);
+  const next = consumer.next({ expires: 60_000 });
+  const end = Date.now() + 500;
+  await manager.consumers.pause("jobs", "w", new Date(end));
+  assert.equal((await next)?.seq, 1);
+  // The two processes' clocks may differ by a few milliseconds.
+  assert.ok(Date.now() > end - 20, `it came ${end - Date.now()} ms early`);
   assert.equal((await manager.consumers.resume("jobs", "w")).paused, false);
   assert.equal((await manager.consumers.info("jobs", "w")).paused, undefined);
 });

@@ -1,6 +1,6 @@
 /** Three nodes by the documented command lines, against one NATS server. */
 import assert from "node:assert/strict";
-import { carriers, Cluster } from "../support/cluster.ts";
+import { carriers, Cluster, type ClusterNode, type NodePage } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import type { StanClient } from "../support/stan_client.ts";
@@ -76,7 +76,8 @@ scenario("a node without a name joins, is given one, and keeps it", async (fixtu
     assert.equal(page.role, "Follower");
     assert.match(page.node_id, /^[A-Za-z0-9]{22}$/);
   }
-  const { node_id } = (await cluster.nodes.get("d")!.page())!;
+  const idOf = async (node: ClusterNode) => (await node.read<NodePage>("/streaming/serverz")).node_id;
+  const id = await idOf(cluster.nodes.get("d")!);
   await cluster.nodes.get("d")!.process.kill();
   await client.publish("foo", "11");
   cluster.start("d");
@@ -84,8 +85,8 @@ scenario("a node without a name joins, is given one, and keeps it", async (fixtu
     const page = await cluster.nodes.get("d")!.page();
     return page?.total_msgs === 11 ? page : undefined;
   }, "the messages on d after its restart");
-  assert.equal(again.node_id, node_id);
-  const ids = await Promise.all([...cluster.nodes.values()].map(async (node) => (await node.page())!.node_id));
+  assert.equal(again.node_id, id);
+  const ids = await Promise.all([...cluster.nodes.values()].map(idOf));
   assert.equal(new Set(ids).size, 4);
 });
 

@@ -44,7 +44,7 @@ scenario("nodes with flipped bits or a lost file fetch the messages from each ot
   for (const id of ["a", "b", "c"]) cluster.start(id);
   await cluster.leader();
   const again = await fixture.client(cluster.url, "me");
-  const received = await (await again.subscribe("foo", { start: "first" })).take(12);
+  const received = await (await again.subscribe("foo", { start: "first" })).takeDistinct(12);
   assert.deepEqual(
     received.map(({ sequence, text }) => `${sequence} ${text}`),
     SEQUENCES.map((sequence) => `${sequence} message ${sequence};`),

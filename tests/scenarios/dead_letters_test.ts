@@ -1,20 +1,23 @@
 /** Poison messages and dead letters, with unmodified clients. */
 import assert from "node:assert/strict";
 import { Cluster } from "../support/cluster.ts";
-import { buryAll, killWhileBurying, LIMITS, readLetters as read } from "../support/dead_letters.ts";
+import { buryAll, killWhileBurying, LIMITS, readLetters as read, untilBurying } from "../support/dead_letters.ts";
 import { eventually } from "../support/deadline.ts";
 import { adminClientOf, order } from "../support/admin_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
 scenario("a message that a durable never acknowledges goes to the dead-letter channel unchanged", async (fixture) => {
-  const { server, url } = await fixture.server(["-store", "file", "-dir", "store", ...LIMITS]);
+  // The last delay leaves a busy machine time to acknowledge the good messages.
+  const args = ["-store", "file", "-dir", "store", ...LIMITS, "-backoff", "200ms,4s"];
+  const { server, url } = await fixture.server(args);
   const client = await fixture.client(url, "me");
-  const durable = await client.subscribe("orders", { durable: "bills", start: "first", manualAcks: true });
   for (const text of ["good", "poison", "good too"]) await client.publish("orders", text);
   const letters = await (await fixture.client(url, "undertaker")).subscribe("dead", { start: "first" });
-  for (let i = 0; i < 4; i++) {
+  const durable = await client.subscribe("orders", { durable: "bills", start: "first", manualAcks: true });
+  for (let deliveries = 0; deliveries < 2;) {
     const message = await durable.next();
-    if (message.text !== "poison") message.ack();
+    if (message.text === "poison") deliveries++;
+    else message.ack();
   }
   assert.equal((await letters.next()).text, "poison");
   const [letter] = await read(url, "dead", 1);
@@ -23,7 +26,7 @@ scenario("a message that a durable never acknowledges goes to the dead-letter ch
     ...{ client_id: "me", durable_name: "bills" },
   });
   await server.kill();
-  const again = await fixture.server(["-store", "file", "-dir", "store", ...LIMITS]);
+  const again = await fixture.server(args);
   const late = await fixture.client(again.url, "late");
   const rest = await late.subscribe("dead", { start: "first" });
   await late.publish("dead", "the end");
@@ -49,7 +52,7 @@ scenario("a leader change neither loses nor duplicates a dead letter", async (fi
   await buryAll(fixture, () => cluster.url, async () => {
     for (let kills = 0; kills < 3; kills++) {
       const leader = await cluster.leader();
-      await leader.process.line(/Dead letters in channel "dead" now/);
+      await untilBurying(leader.process, cluster.url);
       await leader.process.kill();
       await cluster.leader();
       cluster.start(leader.id);

@@ -167,6 +167,13 @@ networkScenario(
     };
     const servers = names.map(start);
     await Promise.race(servers.map((server) => server.leads()));
+    // Two nodes can elect a leader while the third is still starting.
+    for (const name of names) {
+      const knowsLeader = () =>
+        fetch(`http://${hosts.address(name)}:8222/streaming/clusterz`).then((response) => response.json())
+          .then(({ leader }) => leader || undefined, () => undefined);
+      await eventually(knowsLeader, `a leader on ${name}`);
+    }
     const first = await fixture.client(`nats://${hosts.address("a")}:4222`, "first");
     await first.publish("foo", "kept");
     for (const name of names) {
@@ -220,6 +227,12 @@ scenario("dashboard and alert rules use only metrics and labels that a cluster e
   // The nodes use an external NATS server, so the embedded server's metrics come from a separate server.
   const [port] = freePorts(1);
   await fixture.server(["-cid", "alone", "-m", String(port)]);
+  for (const node of cluster.nodes.values()) {
+    await eventually(async () => {
+      const { leader, alarms } = await node.read<{ leader: string; alarms: string[] }>("/streaming/clusterz");
+      return leader !== "" && alarms.length === 0 || undefined;
+    }, `a healthy node ${node.id}`);
+  }
   const urls = [...[...cluster.nodes.values()].map(({ monitorUrl }) => monitorUrl), `http://127.0.0.1:${port}`];
   const texts = await Promise.all(urls.map(async (url) => (await fetch(`${url}/metrics`)).text()));
   const known = labelsByName(texts);

@@ -8,7 +8,8 @@ const COUNT = 300;
 scenario(
   "a killed node that is started alone has every acknowledged message, and none is lost on the way back",
   async (fixture) => {
-    const cluster = await Cluster.ofThree(fixture, "embedded");
+    // Only the last leader is sure to have every message.
+    const cluster = await Cluster.ofThree(fixture, "embedded", {}, ...Cluster.steady(fixture));
     const client = await fixture.client(cluster.url, "me");
     const durable = await client.subscribe("foo", { durable: "d", start: "first", manualAcks: true });
     await client.publish("foo", "1");
@@ -69,6 +70,6 @@ scenario("a node that was started standalone by mistake, and stored nothing, rej
   const back = cluster.start(id);
   await back.process.line(/cluster members: a, b, c$/);
   await client.publish("foo", "21");
-  const messages = await (await client.subscribe("foo", { start: "first" })).take(21);
+  const messages = await (await client.subscribe("foo", { start: "first" })).takeDistinct(21);
   assert.deepEqual(messages.map(({ text }) => text), Array.from({ length: 21 }, (_, i) => String(i + 1)));
 });

@@ -84,7 +84,7 @@ Deno.test({ name: "a token, in options and in the URL", ignore }, async () => {
 
 Deno.test({ name: "nkeys: the seed's file with and without its frame", ignore }, async () => {
   const { seed, publicKey } = makeUserKey();
-  await withServer(`authorization { users: [{ nkey: ${publicKey} }] }`, async (server) => {
+  await withServer(`authorization { users: [{ nkey: ${publicKey} }], timeout: 60 }`, async (server) => {
     await works(at(server, { nkeySeed: `${seed}\n` }));
     await works(at(server, { nkeySeed: `-----BEGIN USER NKEY SEED-----\n${seed}\n------END USER NKEY SEED------\n` }));
     await refused(at(server, { nkeySeed: makeUserKey().seed }), "nats: Authorization Violation", "AUTHORIZATION");
@@ -105,7 +105,8 @@ Deno.test({ name: "a credentials file, in operator mode", ignore }, async () => 
   });
 });
 
-const serverTls = `cert_file: "${certificatePath("server.pem")}", key_file: "${certificatePath("server.key")}"`;
+const serverTls = `cert_file: "${certificatePath("server.pem")}", key_file: "${certificatePath("server.key")}"
+  timeout: 60`;
 
 Deno.test({ name: "TLS: demanded by us, or by the server alone; certificates are checked", ignore }, async () => {
   await withServer(`tls { ${serverTls} }`, async (server) => {
@@ -249,7 +250,8 @@ Deno.test({
     addresses.set(`${name}.test`, address);
     const config = `client_advertise: "${name}.test:${port}"
       authorization { users: [{ user: me, password: "pw" }] }
-      tls { cert_file: "${certificatePath(`host_${name}.pem`)}", key_file: "${certificatePath(`host_${name}.key`)}" }
+      tls { cert_file: "${certificatePath(`host_${name}.pem`)}", key_file: "${certificatePath(`host_${name}.key`)}"
+        timeout: 60 }
       cluster {
         name: hosts, listen: "127.0.0.1:${routes[name]}"
         routes: ["nats://127.0.0.1:${routes[name === "a" ? "b" : "a"]}"]

@@ -27,10 +27,13 @@ function launch(fixture: Scenario, name: string, streaming: string): ServerProce
 
 scenario("the server logs in with a user, a token, an nkey or credentials", async (fixture) => {
   const { seed, publicKey } = makeUserKey();
-  const users = await nats(fixture, `authorization { users: [{ user: me, password: pw }, { nkey: ${publicKey} }] }`);
-  const token = await nats(fixture, `authorization { token: s3cr3t }`);
+  const users = await nats(
+    fixture,
+    `authorization { users: [{ user: me, password: pw }, { nkey: ${publicKey} }], timeout: 60 }`,
+  );
+  const token = await nats(fixture, `authorization { token: s3cr3t, timeout: 60 }`);
   const { config, credentials } = makeCredentials();
-  const operator = await nats(fixture, config);
+  const operator = await nats(fixture, `${config}\nauthorization { timeout: 60 }`);
   Deno.writeTextFileSync(`${fixture.folder}/user.seed`, `${seed}\n`);
   Deno.writeTextFileSync(`${fixture.folder}/user.creds`, credentials);
   const to = (port: number) => `nats_server_url: "nats://127.0.0.1:${port}"\n`;
@@ -54,7 +57,7 @@ scenario("mutual TLS; without the CA, start-up fails with the reason", async (fi
   const [cert, key, ca] = ["server.pem", "server.key", "authority.pem"].map(certificatePath);
   const server = await nats(
     fixture,
-    `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", verify: true }`,
+    `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", verify: true, timeout: 60 }`,
   );
   const url = `nats_server_url: "nats://127.0.0.1:${server.port}"\n`;
   const [clientCert, clientKey] = [certificatePath("client.pem"), certificatePath("client.key")];

@@ -25,7 +25,7 @@ function member(fixture: Scenario, url: string, { dir = "store", group = "ft", c
 async function state({ process, monitor }: Member): Promise<string | undefined> {
   if (!process.running) return undefined;
   try {
-    const response = await fetch(`${monitor}/streaming/serverz`, { signal: AbortSignal.timeout(2_000) });
+    const response = await fetch(`${monitor}/streaming/serverz`);
     return (await response.json()).state;
   } catch {
     return undefined;

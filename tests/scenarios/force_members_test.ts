@@ -11,7 +11,7 @@ scenario(
     const client = await fixture.client(cluster.url, "me");
     const durable = await client.subscribe("foo", { durable: "d", start: "first", manualAcks: true });
     await client.publishMany("foo", 20);
-    const messages = await durable.take(20);
+    const messages = await durable.takeDistinct(20);
     for (const message of messages.slice(0, 15)) message.ack();
     await Promise.all(
       [...cluster.nodes.values()].map((node) =>

@@ -23,7 +23,7 @@ scenario(
     for (let i = 1; i <= 3; i++) await js.publish("one", String(i));
     for (const name of ["many", "one"]) {
       const [first] = await takeAll(
-        await (await js.consumers.get(name, "w")).fetch({ max_messages: 2, expires: 1_000 }),
+        await (await js.consumers.get(name, "w")).fetch({ max_messages: 2, expires: 60_000 }),
       );
       await first!.ackAck();
     }

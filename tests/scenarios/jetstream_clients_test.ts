@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { AckPolicy, jetstream, type JetStreamClient, jetstreamManager } from "@nats-io/jetstream";
 import type { JetStreamManager } from "@nats-io/jetstream";
 import { connect, headers, type NatsConnection } from "@nats-io/transport-node";
-import { eventually } from "../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../support/deadline.ts";
 import { killAndLook, takeAll } from "../support/jetstream_restart.ts";
 import { scenario, sharedServer } from "../support/scenario.ts";
 import { StanClient } from "../support/stan_client.ts";
@@ -128,7 +128,13 @@ test("workers of both kinds share a durable queue group", async ({ js, manager, 
 test("a JetStream client takes turns with the client of a durable", async ({ js, manager, stan }) => {
   const old = await stan("office");
   const publisher = await stan("letters-publisher");
-  const options = { durable: "inbox", manualAcks: true, start: "first", maxInFlight: 5, ackWaitMillis: 1_000 } as const;
+  const options = {
+    durable: "inbox",
+    manualAcks: true,
+    start: "first",
+    maxInFlight: 5,
+    ackWaitMillis: 600_000,
+  } as const;
   const subscription = await old.subscribe("letters", options);
   await publisher.publishMany("letters", 10);
   const mine = await subscription.take(5);
@@ -139,6 +145,8 @@ test("a JetStream client takes turns with the client of a durable", async ({ js,
   assert.deepEqual(theirs.map(({ seq }) => seq), [6, 7, 8, 9, 10]);
   for (const message of mine) message.ack();
   for (const message of theirs.slice(0, -1)) assert.ok(await message.ackAck());
+  await eventually(async () => (await consumer.info()).num_ack_pending === 1 || undefined, "nine acks");
+  await manager.consumers.update("letters", "office_inbox", { ack_wait: 1_000_000_000 });
   const left = await subscription.next();
   assert.deepEqual([left.sequence, left.redelivered], [10, true]);
   left.ack();
@@ -180,10 +188,11 @@ test("a pinned client gets all messages until another is pinned, and is notified
   await hears(3);
   assert.deepEqual(heard, ["1", "2", "3"]);
   const first = id;
-  const info = (await nc.request("$JS.API.CONSUMER.INFO.one.c")).json<{ priority_groups: Record<string, string>[] }>();
+  const reply = await nc.request("$JS.API.CONSUMER.INFO.one.c", "", { timeout: TEST_TIMEOUT });
+  const info = reply.json<{ priority_groups: Record<string, string>[] }>();
   assert.deepEqual(info.priority_groups.map((each) => [each["group"], each["pinned_client_id"]]), [["g", first]]);
   await pull("a", { id });
-  await nc.request("$JS.API.CONSUMER.UNPIN.one.c", JSON.stringify({ group: "g" }));
+  await nc.request("$JS.API.CONSUMER.UNPIN.one.c", JSON.stringify({ group: "g" }), { timeout: TEST_TIMEOUT });
   await js.publish("one", "4");
   await hears(5);
   assert.deepEqual([heard.slice(3), id !== first], [["423 Nats-Wrong-Pin-Id", "4"], true]);

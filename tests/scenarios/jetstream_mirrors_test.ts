@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
-import { eventually } from "../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../support/deadline.ts";
 import { takeAll } from "../support/jetstream_restart.ts";
 import { scenario } from "../support/scenario.ts";
 
@@ -76,7 +76,8 @@ scenario("a promoted mirror continues the sequences of its interest stream and r
   for (const text of ["one", "two"]) await jetstream(nc).publish("old.a", text);
   await until("new", "messages", 2);
   const promoted = JSON.stringify({ ...config, mirror: undefined, subjects: ["new.*"] });
-  assert.equal((await nc.request("$JS.API.STREAM.UPDATE.new", promoted)).json<{ error?: object }>().error, undefined);
+  const reply = await nc.request("$JS.API.STREAM.UPDATE.new", promoted, { timeout: TEST_TIMEOUT });
+  assert.equal(reply.json<{ error?: object }>().error, undefined);
   await until("old", "consumer_count", 0);
   assert.equal((await jetstream(nc).publish("new.a", "three")).seq, 12);
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { AckPolicy, jetstream, jetstreamManager, RetentionPolicy } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
+import { TEST_TIMEOUT } from "../support/deadline.ts";
 import { scenario } from "../support/scenario.ts";
 
 scenario("/jsz reports streams and consumers in the requested detail", async (fixture) => {
@@ -100,8 +101,12 @@ scenario("operators see when a consumer last got a message, and when one was las
   await manager.streams.add({ name: "orders" });
   await manager.consumers.add("orders", { durable_name: "w", ack_policy: AckPolicy.Explicit });
   const times = async () => {
-    const { delivered, ack_floor: floor, ts } = (await nc.request("$JS.API.CONSUMER.INFO.orders.w")).json<Told>();
-    return [delivered, floor].map(({ last_active: at }) => at === undefined ? "never" : at <= ts ? "before" : "later");
+    const reply = await nc.request("$JS.API.CONSUMER.INFO.orders.w", "", { timeout: TEST_TIMEOUT });
+    const { delivered, ack_floor: floor, ts } = reply.json<Told>();
+    // Compared as dates, because the texts omit trailing zeros.
+    return [delivered, floor].map(({ last_active: at }) =>
+      at === undefined ? "never" : Date.parse(at) <= Date.parse(ts) ? "before" : "later"
+    );
   };
   assert.deepEqual(await times(), ["never", "never"]);
   await jetstream(nc).publish("orders", "1");

@@ -105,7 +105,10 @@ scenario(
     const nodes = await startShopCluster(fixture, [`nats-leaf://127.0.0.1:${leafPort}`]);
     const buyer = await clientBeyond(fixture, office.url, "shop", "buyer");
     await buyer.publishMany("orders", 10);
+    // Until the hub notices the kill, it may forward a publish to that node.
+    const from = office.server.lines.length;
     await nodes[0]!.kill();
+    await office.server.line(/Leafnode connection closed/, { from });
     await buyer.publishMany("orders", 10);
     const heard = await (await buyer.subscribe("orders", { start: "first" })).takeDistinct(20);
     assert.deepEqual(heard.map(({ sequence }) => sequence), Array.from({ length: 20 }, (_, i) => i + 1));
@@ -137,7 +140,9 @@ scenario("two clusters with domains stay separate, and one mirrors the other's s
   const office = startDomain(fixture, "office", `listen: "127.0.0.1:${leafPort}"`);
   const shop = startDomain(fixture, "shop", `remotes: [{ url: "nats-leaf://127.0.0.1:${leafPort}" }]`);
   const [atOffice, atShop] = await Promise.all(
-    [office, shop].map((url) => connect({ servers: url, waitOnFirstConnect: true })),
+    [office, shop].map((url) =>
+      connect({ servers: url, waitOnFirstConnect: true, maxReconnectAttempts: -1, reconnectTimeWait: 100 })
+    ),
   );
   fixture.finally(() => Promise.all([atOffice!.close(), atShop!.close()]));
   /** Only three nodes can have three replicas. */

@@ -32,8 +32,8 @@ scenario(
     for (const id of ["a", "b", "c"]) {
       const [line] = await cluster.nodes.get(id)!.process.line(new RegExp(`^.*${said.source}`));
       assert.match(line, /\[WRN\] STREAM: no leader: waiting for a majority/);
-      const page = await cluster.nodes.get(id)!.fetch<{ alarms: string[] }>("/streaming/clusterz");
-      assert.match(page!.alarms.join("\n"), said);
+      const page = await cluster.nodes.get(id)!.read<{ alarms: string[] }>("/streaming/clusterz");
+      assert.match(page.alarms.join("\n"), said);
     }
 
     const [, flag, members] = /run its command line once with (-\S+) (\S+) in front/.exec(

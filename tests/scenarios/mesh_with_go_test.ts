@@ -77,10 +77,10 @@ Deno.test({ name: "a real server without a cluster name and one of ours agree", 
 
 Deno.test({ name: "TLS and a password on routes with a real server, either dialing", ignore }, async () => {
   const [cert, key, ca] = ["server.pem", "server.key", "authority.pem"].map(certificatePath);
-  const block = `name: c1, authorization { user: ru, password: "r:p" }
-    tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}" }`;
-  const authorization = { user: "ru", password: "r:p" };
-  const tls = { certificate: serverIdentity.certificate, key: serverIdentity.key, authorities: authority };
+  const block = `name: c1, authorization { user: ru, password: "r:p", timeout: 60 }
+    tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", timeout: 60 }`;
+  const authorization = { user: "ru", password: "r:p", timeout: 60_000 };
+  const tls = { ...serverIdentity, authorities: authority, timeout: 60_000 };
   const port = freePort();
   const route = (to: number) => `nats-route://ru:r%3Ap@127.0.0.1:${to}`;
   const first = await goServer(natsServerPath!, "go1", { port, block });

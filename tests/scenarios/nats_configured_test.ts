@@ -17,7 +17,7 @@ import { type Pipe, quietConnect, RawNatsClient } from "../support/raw_nats_clie
 import { freePort } from "../support/ports.ts";
 
 const files = `cert_file: "${certificatePath("server.pem")}", key_file: "${certificatePath("server.key")}"
-  ca_file: "${certificatePath("authority.pem")}"`;
+  ca_file: "${certificatePath("authority.pem")}", timeout: 60`;
 /** The output of `openssl pkey -pubin -outform der | sha256sum` for the client's and the server's keys. */
 const clientKey = "4eba6adf562915bb110c2a432f3131756f038afab3f23c96ad7f5f7eff95edb5";
 const serverKey = "a56ed145a47c2c9bab954c5e1cd52f5629f393aabc4e515934ea080dd94e9d97";
@@ -244,5 +244,5 @@ function twice(text: string): [string, string] {
 /** A server with the client's certificate, which names neither host nor user. */
 function asClient(): string {
   const [cert, key, ca] = ["client.pem", "client.key", "authority.pem"].map(certificatePath);
-  return `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}" }`;
+  return `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", timeout: 60 }`;
 }

@@ -112,7 +112,7 @@ Deno.test("monitoring: a closed connection is shown with its reason", async () =
     const page = json(server, "/connz", "state=closed&sort=stop");
     const [row] = page.connections;
     assert.deepEqual([row.name, row.reason, row.cid], ["carol", "Client Closed", 3]);
-    assert.ok(row.stop >= row.start);
+    assert.ok(Date.parse(row.stop) >= Date.parse(row.start));
     assert.equal(json(server, "/connz", "state=closed&sort=reason").connections.length, 1);
     return Promise.resolve();
   });

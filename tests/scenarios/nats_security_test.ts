@@ -4,11 +4,13 @@ import type { AuthorizationOptions, NatsServer } from "../../src/nats/embedded/m
 import { Buffer } from "node:buffer";
 import { createUser, fromSeed } from "@nats-io/nkeys";
 import { hash } from "bcryptjs";
+import { Arrivals } from "../support/arrivals.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
 import { eventually } from "../support/deadline.ts";
 import { withEmbedded, withStillTime } from "../support/embedded_nats.ts";
 import { RecordingLog } from "../support/recording_log.ts";
 import { makeUserKey } from "../support/nats_credentials.ts";
+import { StillClock } from "../support/still_clock.ts";
 
 const violation = "-ERR 'Authorization Violation'\r\n";
 
@@ -92,17 +94,20 @@ Deno.test("security: bcrypt in all its prefixes; messages do not wait for it", a
     assert.equal(await outcome(server, login({ user: "a", pass: "wrong" })), `${violation}closed`);
     const client = await RawNatsClient.connect(server.address.port);
     await client.ask(login({ user: "open", pass: "door" }) + "SUB a 1\r\n");
-    let done = false;
-    const logins = Promise.all([1, 2, 3].map(() => outcome(server, login({ user: "slow", pass: "secret" }))))
-      .then(() => done = true);
-    let messages = 0;
-    for (; !done; messages++) {
-      assert.equal(await client.ask("PUB a 1\r\nx\r\n"), "MSG a 1 1\r\nx\r\n");
-    }
-    await logins;
+    const messagesDuringLogins = async () => {
+      let done = false;
+      const logins = Promise.all([1, 2, 3].map(() => outcome(server, login({ user: "slow", pass: "secret" }))))
+        .then(() => done = true);
+      let messages = 0;
+      for (; !done; messages++) {
+        assert.equal(await client.ask("PUB a 1\r\nx\r\n"), "MSG a 1 1\r\nx\r\n");
+      }
+      await logins;
+      return messages;
+    };
+    // Three blocking password checks would never let more than a few messages through. A stall of this thread can too.
+    await eventually(async () => await messagesDuringLogins() > 20 || undefined, "messages during password checks");
     await client.close();
-    // Three blocking password checks would let only three messages through.
-    assert.ok(messages > 20, `${messages} messages while passwords were checked`);
   });
   await withEmbedded({ authorization: { token: made } }, async (server) => {
     assert.equal(await outcome(server, login({ auth_token: "secret" })), "");
@@ -111,14 +116,17 @@ Deno.test("security: bcrypt in all its prefixes; messages do not wait for it", a
 });
 
 Deno.test("security: a queue of slow password checks causes no authentication timeout", async () => {
-  const password = await hash("secret", 10);
-  await withStillTime({ authorization: { user: "a", password, timeout: 800 } }, async (server, clock) => {
+  const password = await hash("secret", 4);
+  const clock = new StillClock();
+  const checks = new Arrivals<(isSame: boolean) => void>("password checks");
+  const passwords = { compare: () => new Promise<boolean>((resolve) => checks.push(resolve)), close() {} };
+  await withEmbedded({ authorization: { user: "a", password, timeout: 800 } }, async (server) => {
     const logins = Array.from({ length: 24 }, () => outcome(server, login({ user: "a", pass: "secret" })));
-    const waiting = () => [...server.sessions.values()].filter((session) => !session.isReady).length;
-    await eventually(() => waiting() === 24 || undefined, "every login to be checked");
+    await checks.atLeast(24);
     await clock.advance(60_000);
+    for (const finish of checks.all) finish(true);
     assert.deepEqual(await Promise.all(logins), logins.map(() => ""));
-  });
+  }, { clock, passwords });
 });
 
 Deno.test("security: commands after a slow CONNECT wait for it", async () => {

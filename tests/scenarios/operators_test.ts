@@ -33,6 +33,7 @@ Deno.test("users log in with their JWTs, and get the permissions of these and of
 
 const operator = new Operator();
 const configOf = operator.config.bind(operator);
+const secondsOf = (clock: StillClock) => Number(clock.wall() / 1_000_000_000n);
 
 Deno.test("JWT accounts share their exports, a private service only with an activation token", async () => {
   const [a, b, c] = [createAccount(), createAccount(), createAccount()];
@@ -67,7 +68,8 @@ Deno.test("JWT accounts share their exports, a private service only with an acti
 
 Deno.test("a private service works whichever account connects first, until its activation token expires", async () => {
   const [a, b] = [createAccount(), createAccount()];
-  const exp = Math.floor(Date.now() / 1000) + 3;
+  const clock = new StillClock();
+  const exp = secondsOf(clock) + 60;
   const activation = token(a, b, "activation", { subject: "ask", kind: "service" }, { exp });
   const ask = { name: "ask", subject: "ask", account: a.getPublicKey(), type: "service", token: activation };
   const config = configOf([[a, { exports: [{ subject: "ask", type: "service", token_req: true }] }], [b, {
@@ -79,32 +81,35 @@ Deno.test("a private service works whichever account connects first, until its a
     const asker = await connectAs(port, b);
     await asker.ask("PUB ask 0\r\n\r\n");
     assert.match(await owner.ask(""), /MSG ask 1 /);
-    await eventually(async () => {
-      await asker.ask("PUB ask 0\r\n\r\n");
-      return await owner.ask("") === "" || undefined;
-    }, "the end of the token");
-    assert.ok(Date.now() / 1000 >= exp);
+    await clock.advance(59_000);
+    await asker.ask("PUB ask 0\r\n\r\n");
+    assert.match(await owner.ask(""), /MSG ask 1 /);
+    await clock.advance(2_000);
+    await asker.ask("PUB ask 0\r\n\r\n");
+    assert.equal(await owner.ask(""), "");
     await Promise.all([owner.close(), asker.close()]);
-  });
+  }, { clock });
 });
 
 Deno.test("limits and expiry in tokens hold for clients that are connected", async () => {
   const account = createAccount();
   const config = configOf([[account, { limits: { ...NO_LIMITS, conn: 2 } }]]);
+  const clock = new StillClock();
   await withConfigured(config, async ({ address: { port } }) => {
     const one = await connectAs(port, account, { nats: { subs: 1 } });
     assert.match(await one.ask("SUB a 1\r\nSUB b 2\r\n"), /maximum subscriptions exceeded/);
-    const short = await connectAs(port, account, { more: { exp: Math.floor(Date.now() / 1000) + 2 } });
+    const short = await connectAs(port, account, { more: { exp: secondsOf(clock) + 60 } });
     assert.match((await connectAs(port, account)).heard, /maximum account active connections exceeded/);
+    await clock.advance(61_000);
     assert.match(await short.untilClosed(), /-ERR 'User Authentication Expired'/);
     await one.close();
-  });
+  }, { clock });
 });
 
 Deno.test("clients and leaf nodes are disconnected with the reason when their account's JWT expires", async () => {
   const [account, user] = [createAccount(), createUser()];
   const clock = new StillClock();
-  const options = optionsFrom(configOf([[account, {}, { exp: Number(clock.wall() / 1_000_000_000n) + 60 }]]));
+  const options = optionsFrom(configOf([[account, {}, { exp: secondsOf(clock) + 60 }]]));
   const log = new RecordingLog();
   await withEmbedded({ ...options, ...hubOptions(), host: "127.0.0.1", port: 0 }, async (hub) => {
     const login = { source: "", respond: (nonce: string) => replyAs(account, user, nonce) };
@@ -166,10 +171,11 @@ Deno.test("a leaf node joins the account of the user whose credentials it has", 
       hub.reload({ ...now, host, port, ...(leafNodes && { leafNodes }) });
       await leafed(hub, 0);
     });
+    const log = new RecordingLog();
     await withEmbedded(leafOptions(leafPort(hub)), async () => {
-      await new Promise((resolve) => setTimeout(resolve, 200));
+      await log.untilLines(/Authorization Violation/);
       assert.equal(hub.leaves.list().length, 0);
-    });
+    }, { log });
   });
 });
 

@@ -24,7 +24,7 @@ async function checkContents(fixture: Scenario, url: string, clusterId: string, 
   const upTo = (last: number) => Array.from({ length: last }, (_, i) => i + 1);
   const reader = await fixture.client(url, "reader", { clusterId });
   for (const [channel, word, last] of [["shop.orders", "order", orders], ["shop-log", "line", 20]] as const) {
-    const messages = await (await reader.subscribe(channel, { start: "first" })).take(last);
+    const messages = await (await reader.subscribe(channel, { start: "first" })).takeDistinct(last);
     assert.deepEqual(
       messages.map(({ sequence, text }) => [sequence, text]),
       upTo(last).map((n) => [n, `${word} ${n}`]),

@@ -77,7 +77,9 @@ scenario("a client that was connected before a kill continues after the restart"
   await first.server.kill();
   const second = await fixture.launch(["-a", "127.0.0.1", "-p", port, ...file]).ready();
   await client.publish("foo", "after");
-  const after = await subscription.next();
+  // The kill may have lost the ack of the first message.
+  let after = await subscription.next();
+  while (after.sequence === 1) after = await subscription.next();
   assert.deepEqual([after.text, after.sequence], ["after", 2]);
   await second.kill();
 });

@@ -121,15 +121,17 @@ class Load {
 }
 
 async function assertComplete(nc: NatsConnection, stan: StanClient, load: Load): Promise<void> {
-  const js = jetstream(nc, { timeout: TIMEOUT });
+  const js = jetstream(nc);
   const { streams } = await jetstreamManager(nc, { timeout: TIMEOUT, checkAPI: false });
   const countOf = async (name: string) => (await retry(() => streams.info(name), name)).state.messages;
   const orders = Array.from({ length: load.rounds.stream }, (_, i) => String(i));
   checkAll(await readAll(stan), load.stanAcks);
   assert.equal(await countOf("ORDERS"), orders.length);
-  const stored = await (await js.consumers.get("ORDERS")).fetch({ max_messages: orders.length });
+  const stored = await (await retry(() => js.consumers.get("ORDERS"), "a reader")).fetch({
+    max_messages: orders.length,
+  });
   assert.deepEqual(await Array.fromAsync(stored, (message) => message.string()), orders);
-  const entry = await (await new Kvm(nc).open("state")).get("round");
+  const entry = await retry(async () => (await new Kvm(nc).open("state")).get("round"), "the last round");
   assert.deepEqual([entry?.string(), entry?.revision], [String(load.rounds.bucket - 1), load.rounds.bucket]);
   await eventually(async () => await countOf("JOBS") === 0 || undefined, "an empty work queue");
   assert.deepEqual(load.jobsDone, new Set(orders));
@@ -148,7 +150,7 @@ scenario(`a cluster of ${RELEASE} is upgraded node by node without losing a mess
   const stan = await fixture.client(nodes.urls[2]!, "stan", { ackTimeout: TIMEOUT, ...reconnecting });
   const load = new Load(nc, stan);
   fixture.finally(() => void load.stop().catch(() => {}));
-  const worker = await jetstream(nc).consumers.get("JOBS", "w");
+  const worker = await retry(() => jetstream(nc).consumers.get("JOBS", "w"), "the worker");
   await worker.consume({
     expires: TIMEOUT,
     callback: (message) => {

@@ -20,8 +20,10 @@ for (const mode of ["alone", "clustered"]) {
       await assert.rejects(client.subscribe(name), /cannot be stored/);
     }
     await server.line(/Folder "\.\/orders" of the deleted channel "orders" stays: .*: "notes\.txt"$/);
+    // The subscription keeps the new channel from becoming idle.
+    const subscription = await client.subscribe("orders", { start: "first" });
     await client.publishMany("orders", 2);
-    const [message] = await (await client.subscribe("orders", { start: "first" })).take(2);
+    const [message] = await subscription.take(2);
     assert.equal(message!.sequence, 1);
     await client.close();
     await server.terminate();

@@ -36,18 +36,23 @@ for (const [store, args] of stores) {
     );
     await eventually(() => Date.now() > middle.getTime() + 400 || undefined, "a pause between the messages");
     await client.publishMany("positions", 3, 4);
-    const firstOf = async (start: "first" | "last" | { sequence: number } | { time: Date } | { agoMillis: number }) =>
+    const firstOf = async (start: "first" | "last" | { sequence: number } | { agoMillis: number }) =>
       (await (await client.subscribe("positions", { start })).next()).sequence;
     assert.equal(await firstOf("first"), 1);
     assert.equal(await firstOf("last"), 6);
     assert.equal(await firstOf({ sequence: 2 }), 2);
-    // The client converts the time to an age, which the server counts from the request's arrival. That may be too late.
-    await eventually(async () => await firstOf({ time: middle }) === 4 || undefined, "the first message after a time");
     assert.equal(await firstOf({ agoMillis: 3_600_000 }), 1);
     const beyond = await client.subscribe("positions", { start: { sequence: 99 } });
     const live = await client.subscribe("positions");
     await client.publish("positions", "7");
     assert.deepEqual([(await beyond.next()).sequence, (await live.next()).sequence], [7, 7]);
+    // The client converts the time to an age, which the server counts from the request's arrival. A late request starts
+    // after the last message, so each attempt publishes one.
+    await eventually(async () => {
+      const subscription = await client.subscribe("positions", { start: { time: middle } });
+      await client.publish("positions", "later");
+      return (await subscription.next()).sequence === 4 || undefined;
+    }, "the first message after a time");
   });
 
   scenario(`${store}: unacknowledged messages are redelivered, and max in flight is respected`, async (fixture) => {

@@ -6,7 +6,7 @@ import { connect } from "@nats-io/transport-node";
 import { MsgWithHeaders } from "../../src/protocol/client_messages.ts";
 import { messagesIn } from "../../src/protocol/copied_messages.ts";
 import { jsonPage } from "../../src/protocol/json_page.ts";
-import { eventually } from "../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../support/deadline.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
 async function started(fixture: Scenario) {
@@ -15,7 +15,8 @@ async function started(fixture: Scenario) {
   const nats = await connect({ servers: url });
   fixture.finally(() => nats.close());
   const get = async (path: string) => await (await fetch(base + path)).json();
-  return { base, nats, get, manager: await jetstreamManager(nats), client: jetstream(nats) };
+  const options = { timeout: TEST_TIMEOUT };
+  return { base, nats, get, manager: await jetstreamManager(nats, options), client: jetstream(nats, options) };
 }
 
 scenario("monitoring agrees with the API on sizes, and reports mirror lag and missed messages", async (fixture) => {
@@ -70,7 +71,8 @@ scenario("monitoring agrees with the API on sizes, and reports mirror lag and mi
 scenario("the views of channel.messages page through messages and subjects without gaps", async (fixture) => {
   const { nats, manager, client } = await started(fixture);
   const view = async (request: object) => {
-    const { data } = await nats.request("_STAN.admin.test-cluster.channel.messages", JSON.stringify(request));
+    const subject = "_STAN.admin.test-cluster.channel.messages";
+    const { data } = await nats.request(subject, JSON.stringify(request), { timeout: TEST_TIMEOUT });
     const mark = data.indexOf(0x0a);
     const head = JSON.parse(new TextDecoder().decode(mark < 0 ? data : data.subarray(0, mark)));
     const messages = mark < 0 ? [] : [...messagesIn(data.subarray(mark + 1))];

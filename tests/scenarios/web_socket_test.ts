@@ -130,7 +130,7 @@ Deno.test("WebSocket: a reload changes who may connect, and leaves the port", as
 });
 
 Deno.test("WebSocket: client certificates are required if configured", async () => {
-  const tls = { ...serverIdentity, authorities: authority, verify: true };
+  const tls = { ...serverIdentity, authorities: authority, verify: true, timeout: 60_000 };
   const log = new RecordingLog();
   const server = await startEmbedded({ webSocket: { host: "127.0.0.1", port: 0, tls } }, { log });
   const network = systemNetwork();
@@ -186,7 +186,10 @@ Deno.test("WebSocket: clients learn the URLs of the cluster's other servers", as
 
 scenario("WebSocket: a server with TLS says where it listens, and takes clients that trust it", async (fixture) => {
   const certificate = `cert_file: "${certificatePath("server.pem")}", key_file: "${certificatePath("server.key")}"`;
-  Deno.writeTextFileSync(`${fixture.folder}/a.conf`, `websocket { listen: "127.0.0.1:-1", tls { ${certificate} } }`);
+  Deno.writeTextFileSync(
+    `${fixture.folder}/a.conf`,
+    `websocket { listen: "127.0.0.1:-1", tls { ${certificate}, timeout: 60 }, handshake_timeout: "60s" }`,
+  );
   const { server } = await fixture.server(["-c", "a.conf"]);
   const [, port] = /Listening for websocket clients on wss:\/\/127\.0\.0\.1:(\d+)/.exec(server.tail())!;
   Deno.writeTextFileSync(`${fixture.folder}/authority.pem`, authority);
@@ -194,7 +197,7 @@ scenario("WebSocket: a server with TLS says where it listens, and takes clients 
     import { wsconnect } from "@nats-io/transport-node";
     const client = await wsconnect({ servers: "wss://localhost:${port}" });
     client.subscribe("a", { callback: (_error, message) => message.respond("b") });
-    console.log((await client.request("a", "")).string());
+    console.log((await client.request("a", "", { timeout: 60_000 })).string());
     await client.close();`;
   Deno.writeTextFileSync(`${fixture.folder}/client.ts`, script);
   const config = decodeURIComponent(new URL("../../deno.json", import.meta.url).pathname);
@@ -240,7 +243,7 @@ const SCRIPT = `(async () => {
   client.publish("orders", "one book");
   const heard = [];
   for await (const message of orders) heard.push(message.string());
-  heard.push((await client.request("price", "")).string());
+  heard.push((await client.request("price", "", { timeout: 60_000 })).string());
   await client.close();
   return heard.join();
 })().catch((error) => "refused: " + error.message)`;

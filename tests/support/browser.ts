@@ -48,9 +48,13 @@ export class BrowserPage {
       stderr: "null",
     }).spawn();
     const port = await eventually(() => readPort(profile), "the browser");
-    const pages: { type: string; webSocketDebuggerUrl: string }[] =
-      await (await fetch(`http://127.0.0.1:${port}/json/list`)).json();
-    const socket = new WebSocket(pages.find(({ type }) => type === "page")!.webSocketDebuggerUrl);
+    // The debugging port opens before the first page exists.
+    const { webSocketDebuggerUrl } = await eventually(async () => {
+      const response = await fetch(`http://127.0.0.1:${port}/json/list`);
+      const targets: { type: string; webSocketDebuggerUrl: string }[] = await response.json();
+      return targets.find(({ type }) => type === "page");
+    }, "the browser's page");
+    const socket = new WebSocket(webSocketDebuggerUrl);
     await new Promise((resolve) => socket.onopen = resolve);
     const page = new BrowserPage(process, profile, socket);
     for (const domain of ["Runtime", "Log", "Page", "Network"]) await page.#send(`${domain}.enable`);

@@ -82,6 +82,8 @@ export class Cluster {
       const peers = ["a", "b", "c"].filter((other) => other !== id).join(",");
       cluster.start(id, "-cluster_node_id", id, "-cluster_peers", peers, ...args);
     }
+    // Two nodes can elect a leader while the third is still starting.
+    await Promise.all([...cluster.nodes.values()].map((node) => node.read("/streaming/serverz")));
     await cluster.leader();
     return cluster;
   }
@@ -122,13 +124,17 @@ export class ClusterNode {
 
   /** Whether the node has logged that its promotion to leader is complete. */
   get promoted(): boolean {
-    const last = this.process.lines.findLast((line) => /leader (promotion|stepdown) actions$/.test(line));
-    return last?.endsWith("finished leader promotion actions") ?? false;
+    return this.process.isPromoted;
   }
 
   /** Returns the node's `/streaming/serverz`, or `undefined` if it does not respond. */
   page(): Promise<NodePage | undefined> {
     return this.fetch<NodePage>("/streaming/serverz");
+  }
+
+  /** Waits until the node responds with a monitoring page, and returns it as JSON. */
+  read<T>(path: string): Promise<T> {
+    return eventually(() => this.fetch<T>(path), `a response to ${path} from node ${this.id}`);
   }
 
   /** Returns a monitoring page as JSON, or `undefined` if the request fails. */

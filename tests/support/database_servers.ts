@@ -149,18 +149,24 @@ export async function startDatabase(kind: DatabaseKind): Promise<DatabaseServer>
     signal: (signal) => process?.kill(signal),
     async start(settings = []) {
       const [command, ...args] = program.serve(folder, port);
-      process = new Deno.Command(command!, {
+      const launcher = new Deno.Command(command!, {
         args: [...args, ...settings],
         ...account,
         cwd: folder,
         stdin: "null",
         stdout: "null",
         stderr: "null",
-      }).spawn();
-      await eventually(
-        () => run(program.anyDatabase, "select 1;").then(() => true, () => undefined),
-        `${kind} answers`,
-      );
+      });
+      let isRunning = false;
+      await eventually(() => {
+        // PostgreSQL exits at start-up while child processes of a killed predecessor still use its shared memory.
+        if (!isRunning) {
+          isRunning = true;
+          process = launcher.spawn();
+          void process.status.then(() => isRunning = false);
+        }
+        return run(program.anyDatabase, "select 1;").then(() => true, () => undefined);
+      }, `a reply from ${kind}`);
     },
     async stop(signal = kind === "postgres" ? "SIGINT" : "SIGTERM") {
       process?.kill(signal);
@@ -176,8 +182,8 @@ export async function startDatabase(kind: DatabaseKind): Promise<DatabaseServer>
       await server.start(program.tls(`${folder}/server.pem`, `${folder}/server.key`));
     },
     async close() {
-      process?.kill("SIGKILL");
-      await process?.status;
+      // After SIGQUIT PostgreSQL waits for its child processes, which would otherwise still write to the folder.
+      await server.stop(kind === "postgres" ? "SIGQUIT" : "SIGKILL");
       await Deno.remove(folder, { recursive: true });
     },
   };

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { eventually } from "./deadline.ts";
 import { order } from "./admin_client.ts";
 import type { Scenario } from "./scenario.ts";
+import type { ServerProcess } from "./server_process.ts";
 
 /** Server arguments that produce dead letters quickly. */
 export const LIMITS = ["-max_deliver", "2", "-backoff", "200ms", "-dead_letter", "dead"];
@@ -23,6 +24,23 @@ export async function readLetters(url: string, channel: string, count: number): 
 
 const POISON = 300;
 
+async function hasAllLetters(url: string): Promise<boolean> {
+  const { code, output } = await order(["channel", "info", "dead", "--json", "-nats_server", url]);
+  return code === 0 && JSON.parse(output).msgs >= 2 * POISON;
+}
+
+/**
+ * Waits until `server` is storing the dead letters of {@link buryAll}. If the test was late with an earlier kill, none
+ * is left to store, and the wait ends too.
+ */
+export async function untilBurying(server: ServerProcess, url: string): Promise<void> {
+  let isBurying = false;
+  await Promise.race([
+    server.line(/Dead letters in channel "dead" now/).then(() => isBurying = true),
+    eventually(async () => isBurying || await hasAllLetters(url) || undefined, "dead letters"),
+  ]);
+}
+
 /** Publishes poison messages while `disturb` injects faults. Each must become a dead letter exactly once. */
 export async function buryAll(fixture: Scenario, urlNow: () => string, disturb: () => Promise<void>): Promise<void> {
   const client = await fixture.client(urlNow(), "publisher");
@@ -30,12 +48,8 @@ export async function buryAll(fixture: Scenario, urlNow: () => string, disturb: 
   await client.subscribe("orders", { durable: "d", queue: "q", start: "first", manualAcks: true });
   await Promise.all(Array.from({ length: POISON }, (_, i) => client.publish("orders", `poison ${i + 1}`)));
   await disturb();
-  const letters = await eventually(async () => {
-    const listed = await order(["channel", "info", "dead", "--json", "-nats_server", urlNow()]);
-    return listed.code === 0 && JSON.parse(listed.output).msgs >= 2 * POISON
-      ? readLetters(urlNow(), "dead", 2 * POISON)
-      : undefined;
-  }, "all dead letters");
+  await eventually(async () => await hasAllLetters(urlNow()) || undefined, "all dead letters");
+  const letters = await readLetters(urlNow(), "dead", 2 * POISON);
   const origins = letters.map(({ dead_letter: letter }) => JSON.stringify(letter));
   assert.equal(new Set(origins).size, 2 * POISON);
   const { output } = await order(["channel", "info", "dead", "--json", "-nats_server", urlNow()]);
@@ -49,7 +63,7 @@ export async function killWhileBurying(fixture: Scenario, store: readonly string
   const { port } = new URL(url);
   await buryAll(fixture, () => url, async () => {
     for (let kills = 0; kills < 4; kills++) {
-      await server.line(/Dead letters in channel "dead" now/);
+      await untilBurying(server, url);
       await server.kill();
       server = await fixture.launch(["-a", "127.0.0.1", "-p", port, ...args]).ready();
       url = await server.natsUrl();

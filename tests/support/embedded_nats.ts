@@ -4,6 +4,7 @@ import { systemClock, systemNetwork, systemPasswordHasher, systemRandom } from "
 import type { Clock } from "../../src/ports/clock.ts";
 import { type Log, silentLog } from "../../src/ports/log.ts";
 import type { Network } from "../../src/ports/network.ts";
+import type { PasswordHasher } from "../../src/ports/password_hasher.ts";
 import { StillClock } from "./still_clock.ts";
 
 const passwords = systemPasswordHasher();
@@ -14,6 +15,7 @@ export interface TestPorts {
   readonly network?: Network;
   readonly clock?: Clock;
   readonly log?: Log;
+  readonly passwords?: PasswordHasher;
 }
 
 /** Starts a server on 127.0.0.1. */

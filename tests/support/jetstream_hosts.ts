@@ -21,6 +21,12 @@ export interface JetStreamAccess {
   readonly manager: JetStreamManager;
 }
 
+interface ClusterPage {
+  readonly node_id: string;
+  readonly role: string;
+  readonly leader: string;
+}
+
 export class JetStreamHosts {
   readonly all: readonly JetStreamHost[];
 
@@ -42,19 +48,14 @@ export class JetStreamHosts {
     });
   }
 
-  /** Returns the host that is leader and serves clients. */
+  /** Returns the host that is leader and serves clients, once every running host follows it. */
   leader(): Promise<JetStreamHost> {
     return eventually(async () => {
-      for (const host of this.all) {
-        if (!host.process.running) continue;
-        const page = await fetch(`${host.monitorUrl}/streaming/serverz`).then(
-          (response) => response.json(),
-          () => ({}),
-        );
-        const promoted = host.process.lines.some((line) => line.endsWith("finished leader promotion actions"));
-        if (page.role === "Leader" && promoted) return host;
-      }
-      return undefined;
+      const running = this.all.filter(({ process }) => process.running);
+      const pages = await Promise.all(running.map(clusterPageOf));
+      const index = pages.findIndex((page) => page?.role === "Leader");
+      if (index < 0 || pages.some((page) => page?.leader !== pages[index]!.node_id)) return undefined;
+      return running[index]!.process.isPromoted ? running[index] : undefined;
     }, "a leader");
   }
 
@@ -67,4 +68,8 @@ export class JetStreamHosts {
     fixture.finally(() => nc.close());
     return { nc, js: jetstream(nc), manager: await jetstreamManager(nc) };
   }
+}
+
+function clusterPageOf({ monitorUrl }: JetStreamHost): Promise<ClusterPage | undefined> {
+  return fetch(`${monitorUrl}/streaming/clusterz`).then((response) => response.json()).catch(() => undefined);
 }

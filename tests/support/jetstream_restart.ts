@@ -25,19 +25,19 @@ export async function killAndLook(fixture: Scenario, args: readonly string[]): P
   const options = { ack_policy: AckPolicy.Explicit, max_deliver: 3, ack_wait: 2_000_000_000 };
   await manager.consumers.add("orders", { durable_name: "w", ...options });
   const before = await js.consumers.get("orders", "w");
-  const [one, two] = await takeAll(await before.fetch({ max_messages: 2, expires: 5_000 }));
+  const [one, two, three] = await takeAll(await before.fetch({ max_messages: 3, expires: 5_000 }));
   assert.ok(await one!.ackAck());
   two!.nak();
   const again = await before.next({ expires: 5_000 });
   assert.deepEqual([again!.seq, again!.info.deliveryCount], [2, 2]);
   // A confirmed ack also makes the earlier acks durable.
-  assert.ok(await (await before.next({ expires: 5_000 }))!.ackAck());
+  assert.ok(await three!.ackAck());
   await first.server.kill();
   await fixture.launch(["-a", "127.0.0.1", "-p", port, ...args]).ready();
   const info = await eventually(() => manager.streams.info("orders").catch(() => undefined), "the stream");
   assert.deepEqual([info.config.max_msgs, info.state.messages, info.state.num_deleted], [10, 4, 1]);
   assert.equal((await js.publish("orders.new", "5", { msgID: "5" })).duplicate, true);
   const consumer = await js.consumers.get("orders", "w");
-  const left = await takeAll(await consumer.fetch({ max_messages: 2, expires: 5_000 }));
+  const left = await takeAll(await consumer.fetch({ max_messages: 2, expires: 60_000 }));
   assert.deepEqual(left.map(({ seq, info }) => [seq, info.deliveryCount]).sort(), [[2, 3], [5, 1]]);
 }

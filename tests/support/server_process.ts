@@ -71,6 +71,12 @@ export class ServerProcess {
     return !this.#over;
   }
 
+  /** Whether the node has logged that its promotion to leader is complete, and has not stepped down since. */
+  get isPromoted(): boolean {
+    const last = this.lines.findLast((line) => /leader (promotion|stepdown) actions$/.test(line));
+    return last?.endsWith("finished leader promotion actions") ?? false;
+  }
+
   /** The exit code, or the signal that ended it, e.g. `SIGKILL`. */
   async exit(): Promise<number | string> {
     const { code, signal } = await deadline(this.ended, () => this.#problem("did not end"));

@@ -1,13 +1,17 @@
 /** Several accounts on one Raft log: isolation on every node, and fail-over. */
 import assert from "node:assert/strict";
+import { STEADY } from "../../support/cluster.ts";
 import { eventually } from "../../support/deadline.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { OPERATIONS, outcomeOf, prepareOperations, unnoticedBy } from "../jetstream_api/operations.ts";
 import { account, accounts, codeOf, Nodes, Tenant } from "./support.ts";
 
-/** Without direct links, Raft messages pass through the streaming account. */
+/**
+ * Without direct links, Raft messages pass through the streaming account. An unplanned leader change would send
+ * advisories to the account that must receive nothing.
+ */
 function configuration(node: number, ...names: string[]): string {
-  const cluster = `cluster { node_id: n${node}, peers: [n0, n1, n2], links: false }`;
+  const cluster = `cluster { node_id: n${node}, peers: [n0, n1, n2], links: false, ${STEADY} }`;
   return `${accounts(...names.map((name) => account(name)))}streaming { ${cluster} }`;
 }
 

@@ -1,6 +1,7 @@
 /** The JetStream limits of an account in the configuration file. */
 import assert from "node:assert/strict";
 import { ArchiveWriter, uncompressed } from "../../../src/nats_backup/mod.ts";
+import { TEST_TIMEOUT } from "../../support/deadline.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
 import { account, accounts, codeOf, Tenant } from "./support.ts";
@@ -35,7 +36,7 @@ scenario("a restore does not exceed the limit on consumers", async (fixture) => 
   const archive = uncompressed([...writer.begin(config, created), ...consumers, ...writer.end()], true);
   for (const tenant of tenants) {
     const { deliver_subject: subject } = await tenant.api("STREAM.RESTORE.S", { config });
-    await tenant.connection.request(subject, archive);
+    await tenant.connection.request(subject, archive, { timeout: TEST_TIMEOUT });
     assert.equal(codeOf(await tenant.request(subject, "")), 10026);
   }
 });

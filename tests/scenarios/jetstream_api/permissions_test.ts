@@ -7,7 +7,7 @@ import { connect, type NatsConnection } from "@nats-io/transport-node";
 import type { EmbeddedNatsOptions } from "../../../src/nats/embedded/mod.ts";
 import { ConnectRequest, SubscriptionRequest } from "../../../src/protocol/client_messages.ts";
 import { optionsFrom } from "../../support/configured_nats.ts";
-import { eventually } from "../../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 import { startEmbedded } from "../../support/embedded_nats.ts";
 import { freePorts } from "../../support/ports.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
@@ -187,7 +187,8 @@ async function checkCapture(owner: NatsConnection): Promise<void> {
   for (const subject of ["_STAN.admin.>", "_STAN.raft.*.who"]) assert.equal(await create(subject), 10052);
   assert.equal(await create("_STAN.*.test-cluster.>"), "done");
   for (const subject of [ADMIN, "_STAN.raft.test-cluster.who", "_STAN.other.test-cluster.x"]) owner.publish(subject);
-  const { state } = (await owner.request("$JS.API.STREAM.INFO.C", '{"subjects_filter":">"}')).json<Json>();
+  const info = await owner.request("$JS.API.STREAM.INFO.C", '{"subjects_filter":">"}', { timeout: TEST_TIMEOUT });
+  const { state } = info.json<Json>();
   assert.deepEqual(state.subjects, { "_STAN.other.test-cluster.x": 1 });
 }
 

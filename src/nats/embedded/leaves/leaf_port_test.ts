@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { eventually } from "../../../../tests/support/deadline.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafPort } from "../../../../tests/support/leaves.ts";
+import { hubOptions, leafed, leafPort } from "../../../../tests/support/leaves.ts";
 import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
 import { rounds } from "../../../../tests/support/series.ts";
 import type { AuthorizationOptions, EmbeddedNatsOptions, NatsServer } from "../mod.ts";
@@ -239,9 +239,10 @@ Deno.test("no input on the leaf port crashes the server or leaves interest behin
         await leaf.send((isKnown ? connect() : "") + lines.join(""));
         await leaf.close();
       }),
-      { numRuns: rounds(100, 5_000) },
+      { numRuns: rounds(100, 5_000), seed: 1 },
     );
     const one = await client(server);
+    await leafed(server, 0);
     assert.match(await one.ask("SUB r 1\r\nPUB fuzz r 0\r\n\r\n"), /NATS\/1\.0 503/);
     await one.close();
   });

@@ -143,8 +143,8 @@ Deno.test("a hub enforces an account's limit on leaf nodes", async () => {
       [1, 2].map((each) => startEmbedded({ ...leafOptions(leafPort(hub)), serverName: `shop${each}` })),
     ) as [NatsServer, NatsServer];
     await leafed(hub);
-    const [inside, outside] = first.leaves.list().length === 1 ? [first, second] : [second, first];
-    await leafed(inside);
+    const inside = await eventually(() => [first, second].find(({ leaves }) => leaves.list().length === 1), "a leaf");
+    const outside = inside === first ? second : first;
     assert.equal(outside.leaves.list().length, 0);
     await inside.close();
     await leafed(outside);
