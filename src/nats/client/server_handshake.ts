@@ -7,7 +7,7 @@ import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Connection, Network } from "../../ports/network.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { Frame, MessageParser } from "../wire/message_parser.ts";
-import { NatsFailed } from "./errors.ts";
+import { connectFailure, NatsFailed } from "./errors.ts";
 import type { ClientTls } from "./tls_options.ts";
 
 /** The timeout of the TCP connect, and of the TLS handshake. */
@@ -79,6 +79,8 @@ export class ServerHandshake {
       tlsFirst.add(this.#server);
       return result;
     });
+    // A server that shows a certificate never sends INFO first, and waiting for it would hide the reason by a timeout.
+    void encrypted.catch((error) => connectFailure(error).code === "CERTIFICATE" && this.giveUp());
     try {
       return await Promise.any([encrypted, spoken]);
     } catch (error) {

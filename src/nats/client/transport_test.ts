@@ -1,7 +1,9 @@
 /** The connection against misbehaving peers, each scripted on a real socket. */
 import assert from "node:assert/strict";
 import { authority, serverIdentity } from "../../../tests/support/certificates.ts";
+import { TEST_TIMEOUT } from "../../../tests/support/deadline.ts";
 import { withEmbedded } from "../../../tests/support/embedded_nats.ts";
+import { freePort } from "../../../tests/support/ports.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { ProcessClock } from "../../../tests/support/virtual_clock.ts";
 import { type Log, silentLog } from "../../ports/log.ts";
@@ -339,9 +341,7 @@ Deno.test("a server's error is logged once, by itself or as the reason for the d
 });
 
 Deno.test("a configured server that is down at the start is logged, and the next one is used", async () => {
-  const listener = await network.listen({ host: "127.0.0.1", port: 0 });
-  const dead = `nats://127.0.0.1:${listener.address.port}`;
-  listener.close();
+  const dead = `nats://127.0.0.1:${freePort()}`;
   await withPeers([(peer) => peer.welcome()], async (url) => {
     const log = new RecordingLog();
     const servers = [dead.replace("//", "//me:secret@"), url.replace("//", "//t0ken@")];
@@ -376,13 +376,11 @@ Deno.test("a server that hangs is abandoned for the next one", async () => {
 });
 
 Deno.test("a server that wants TLS first gets it, and without delay once that is known", async () => {
-  const tls = { ...serverIdentity, handshakeFirst: true };
+  const tls = { ...serverIdentity, handshakeFirst: true, timeout: TEST_TIMEOUT };
   const log = new RecordingLog();
-  const clock = new ProcessClock(systemClock());
-  clock.pace(20);
   await withEmbedded({ tls }, async (server) => {
     const options = { servers: [`nats://localhost:${server.address.port}`], name: "test", reconnectWait: 10 };
-    const bus = await connectBus({ ...options, tls: { authorities: authority } }, { ...ports, clock, log });
+    const bus = await connectBus({ ...options, tls: { authorities: authority } }, { ...ports, log });
     assert.equal(bus.way?.encrypted, true);
     const { connections } = server.totals;
     for (const session of server.sessions.values()) session.close("test");
@@ -390,7 +388,7 @@ Deno.test("a server that wants TLS first gets it, and without delay once that is
     assert.equal(server.totals.connections, connections + 1);
     await bus.close();
     const unknown = { name: "NatsFailed", code: "CERTIFICATE" };
-    await assert.rejects(connectBus(options, { ...ports, clock }), unknown);
+    await assert.rejects(connectBus(options, ports), unknown);
   });
 });
 
