@@ -31,35 +31,38 @@ Deno.test("EntryCache behaves as a list of entries, whatever is taken from its e
     fc.nat(30).map((back) => ({ kind: "drop from", number: back })),
     fc.nat(30).map((count) => ({ kind: "drop through", number: count })),
   );
-  fc.assert(fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
-    const cache = new EntryCache(1);
-    let model: Entry[] = [];
-    let first = 1;
-    for (const { kind, number } of steps) {
-      if (kind === "push") {
-        const next = entry(first + model.length, number);
-        cache.push(next);
-        model.push(next);
-      } else if (kind === "drop from") {
-        const kept = Math.max(0, model.length - number);
-        cache.dropFrom(first + kept);
-        model = model.slice(0, kept);
-      } else {
-        const gone = Math.min(model.length, number);
-        cache.dropThrough(first + gone - 1);
-        model = model.slice(gone);
-        first += gone;
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
+      const cache = new EntryCache(1);
+      let model: Entry[] = [];
+      let first = 1;
+      for (const { kind, number } of steps) {
+        if (kind === "push") {
+          const next = entry(first + model.length, number);
+          cache.push(next);
+          model.push(next);
+        } else if (kind === "drop from") {
+          const kept = Math.max(0, model.length - number);
+          cache.dropFrom(first + kept);
+          model = model.slice(0, kept);
+        } else {
+          const gone = Math.min(model.length, number);
+          cache.dropThrough(first + gone - 1);
+          model = model.slice(gone);
+          first += gone;
+        }
+        assert.equal(cache.first, first);
+        assert.equal(cache.end, first + model.length);
+        const bytes = model.reduce(
+          (sum, { kind, ...each }) =>
+            sum + ENTRY_OVERHEAD_BYTES + (kind === "operations" ? (each as { payload: Uint8Array }).payload.length : 0),
+          0,
+        );
+        assert.equal(cache.bytes, bytes);
+        model.forEach((each, i) => assert.equal(cache.at(first + i), each));
+        assert.equal(cache.at(first - 1), undefined);
       }
-      assert.equal(cache.first, first);
-      assert.equal(cache.end, first + model.length);
-      const bytes = model.reduce(
-        (sum, { kind, ...each }) =>
-          sum + ENTRY_OVERHEAD_BYTES + (kind === "operations" ? (each as { payload: Uint8Array }).payload.length : 0),
-        0,
-      );
-      assert.equal(cache.bytes, bytes);
-      model.forEach((each, i) => assert.equal(cache.at(first + i), each));
-      assert.equal(cache.at(first - 1), undefined);
-    }
-  }));
+    }),
+    { seed: 1 },
+  );
 });

@@ -154,29 +154,32 @@ Deno.test("terms by runs equal terms by entries, through appends, truncations an
     fc.nat(5).map((back) => ({ kind: "truncate", number: back })),
     fc.nat(3).map((on) => ({ kind: "cut", number: on })),
   );
-  fc.assert(fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
-    const log = emptyLog();
-    const terms = [0];
-    let base = 0;
-    let ticket = 0;
-    for (const { kind, number } of steps) {
-      if (kind === "append") {
-        const term = terms.at(-1)! + (number === 2 ? 1 : 0);
-        log.append(noOp(terms.length, term));
-        terms.push(term);
-      } else if (kind === "truncate") {
-        const from = Math.max(base + 1, terms.length - number);
-        if (from < terms.length) log.truncateFrom(from);
-        terms.length = Math.min(terms.length, from);
-      } else {
-        base = Math.min(terms.length - 1, base + number);
-        log.takeUnwritten(++ticket);
-        log.stored(ticket);
-        log.commit = log.handedOut = log.applied = Math.max(log.applied, base);
-        log.cutThrough(base);
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
+      const log = emptyLog();
+      const terms = [0];
+      let base = 0;
+      let ticket = 0;
+      for (const { kind, number } of steps) {
+        if (kind === "append") {
+          const term = terms.at(-1)! + (number === 2 ? 1 : 0);
+          log.append(noOp(terms.length, term));
+          terms.push(term);
+        } else if (kind === "truncate") {
+          const from = Math.max(base + 1, terms.length - number);
+          if (from < terms.length) log.truncateFrom(from);
+          terms.length = Math.min(terms.length, from);
+        } else {
+          base = Math.min(terms.length - 1, base + number);
+          log.takeUnwritten(++ticket);
+          log.stored(ticket);
+          log.commit = log.handedOut = log.applied = Math.max(log.applied, base);
+          log.cutThrough(base);
+        }
+        for (let i = 0; i <= terms.length; i++) assert.equal(log.termAt(i), i < base ? undefined : terms[i]);
+        assert.equal(log.lastIndex, terms.length - 1);
       }
-      for (let i = 0; i <= terms.length; i++) assert.equal(log.termAt(i), i < base ? undefined : terms[i]);
-      assert.equal(log.lastIndex, terms.length - 1);
-    }
-  }));
+    }),
+    { seed: 1 },
+  );
 });

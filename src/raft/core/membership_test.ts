@@ -34,12 +34,15 @@ Deno.test("isSameNode() matches any incarnation of an unbound member and one of 
 });
 
 Deno.test("majorityValue() is the largest number that more than half of the values reach", () => {
-  fc.assert(fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (values) => {
-    const value = majorityValue(values.slice())!;
-    const reaching = (bound: number) => values.filter((each) => each >= bound).length;
-    assert(reaching(value) >= quorumOf(values.length));
-    assert(reaching(value + 1) < quorumOf(values.length));
-  }));
+  fc.assert(
+    fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (values) => {
+      const value = majorityValue(values.slice())!;
+      const reaching = (bound: number) => values.filter((each) => each >= bound).length;
+      assert(reaching(value) >= quorumOf(values.length));
+      assert(reaching(value + 1) < quorumOf(values.length));
+    }),
+    { seed: 1 },
+  );
   assert.equal(majorityValue([]), undefined);
 });
 

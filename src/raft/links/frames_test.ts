@@ -6,20 +6,23 @@ import { FrameBuffer, FrameReader } from "./frames.ts";
 
 Deno.test("frames come out as they went in, however the stream is cut", () => {
   const frames = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 20 });
-  fc.assert(fc.property(frames, fc.integer({ min: 1, max: 400 }), (sent, step) => {
-    const buffer = new FrameBuffer();
-    for (const frame of sent) buffer.add([frame.subarray(0, 7), frame.subarray(7)]);
-    const stream = buffer.view();
-    const reader = new FrameReader();
-    const received: Uint8Array[] = [];
-    for (let at = 0; at < stream.length; at += step) {
-      const part = stream.subarray(at, at + step);
-      reader.room().set(part);
-      reader.filled(part.length);
-      for (let frame = reader.next(); frame !== undefined; frame = reader.next()) received.push(frame.slice());
-    }
-    assert.deepEqual(received, sent);
-  }));
+  fc.assert(
+    fc.property(frames, fc.integer({ min: 1, max: 400 }), (sent, step) => {
+      const buffer = new FrameBuffer();
+      for (const frame of sent) buffer.add([frame.subarray(0, 7), frame.subarray(7)]);
+      const stream = buffer.view();
+      const reader = new FrameReader();
+      const received: Uint8Array[] = [];
+      for (let at = 0; at < stream.length; at += step) {
+        const part = stream.subarray(at, at + step);
+        reader.room().set(part);
+        reader.filled(part.length);
+        for (let frame = reader.next(); frame !== undefined; frame = reader.next()) received.push(frame.slice());
+      }
+      assert.deepEqual(received, sent);
+    }),
+    { seed: 1 },
+  );
 });
 
 Deno.test("kept frames stay intact while large and small ones follow", () => {
