@@ -44,6 +44,19 @@ export function queryWithoutTimeout(
   return rowsOf(context, context.dialect.statement(text, ...values));
 }
 
+/** Runs the statements in one transaction. Rejects with StoreFailed. */
+export async function execute(
+  { database, dialect }: SqlContext,
+  statements: readonly (readonly [string, ...(number | bigint)[]])[],
+  timeout?: Millis,
+): Promise<void> {
+  try {
+    await database.apply(statements.map(([text, ...values]) => dialect.statement(text, ...values)), timeout);
+  } catch (error) {
+    throw storeFailure(error);
+  }
+}
+
 async function rowsOf({ database }: SqlContext, statement: Statement, timeout?: Millis) {
   try {
     return await database.query(statement, timeout);
