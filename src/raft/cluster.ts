@@ -20,16 +20,17 @@ import type { DataKind, ProposalResult, RoleChange } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
 import type { Presence } from "./members/mod.ts";
 import type { Proposals } from "./node/mod.ts";
-import { decideStart, meet, refuseStandaloneStore, rejoin, repairStore } from "./start/mod.ts";
+import { repairStore } from "./start/mod.ts";
 import { Notices } from "./watch/mod.ts";
 import { assemble, type Assembly, firstMembership } from "./assembly.ts";
 import { Leadership } from "./leadership.ts";
 import { type Links, Network } from "./network.ts";
 import type { CheckedOptions } from "./raft_options.ts";
-import { claimOf, findFounders, Inheritance } from "./inheritance/mod.ts";
+import { Inheritance } from "./inheritance/mod.ts";
 import type { RaftPorts } from "./ports.ts";
 import { presenceOf, rejoiningPresence } from "./presence.ts";
 import { Roster } from "./roster.ts";
+import { Startup } from "./startup.ts";
 import { type RaftJournalStatus, statusOf } from "./status.ts";
 
 /** A leader steps down after a disk stall of this length, because an election takes less time. */
@@ -42,8 +43,6 @@ export interface ClusterEvents {
   failed(): void;
 }
 
-const FORCING_INTERRUPTED = "forcing the membership was interrupted: run it again with the same list";
-
 export class Cluster {
   readonly #options: CheckedOptions;
   readonly #ports: RaftPorts;
@@ -55,14 +54,13 @@ export class Cluster {
   readonly #notices: Notices;
   readonly #network: Network;
   readonly #inheritance: Inheritance;
+  readonly #startup: Startup;
   readonly leadership: Leadership;
   observer: DecisionObserver | undefined;
   #beforeRead: () => Promise<void> = () => Promise.resolve();
   #replica: Replica | undefined;
   #running: Assembly | undefined;
   readonly #roster: Roster;
-  /** True while the node surveys its peers to decide how the cluster is formed. */
-  #isDeciding = false;
   #stopped = false;
   /** The number of terms that began since the start. */
   #elections = 0;
@@ -122,6 +120,12 @@ export class Cluster {
       isMember: (id, incarnation) => this.#roster.has(id, incarnation),
       linkBroken: (id) => this.#running?.leaderProbe.linkBroken(id),
     });
+    this.#startup = new Startup({
+      ...{ options, ports, directory, network: this.#network, boot: this.#boot },
+      stopped: () => this.#stopped,
+      run: (replica, links) => this.#run(replica, links),
+      failed: (error) => this.#failed(error),
+    });
     this.leadership = new Leadership({
       ...{ clock: ports.clock, network: this.#network, proposals, inheritance: this.#inheritance },
       running: () => this.#running,
@@ -134,7 +138,8 @@ export class Cluster {
 
   async start(replica: Replica): Promise<void> {
     try {
-      await this.#begin(replica);
+      this.#replica = replica;
+      await this.#startup.begin(replica);
     } catch (error) {
       this.#directory.report.tell(this.#ports.log, true);
       await this.#tearDown();
@@ -257,53 +262,6 @@ export class Cluster {
     void flushed.then(() => this.#tearDown()).then(end, end);
   }
 
-  async #begin(replica: Replica): Promise<void> {
-    this.#replica = replica;
-    const directory = this.#directory;
-    if (directory.member.forcing) throw new StartFailed(`${directory.path}: ${FORCING_INTERRUPTED}`);
-    if (this.#options.store.apart === true) refuseStandaloneStore(directory);
-    const links = await this.#network.open();
-    if (directory.predecessor !== undefined && !this.#hasPast) {
-      // The start must not wait, because the other nodes may be started only after this one is ready.
-      void this.#inherit(replica, links).catch((error: unknown) => this.#failed(error));
-      return;
-    }
-    const { leastNodes, peers, bootstrap } = this.#options;
-    if (leastNodes > 0 && peers.length === 0 && !bootstrap && !this.#hasPast) {
-      void this.#meet(replica, links).catch((error: unknown) => this.#failed(error));
-      return;
-    }
-    if (directory.stateLoss !== undefined) await this.#rejoin(links);
-    else await this.#chooseFounders(links);
-    if (this.#stopped) throw new StartFailed("stopped while starting");
-    await this.#run(replica, links);
-  }
-
-  /** Founds a cluster with the members of the Go server's cluster. */
-  async #inherit(replica: Replica, links: Links): Promise<void> {
-    const directory = this.#directory;
-    const { nodeId } = directory.member;
-    const self = { nodeId, ...claimOf(directory.member, directory.predecessor) };
-    const stopped = () => this.#stopped;
-    const founders = await findFounders({ ...this.#ports, self, discovery: links.discovery, stopped });
-    if (founders === undefined) return;
-    directory.beginCluster({ founders, term: directory.predecessor!.term });
-    directory.reportBeginning();
-    await this.#run(replica, links);
-  }
-
-  /** Founds a cluster with the nodes that respond, or joins their cluster. */
-  async #meet(replica: Replica, links: Links): Promise<void> {
-    const { nodeId } = this.#directory.member;
-    const { leastNodes: least } = this.#options;
-    const stopped = () => this.#stopped;
-    const founders = await meet({ ...this.#ports, nodeId, least, discovery: links.discovery, stopped });
-    if (founders === undefined) return;
-    this.#directory.beginCluster({ founders, term: 0 });
-    this.#directory.reportBeginning();
-    await this.#run(replica, links);
-  }
-
   async #run(replica: Replica, links: Links): Promise<void> {
     const directory = this.#directory;
     repairStore(directory, replica);
@@ -318,38 +276,10 @@ export class Cluster {
     if (directory.snapshot !== undefined && this.#inheritance.isOpen) await this.#inheritance.end(replica);
   }
 
-  #rejoin({ control, discovery }: Links): Promise<void> {
-    const { clusterId } = this.#options;
-    const stopped = () => this.#stopped;
-    return rejoin(this.#directory, { clusterId, boot: this.#boot, discovery, bus: control, ...this.#ports, stopped });
-  }
-
   /** Records the cluster's identity in the store. */
   #belongTo(identity: string): void {
     if (identity === "" || this.#inheritance.isOpen) return;
     Promise.resolve(this.#replica?.belongTo(identity)).catch((error: unknown) => this.#failed(error));
-  }
-
-  get #hasPast(): boolean {
-    const directory = this.#directory;
-    if (directory.stateLoss !== undefined) return true;
-    return directory.member.identity !== "" || directory.wal.lastIndex > 0 || directory.snapshot !== undefined;
-  }
-
-  /** A node without state decides how it starts, and persists the decision before it tells any other node. */
-  async #chooseFounders({ control, discovery }: Links): Promise<void> {
-    const { member } = this.#directory;
-    const mayForm = this.#options.peers.length > 0 || this.#options.bootstrap;
-    if (this.#hasPast) return;
-    if (mayForm) {
-      this.#isDeciding = true;
-      // The operator may have corrected the peer list since an earlier start.
-      this.#directory.updateMember({ founders: [] });
-      const deps = { ...this.#ports, nodeId: member.nodeId, boot: this.#boot, discovery, bus: control };
-      this.#directory.beginCluster(await decideStart({ ...deps, options: this.#options }));
-      this.#isDeciding = false;
-    }
-    this.#directory.reportBeginning();
   }
 
   #assemble(replica: Replica, links: Links): Assembly {
@@ -424,7 +354,7 @@ export class Cluster {
     if (stateLoss !== undefined) return rejoiningPresence(member, this.#boot, age);
     return presenceOf(this.#directory, this.#running, this.#roster.newest.membership, {
       boot: this.#boot,
-      bootstrapping: this.#isDeciding && this.#options.bootstrap,
+      bootstrapping: this.#startup.isDeciding && this.#options.bootstrap,
       age,
       wall: Number(this.#ports.clock.wall() / 1_000_000n),
       isMember: this.#roster.hasThisNode,

@@ -157,7 +157,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     bug: "forms a cluster by the list of peers of an earlier start, though it was corrected",
     seed: 7,
     changes: [{
-      file: "raft/cluster.ts",
+      file: "raft/startup.ts",
       find: 'return directory.member.identity !== "" || ',
       replace: 'return directory.member.founders.length > 0 || directory.member.identity !== "" || ',
     }],
@@ -168,7 +168,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   {
     bug: "tells others the list of peers of an earlier start while it looks around",
     seed: 7,
-    changes: [{ file: "raft/cluster.ts", find: "    this.#directory.updateMember({ founders: [] });\n", replace: "" }],
+    changes: [{ file: "raft/startup.ts", find: "    this.#directory.updateMember({ founders: [] });\n", replace: "" }],
     caughtBy: ["one identity"],
     favourites: ["kill"],
     sim: { mistaken: true },
