@@ -1,5 +1,5 @@
 /**
- * The stored state of a channel in {@link ./machine_driver.ts}: timestamps, subscription records, pending sequences.
+ * The stored state of a channel in {@link ./machine_host.ts}: timestamps, subscription records, pending sequences.
  */
 import type { SubscriptionState } from "../../src/protocol/stored_records.ts";
 import type { Repair, StoredChannel as RecoveredChannel } from "../../src/streaming/mod.ts";
@@ -37,7 +37,7 @@ export function record(channel: StoredChannel, how: "create" | "update" | "forge
   }
 }
 
-export function note(stored: StoredSubscription, what: "sent" | "acked", sequences: readonly number[]): void {
+export function recordPending(stored: StoredSubscription, what: "sent" | "acked", sequences: readonly number[]): void {
   for (const sequence of sequences) {
     if (what === "acked") stored.pending.delete(sequence);
     else {
@@ -47,13 +47,13 @@ export function note(stored: StoredSubscription, what: "sent" | "acked", sequenc
   }
 }
 
-export function mend(channel: StoredChannel, repair: Repair): void {
+export function applyRepair(channel: StoredChannel, repair: Repair): void {
   if (repair.kind === "forget") channel.subscriptions.delete(repair.id);
   else if (repair.kind === "update") {
     const stored = channel.subscriptions.get(repair.state.id);
     if (stored === undefined) record(channel, "create", repair.state);
     else stored.state = repair.state;
-  } else note(channel.subscriptions.get(repair.id)!, repair.kind, repair.sequences);
+  } else recordPending(channel.subscriptions.get(repair.id)!, repair.kind, repair.sequences);
 }
 
 export function asRecovered(name: string, stored: StoredChannel): RecoveredChannel {

@@ -5,10 +5,11 @@
  */
 export { ChannelContents } from "./channel_contents.ts";
 export { DeletedSequences } from "./deleted_sequences.ts";
+export type { IndexWatcher } from "./index_watcher.ts";
 export { type IdRun, MessageIds, type StoredId } from "./message_ids.ts";
 export type { ExpiryPage } from "./message_ttl.ts";
 export type { RemovedMessage, StreamContents, SubjectMessages } from "./stream_contents.ts";
 export type { Subject } from "./subject.ts";
-export { type IndexWatcher, SubjectIndex } from "./subject_index.ts";
+export { SubjectIndex } from "./subject_index.ts";
 export { SubjectPatterns } from "./subject_patterns.ts";
 export { MessageSchedules, type ScheduleChanges } from "./message_schedules.ts";

@@ -6,25 +6,13 @@ import type { ByteRun } from "../../protocol/bytes.ts";
 import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
 import { hasWildcard } from "../../protocol/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import type { IndexWatcher } from "./index_watcher.ts";
 import { MessageExpiries } from "./message_ttl.ts";
 import { MessageRows } from "./message_rows.ts";
 import type { RemovedMessage, StreamContents } from "./stream_contents.ts";
 import { Subject } from "./subject.ts";
 import { SubjectPatterns } from "./subject_patterns.ts";
 import { SubjectTable } from "./subject_table.ts";
-
-export interface IndexWatcher {
-  added(sequence: Sequence, subject: ByteRun): void;
-  /** The number of consumers that it tells. */
-  readonly size?: number;
-  /**
-   * The message is about to be removed. A watcher that returns the number of consumers that this concerns may get
-   * {@link restored} in place of the further calls for a large removal.
-   */
-  removing(sequence: Sequence, subject: Subject): number | void;
-  /** The index changed in a way that was not reported message by message. */
-  restored(): void;
-}
 
 /**
  * A search alternates between this many steps along a subject's chain and this many rows, which cost about the same.
