@@ -3,7 +3,8 @@
  * index that it watches. Invariant: every schedule's message is in the index.
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
-import type { IndexWatcher, SubjectIndex } from "./subject_index.ts";
+import type { IndexWatcher } from "./index_watcher.ts";
+import type { SubjectIndex } from "./subject_index.ts";
 
 /** `new`: it has not fired yet. `stopped`: a later message on its subject has superseded it, and it never fires. */
 const SCHEDULE_STATES = ["new", "repeating", "stopped"] as const;

@@ -248,7 +248,7 @@ export class SubjectIndex implements StreamContents {
     this.bytes += size;
   }
 
-  /** Returns all live messages in ascending order. */
+  /** Returns the messages in ascending order. */
   sequences(): Sequence[] {
     const sequences: Sequence[] = [];
     this.#rows.visit(0, (sequence) => sequences.push(sequence) > 0);
@@ -356,7 +356,6 @@ export class SubjectIndex implements StreamContents {
     for (const watcher of this.watchers) watcher.restored();
   }
 
-  /** Returns `undefined` if there is no such message. */
   subjectAt(sequence: Sequence): Subject | undefined {
     return this.#rows.find(sequence) ? new Subject(this, this.#rows.subject) : undefined;
   }
