@@ -37,7 +37,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/lost_log_test.ts",
   "tests/scenarios/lost_majority_test.ts",
   "tests/scenarios/mesh_test.ts",
-  "tests/scenarios/nats_connections_test.ts",
+  "tests/scenarios/nats_client_load_test.ts",
   "tests/scenarios/operators_test.ts",
   "tests/scenarios/partitioning_test.ts",
   "tests/scenarios/rolling_upgrade_test.ts",

@@ -91,6 +91,8 @@ scenario("nodes with one file create a stream once, when enough of them have joi
   const b = await serverInProcess(fixture, textOf("b", route, 10), "b");
   const { streams, consumers } = await clientOf(fixture, b.server.url);
   await eventually(() => consumers.info("S", "c").catch(() => undefined), "the declared consumer");
+  // This ends the retries of the other node, which would restore its own limit.
+  await a.reload(textOf("a", "", 10));
   await b.reload(textOf("b", route, 20));
   assert.equal((await streams.info("S")).config.max_msgs, 20);
   assert.deepEqual([await a.problems(), await b.problems()], ["[]", "[]"]);

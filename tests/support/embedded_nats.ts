@@ -5,6 +5,7 @@ import type { Clock } from "../../src/ports/clock.ts";
 import { type Log, silentLog } from "../../src/ports/log.ts";
 import type { Network } from "../../src/ports/network.ts";
 import type { PasswordHasher } from "../../src/ports/password_hasher.ts";
+import { RawNatsClient } from "./raw_nats_client.ts";
 import { StillClock } from "./still_clock.ts";
 
 const passwords = systemPasswordHasher();
@@ -51,4 +52,21 @@ export async function withEmbedded(
   } finally {
     await server.close();
   }
+}
+
+/** As {@link withEmbedded}, with `count` connections that have received INFO. */
+export async function withClients(
+  options: Partial<EmbeddedNatsOptions>,
+  count: number,
+  test: (clients: RawNatsClient[], server: NatsServer) => Promise<void>,
+): Promise<void> {
+  await withEmbedded(options, async (server) => {
+    const clients: RawNatsClient[] = [];
+    try {
+      for (let i = 0; i < count; i++) clients.push(await RawNatsClient.connect(server.address.port));
+      await test(clients, server);
+    } finally {
+      for (const client of clients) await client.close();
+    }
+  });
 }
