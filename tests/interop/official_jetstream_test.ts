@@ -10,7 +10,10 @@ const sources = decodeURIComponent(new URL("../..", import.meta.url).pathname);
 /** Tests that fail, and why. */
 const EXCEPTIONS: ReadonlyMap<string, string> = new Map([
   ["jsm - stream compression", "a stream on one literal subject is shared with STAN clients, and is not compressed"],
-  ["jsm - stream update properties", "a standalone server refuses three replicas"],
+  [
+    "jsm - stream update properties",
+    "a standalone server refuses an update to three replicas, which it cannot keep; nats-server accepts it without effect",
+  ],
 ]);
 
 interface Results {
