@@ -137,7 +137,7 @@ export interface ServerFlags {
   readonly file_compact_enabled?: boolean | undefined;
   /** Percentage of obsolete records that triggers compaction. */
   readonly file_compact_frag?: number | undefined;
-  /** Minimum number of seconds between compactions of a file. */
+  /** Minimum number of seconds between compactions of a file; a subscription file above 4 MB need not wait. */
   readonly file_compact_interval?: number | undefined;
   /** Minimum file size for compaction. */
   readonly file_compact_min_size?: Size | undefined;

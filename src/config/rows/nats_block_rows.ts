@@ -163,11 +163,8 @@ const jetstreamRows: readonly OptionRow[] = [
   {
     ...JETSTREAM,
     keys: ["limits"],
-    help:
-      "Upper limits for all accounts: `max_ack_pending`, `max_request_batch`, `duplicate_window`, `max_ha_assets` and " +
-      "[`batch`](publishing.md#atomic-batches)",
-    more: "`max_ha_assets` counts a cluster's streams and consumers that ask for more than one replica; " +
-      "concurrent requests can exceed it.",
+    help: "Server-wide limits: `max_ack_pending`, `max_request_batch`, `duplicate_window`, `max_ha_assets`, `batch`",
+    more: "`max_ha_assets` counts streams and consumers with several replicas; concurrent requests can exceed it.",
     type: "any",
   },
   { ...JETSTREAM, keys: ["max_outstanding_catchup"], help: "No effect", type: "any" },

@@ -2,7 +2,6 @@
 import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
 import { shownStreamConfig } from "../../protocol/jetstream/mod.ts";
-import { EXTENDED_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { subjectFilter } from "../../protocol/subject_filter.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
@@ -36,7 +35,7 @@ export async function streamInfo(
   cluster: ClusterPage | undefined,
   details: InfoDetails = {},
 ): Promise<object> {
-  const { config, created, version } = channel.stream;
+  const { config, created, omitsSubjects } = channel.stream;
   const { messages } = stores.recorder.channels.get(channel.name)!;
   const { first, count, bytes, gone, subjects } = contentsOf(channel, messages);
   const oldest = count === 0 ? undefined : await readStored(stores, channel, first, channel.last);
@@ -45,8 +44,8 @@ export async function streamInfo(
     ...list?.paging,
     config: {
       ...shownStreamConfig(config, stores.recorder.compresses(channel.name)),
-      // nats-server omits a mirror's subjects. A mirror that an earlier release has configured keeps its empty list.
-      ...(config.mirror !== undefined && version >= EXTENDED_STREAMS_VERSION && { subjects: undefined }),
+      // A promoted mirror has subjects.
+      ...(config.mirror !== undefined && omitsSubjects && { subjects: undefined }),
     },
     created: apiTime(created),
     state: {

@@ -100,6 +100,8 @@ export interface Stream {
   readonly created: Nanos;
   /** The operations version whose rules every node applies to this stream. It never decreases. */
   version: number;
+  /** Set for a mirror that was created under version 3 or later. Its info has no `subjects`, as on nats-server. */
+  readonly omitsSubjects?: true | undefined;
   /** The storage type by which message sizes are counted. It is fixed at creation. */
   readonly sizing: StreamConfig["storage"];
   readonly contents: StreamContents;

@@ -8,6 +8,7 @@ import {
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
 import {
+  EXTENDED_STREAMS_VERSION,
   JETSTREAM_VERSION,
   OPERATIONS_VERSION,
   type SetStream,
@@ -148,12 +149,17 @@ function startsIndexed({ name }: Channel, config: StreamConfig, version: number)
 
 function createStream(channel: Channel, config: StreamConfig, created: Nanos, version: number): Stream {
   const sizing = version >= STRICT_STREAMS_VERSION ? config.storage : "file";
-  return newStream(channel, { config, created, version, sizing }, startsIndexed(channel, config, version));
+  const omitsSubjects = (config.mirror !== undefined && version >= EXTENDED_STREAMS_VERSION) || undefined;
+  return newStream(
+    channel,
+    { config, created, version, sizing, omitsSubjects },
+    startsIndexed(channel, config, version),
+  );
 }
 
 function newStream(
   { name, expiredBefore, last }: Channel,
-  recorded: Pick<Stream, "config" | "created" | "version" | "sizing">,
+  recorded: Pick<Stream, "config" | "created" | "version" | "sizing" | "omitsSubjects">,
   hasIndex: boolean,
 ): Stream {
   const deletions = new DeletedSequences();
@@ -189,11 +195,13 @@ interface StreamRecord {
   readonly apart?: boolean;
   readonly version?: number;
   readonly sizing?: Stream["sizing"];
+  readonly omitsSubjects?: true;
   /** The last sequence before the stream allowed schedules. */
   readonly schedulesAfter?: number;
 }
 
-export function encodeStreamRecord({ config, created, index, version, sizing, schedules }: Stream): string {
+export function encodeStreamRecord(stream: Stream): string {
+  const { config, created, index, version, sizing, omitsSubjects, schedules } = stream;
   const record: StreamRecord = {
     config,
     created: String(created),
@@ -201,6 +209,7 @@ export function encodeStreamRecord({ config, created, index, version, sizing, sc
     ...(index === undefined && isChannel(config) ? {} : { apart: index !== undefined }),
     ...(version === JETSTREAM_VERSION ? {} : { version }),
     ...(sizing === "file" ? {} : { sizing }),
+    ...(omitsSubjects && { omitsSubjects }),
     ...(schedules && { schedulesAfter: schedules.enabledAfter }),
   };
   return JSON.stringify(record);
@@ -210,8 +219,8 @@ export function encodeStreamRecord({ config, created, index, version, sizing, sc
 export function restoreStream(state: State, channel: Channel, text: string): Stream {
   const record = JSON.parse(text) as StreamRecord;
   const { config, created, apart: indexed = !isChannel(config), version = JETSTREAM_VERSION, sizing = "file" } = record;
-  const { schedulesAfter } = record;
-  channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing }, indexed);
+  const { schedulesAfter, omitsSubjects } = record;
+  channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing, omitsSubjects }, indexed);
   if (schedulesAfter !== undefined) {
     channel.stream.schedules = new MessageSchedules(channel.stream.index!, schedulesAfter);
   }
