@@ -5,8 +5,10 @@ import { type Awaitable, isLater, type Millis, type Offset, type Sequence } from
 import { type Consumer, type Machine, priorDeliveries } from "../../streaming/mod.ts";
 import type { MessageReader, Outbound } from "../replica/mod.ts";
 
-/** Scattered messages, such as redeliveries, take one read each. A pass yields to other work after this long. */
-const READ_TIME_MAX: Millis = 10;
+/** A pass yields to other work after this long. */
+const TIME_MAX: Millis = 10;
+/** The time is checked after this many reads or messages. Scattered messages, such as redeliveries, take one read each. */
+const READS_PER_CHECK = 16, MESSAGES_PER_CHECK = 64;
 
 export type PassEnd =
   /** Every message of the pass was sent or had been removed. */
@@ -41,6 +43,9 @@ export class DispatchPass {
   /** The position in `#sequences` of the message that is offered next. */
   #next = 0;
   #end: PassEnd | undefined;
+  /** The end of the time slice. */
+  #until: Millis = 0;
+  #sent = 0;
 
   /** `sequences`: what {@link Machine.nextDeliveries} has just returned. */
   constructor(deps: PassDependencies, consumer: Consumer, sequences: readonly Sequence[], offer: Offer) {
@@ -54,11 +59,16 @@ export class DispatchPass {
   /** Synchronous unless the store is not. */
   run(): Awaitable<PassEnd> {
     const { clock, maxBytes } = this.#deps;
-    const until = clock.now() + READ_TIME_MAX;
+    this.#until = clock.now() + TIME_MAX;
     for (let reads = 1; this.#end === undefined && this.#next < this.#sequences.length; reads++) {
-      if (this.bytes >= maxBytes || (reads % 16 === 0 && clock.now() > until)) return { kind: "interrupted" };
+      if (this.bytes >= maxBytes || (reads % READS_PER_CHECK === 0 && clock.now() > this.#until)) {
+        return { kind: "interrupted" };
+      }
       const read = this.#readRun();
-      if (isLater(read)) return read.then(() => this.run());
+      if (!isLater(read)) continue;
+      // The wait for the store must not count as work.
+      this.#until = Infinity;
+      return read.then(() => this.run());
     }
     return this.#end ?? { kind: "complete" };
   }
@@ -96,6 +106,10 @@ export class DispatchPass {
   }
 
   #send(sequence: Sequence, stored: Uint8Array, start: Offset, end: Offset): boolean {
+    if (++this.#sent % MESSAGES_PER_CHECK === 0 && this.#deps.clock.now() > this.#until) {
+      this.#end = { kind: "interrupted" };
+      return false;
+    }
     const prior = priorDeliveries(this.#consumer, sequence);
     if (prior !== undefined && !this.#offer(sequence, prior, stored, start, end)) {
       this.#end = { kind: "refused" };

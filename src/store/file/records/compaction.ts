@@ -9,7 +9,7 @@ import { RecordBuffer } from "./record_buffer.ts";
 import { NEW, PENDING, SubscriptionReplay } from "./subscription_records.ts";
 
 /** Records are read in steps of this many bytes, yielding to the event loop in between. */
-const READ_STEP = 256 * 1024;
+const READ_STEP = 64 * 1024;
 /** Live records are written in steps of this many bytes. */
 const WRITE_CHUNK = 64 * 1024;
 
