@@ -2,7 +2,7 @@
  * Renders each page once for all concurrent requests, and pauses after expensive ones, so that monitoring cannot
  * starve clients. A page is never older than the request that it is served to.
  */
-import { type Clock, sleep } from "../ports/clock.ts";
+import { type Clock, Pauses, sleep } from "../ports/clock.ts";
 import type { Page } from "../protocol/json_page.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
 
@@ -21,6 +21,9 @@ const CHEAP: Millis = 5;
 /** The pause as a multiple of the rendering time, which limits a page to a 20 % duty cycle. */
 const PAUSES = 4;
 const PAUSE_MAX: Millis = 1_000;
+
+/** The length of a body that takes milliseconds to copy. */
+const LARGE = 1024 * 1024;
 
 const encoder = new TextEncoder();
 
@@ -57,7 +60,7 @@ export class SharedPages {
     const begun = clock.now();
     try {
       const page = await make();
-      return page && { ...page, body: page.body === "" ? "" : encoder.encode(page.body) };
+      return page && { ...page, body: page.body === "" ? "" : await this.#encoded(page.body) };
     } finally {
       const took = clock.now() - begun;
       const until = took < CHEAP ? 0 : clock.now() + Math.min(PAUSES * took, PAUSE_MAX);
@@ -65,6 +68,16 @@ export class SharedPages {
       this.#forgetPauses();
       resolve(until);
     }
+  }
+
+  /** Encoding and sending a large body both copy it, so each gets a turn of its own. */
+  async #encoded(body: string): Promise<Uint8Array> {
+    if (body.length < LARGE) return encoder.encode(body);
+    const pauses = new Pauses(this.#clock);
+    await pauses.pause();
+    const bytes = encoder.encode(body);
+    await pauses.pause();
+    return bytes;
   }
 
   #forgetPauses(): void {
