@@ -1,23 +1,11 @@
 /** `cluster`: shows and changes membership and leadership. */
+import type { ClusterPage } from "../../ports/journal.ts";
 import { CommandFailed } from "../command.ts";
 import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { lines, shown, table } from "./table.ts";
 
 /** The part of the leader's reply that the table uses. `--json` prints all of it. */
-interface ClusterView {
-  readonly leader: string;
-  readonly term: number;
-  readonly commit: number;
-  readonly members: readonly {
-    readonly id: string;
-    readonly voter: boolean;
-    readonly match?: number;
-    readonly state?: string;
-    readonly disk?: string;
-    readonly silent?: number;
-  }[];
-  readonly alarms: readonly string[];
-}
+type ClusterView = Pick<ClusterPage, "leader" | "term" | "commit" | "members" | "alarms">;
 
 const FORCE = { force: "flag" } as const;
 

@@ -5,7 +5,7 @@ import type { NatsLeafOptions, NatsLeafRemote, NatsOptions } from "../nats_optio
 import { canonicalKey } from "../rows/mod.ts";
 import { readSeconds } from "./cluster.ts";
 import { readCompression, readDuration, readProxy } from "./leaf_nodes_transport.ts";
-import { readListen } from "./listen.ts";
+import { readAddressKey } from "./listen.ts";
 import { isPublicKey } from "./nkeys.ts";
 import { readSubjects } from "./permissions.ts";
 import type { NatsProblems } from "./problems.ts";
@@ -21,19 +21,9 @@ export function readLeafNodes(entry: Entry, { leafNodes }: NatsOptions, problems
 }
 
 function readPart(part: Entry, to: NatsLeafOptions, problems: NatsProblems, io: ConfigIo): void {
-  switch (canonicalKey("nats.leafnodes", part.key)) {
-    case "listen":
-      Object.assign(to, readListen(part, problems));
-      break;
-    case "host":
-      to.host = problems.string(part) ?? to.host;
-      break;
-    case "port":
-      to.port = problems.integer(part) ?? to.port;
-      break;
-    case "advertise":
-      to.advertise = problems.string(part) ?? to.advertise;
-      break;
+  const key = canonicalKey("nats.leafnodes", part.key);
+  if (readAddressKey(key, part, to, problems)) return;
+  switch (key) {
     case "no_advertise":
       to.noAdvertise = problems.boolean(part) ?? to.noAdvertise;
       break;

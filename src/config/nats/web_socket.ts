@@ -3,7 +3,7 @@ import { type ConfigIo, ConfigMap, type Entry, natsKind, parseDuration } from ".
 import type { NatsOptions, NatsWebSocketOptions } from "../nats_options.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import { readSeconds } from "./cluster.ts";
-import { readListen } from "./listen.ts";
+import { readAddressKey } from "./listen.ts";
 import type { NatsProblems } from "./problems.ts";
 import { readTls } from "./tls.ts";
 
@@ -17,19 +17,9 @@ export function readWebSocket(entry: Entry, { webSocket }: NatsOptions, problems
 }
 
 function readPart(part: Entry, to: NatsWebSocketOptions, problems: NatsProblems, io: ConfigIo): void {
-  switch (canonicalKey("nats.websocket", part.key)) {
-    case "listen":
-      Object.assign(to, readListen(part, problems));
-      break;
-    case "host":
-      to.host = problems.string(part) ?? to.host;
-      break;
-    case "port":
-      to.port = problems.integer(part) ?? to.port;
-      break;
-    case "advertise":
-      to.advertise = problems.string(part) ?? to.advertise;
-      break;
+  const key = canonicalKey("nats.websocket", part.key);
+  if (readAddressKey(key, part, to, problems)) return;
+  switch (key) {
     case "no_tls":
       to.noTls = problems.boolean(part) ?? to.noTls;
       break;
