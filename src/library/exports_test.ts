@@ -25,11 +25,63 @@ type Released =
   | [BusPlugin, Host, JournalContext, JournalPlugin, Log, Nats, Options, RunningServer, ServerExtras]
   | [Duration, Size, ServerFlags, Store, StorePlugin, StreamingServer, System];
 
+/** Plugins implement and call these members. A renamed optional one would be ignored without an error. */
+type ReleasedMembers = [
+  Pick<BusPlugin, "start">,
+  Pick<
+    JournalContext,
+    "options" | "system" | "nats" | "connect" | "recovered" | "nuid" | "seal" | "gathers" | "onFatal"
+  >,
+  Pick<JournalPlugin, "check" | "wrap" | "open">,
+  Pick<
+    Nats,
+    | "url"
+    | "routeUrl"
+    | "webSocketUrl"
+    | "connect"
+    | "obstacleToJetStream"
+    | "account"
+    | "page"
+    | "answerWith"
+    | "announce"
+    | "greetClients"
+    | "reload"
+    | "lameDuck"
+    | "close"
+  >,
+  Pick<
+    RunningServer,
+    "url" | "routeUrl" | "webSocketUrl" | "monitorUrl" | "serverId" | "page" | "reload" | "lameDuck" | "stop"
+  >,
+  Pick<
+    Store,
+    | "name"
+    | "tryLock"
+    | "confirmLock"
+    | "readOwner"
+    | "writeOwner"
+    | "recover"
+    | "init"
+    | "limitsOf"
+    | "obstacleTo"
+    | "reach"
+    | "createChannel"
+    | "deleteChannel"
+    | "addClient"
+    | "deleteClient"
+    | "maintain"
+    | "settle"
+    | "close"
+  >,
+  Pick<StorePlugin, "open" | "nodeOf" | "disownment" | "gathers">,
+  Pick<Log, "fatal" | "error" | "warn" | "notice" | "debug" | "trace" | "debugging" | "tracing">,
+];
+
 Deno.test("the library exports all that its first release did", () => {
   const released = ["Registry", "ServerFailed", "StartFailed", "StoreFailed", "NetworkFailed", "VERSION"];
   const functions = ["builtIns", "serve", "startServer"];
   for (const name of [...released, ...functions]) assert.ok(name in library, name);
-  const types: Released | undefined = undefined;
+  const types: Released | ReleasedMembers | undefined = undefined;
   assert.equal(types, undefined);
 });
 
