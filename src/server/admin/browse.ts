@@ -7,6 +7,7 @@ import { type Clock, Pauses } from "../../ports/clock.ts";
 import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { joined } from "../../protocol/bytes.ts";
 import { MsgWithHeaders } from "../../protocol/client_messages.ts";
+import { keyOfSubject } from "../../protocol/jetstream/kv.ts";
 import { byteFilter } from "../../protocol/subject_filter.ts";
 import { hasWildcard, matches } from "../../protocol/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
@@ -49,7 +50,7 @@ interface Found {
 /** How a view of subjects names them: `$KV.<bucket>.<key>`, `$O.<bucket>.M.<base64url>`. `undefined` hides a subject. */
 const NAMINGS = new Map<string, (subject: string) => string | undefined>([
   ["subjects", (subject) => subject],
-  ["keys", (subject) => subject.slice(subject.indexOf(".", subject.indexOf(".") + 1) + 1)],
+  ["keys", keyOfSubject],
   ["objects", (subject) => {
     const [, , kind, name = ""] = subject.split(".");
     return kind === "M" ? Buffer.from(name, "base64url").toString() : undefined;

@@ -4,6 +4,7 @@
  */
 import { NotCommitted } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
+import { isKeyPurge } from "../../protocol/jetstream/kv.ts";
 import { MessagePacker } from "../../protocol/message_packer.ts";
 import type { Operation, Publish } from "../../protocol/operations.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
@@ -149,5 +150,5 @@ function hasExpiringMessages({ stream }: Channel): boolean {
 
 /** Whether the message is itself a marker or a KV purge. It then expires without leaving a marker. */
 function isEnd(headers: string): boolean {
-  return headers.includes(MARKER) || /^KV-Operation: *PURGE\r$/m.test(headers);
+  return headers.includes(MARKER) || isKeyPurge(headers);
 }
