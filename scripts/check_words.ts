@@ -1,6 +1,6 @@
 /**
- * Checks that the sources are self-contained: no markers of unfinished work, no paths of a developer's machine, and no
- * references to documents that a reader cannot open.
+ * Checks that the sources are self-contained: no markers of unfinished work, no paths of a developer's machine, no
+ * references to documents that a reader cannot open, and no private words where the field has a term.
  */
 
 /** The patterns are concatenated so that this file does not match them. */
@@ -23,6 +23,17 @@ const unwanted: readonly [pattern: RegExp, remedy: string][] = [
     /\b(?!S2\b)(TS\d{1,3}|[CDEFILMPQST](1?\d|20))\b|(?<=est\(["'`])\d+\.\d+(?=: )/,
     "state the fact, or name the rule in words as src/raft/core/README.md and tests/simulation/README.md do",
   ],
+  ...[
+    ["agreed " + "upon", "committed"],
+    ["stand" + "stills?", "disk stall"],
+    ["sque" + "ez\\w+", "compact"],
+    ["he" + "irs?", "preferred successor"],
+    ["an" + "ew", "again"],
+    ["recol" + "lect\\w*", "rebuild"],
+    ["roll " + "call", "scatter-gather request"],
+    ["processor " + "time", "CPU time"],
+    ["a server " + "alone", "a standalone server"],
+  ].map(([word, term]): [RegExp, string] => [new RegExp(`\\b${word}\\b`, "i"), `use the field's term: ${term}`]),
 ];
 
 /** `files` maps paths from the repository root to their text. Returns one message per violation, with the remedy. */

@@ -12,6 +12,12 @@ Deno.test("words: unfinished marks and machine paths are found with their line",
   assert.match(violations[1]!, /^docs\/b\.md:1: .* does not belong here; use a path relative/);
 });
 
+Deno.test("words: a private word is reported with the field's term", () => {
+  const violations = wordViolations(new Map([["src/a.ts", `// The entry is agreed ${"upon"}, and their log grows.`]]));
+  assert.equal(violations.length, 1);
+  assert.match(violations[0]!, /use the field's term: committed$/);
+});
+
 Deno.test("words: other words are fine", () => {
   assert.deepEqual(wordViolations(new Map([["a.md", "a mastodon at https://example.org/home/ and homework/x"]])), []);
 });

@@ -148,7 +148,7 @@ export class Steward {
       const pending = Array.from({ length: lastSent }, (_, i) => i + 1).filter((each) =>
         each >= first && random.chance(0.3)
       );
-      const shape = { client_id: "heir", durable_name: name, max_inflight: 5, ack_wait: 1 };
+      const shape = { client_id: "next", durable_name: name, max_inflight: 5, ack_wait: 1 };
       const runs = pending.flatMap((each) => [each, each]);
       await this.#order("restore.durable", { ...this.#seen(model), ...shape, last_sent: lastSent, pending: runs });
       durables.set(name, { lastSent, pending });
