@@ -37,7 +37,7 @@ export async function leaveCluster(
     const reason = error.message.replace(/\.$/, "");
     throw new StartFailed(
       `this is the store of node ${node.nodeId} of a cluster, whose log may hold messages that the store does not: ${reason}. ` +
-        `If that log is lost for good, ${remedy} to go on alone with what the store holds`,
+        `If that log is lost for good, ${remedy} to run standalone with what the store holds`,
       1,
       { cause: error },
     );

@@ -56,7 +56,7 @@ export class ImportHost {
     if (this.#root === undefined || !isNatsServerStore(system.files, this.#root)) this.#finished.resolve();
   }
 
-  /** Resolves when no import stands in the way of clients. It never resolves if the import fails. */
+  /** Resolves when no import blocks clients. It never resolves if the import fails. */
   get finished(): Promise<void> {
     return this.#finished.promise;
   }

@@ -97,7 +97,7 @@ Deno.test("streaming pages wait until the store is read", async () => {
   await fixture.clock.advance(5_000);
   assert.equal(response, undefined);
   fixture.stored.resolve(undefined);
-  await fixture.clock.until(() => response !== undefined, 5_000, "the answer");
+  await fixture.clock.until(() => response !== undefined, 5_000, "the reply");
   assert.equal(response, "STANDALONE");
   await fixture.clock.until(() => fixture.server !== undefined, 5_000, "the start");
   await started;
@@ -112,7 +112,7 @@ Deno.test("clients get INFO when JetStream is ready, or after a timeout", async 
     const fixture = new Fixture(({ nats }) => Object.assign(nats, { jetstream }));
     fixture.clock.wakeAt(readAt, () => fixture.stored.resolve(undefined));
     const started = fixture.start();
-    await fixture.clock.until(() => fixture.isInfo, 60_000, "the greeting");
+    await fixture.clock.until(() => fixture.isInfo, 60_000, "INFO");
     const at = fixture.clock.now();
     // Lazy imports take real time.
     while (fixture.server === undefined) await fixture.clock.advance(1);

@@ -61,7 +61,7 @@ Deno.test("a directory without a file store warns that nothing is stored there",
     return result.kind === "run" && result.warnings;
   };
   assert.deepEqual(warnings("-dir", "data"), [
-    'messages are kept in memory alone, not in "data": the option -store file is missing',
+    'messages are kept only in memory, not in "data": the option -store file is missing',
   ]);
   assert.deepEqual([warnings("-dir", "data", "-store", "file"), warnings()], [[], []]);
 });

@@ -139,7 +139,7 @@ const commandLines: readonly (readonly [from: string, args: string, outcome: Out
   ["the folder of JetStream, mistaken for a debug flag", "-sd data", { "nats.storeDir": "data" }],
   ["a flag of older versions", "--ack_subs 2", "flag provided but not defined: -ack_subs"],
   ["a key of the file as a flag", "--max_payload 2097152", "flag provided but not defined: -max_payload"],
-  ["a boolean with its value behind a blank", "-D false", 'unrecognized command: "false"'],
+  ["a boolean with its value after a space", "-D false", 'unrecognized command: "false"'],
   ["a duration without its unit", "-hbi 5", 'invalid value "5" for flag -hbi: parse error'],
   ["a duration in days", "-ma 1d", 'invalid value "1d" for flag -ma: parse error'],
   ["a store without its folder", "-store file", `${start}for FILE stores, root directory must be specified`],

@@ -31,7 +31,7 @@ export function checkBeforeLogging({ streaming }: Options, stores: readonly Stor
 /** Warns of an unused directory: the operator expects messages to survive a restart. */
 export function unusedFolder({ streaming: { store, dir } }: Options, stores: readonly StoreType[] = []): string[] {
   if (dir === "" || !forgets(store, stores)) return [];
-  return [`messages are kept in memory alone, not in ${JSON.stringify(dir)}: the option -store file is missing`];
+  return [`messages are kept only in memory, not in ${JSON.stringify(dir)}: the option -store file is missing`];
 }
 
 /** Warns of an unused key: the operator expects messages to be encrypted. */

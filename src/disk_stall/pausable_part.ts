@@ -48,7 +48,7 @@ export class PausablePart {
     this.files = new StallTolerantFiles(files, clock, this.#stall, {
       hangs: (since, path) => this.#hangs(since, path),
       resumed: (since) => this.#resumed(since),
-      failed: ({ message }: FileFailed) => this.#failed(`the disk answers again, and has failed: ${message}`),
+      failed: ({ message }: FileFailed) => this.#failed(`the disk responds again, and has failed: ${message}`),
     });
   }
 
@@ -65,7 +65,7 @@ export class PausablePart {
     if (!this.#isLogged && this.#machine.clock.now() - since >= MIN_LOGGED_STALL) {
       this.#isLogged = true;
       this.#machine.log.error(
-        `the disk does not answer, asked for ${
+        `the disk does not respond, asked for ${
           JSON.stringify(path)
         }: this node waits for it, and others serve its clients`,
       );
@@ -77,6 +77,6 @@ export class PausablePart {
     if (!this.#isLogged) return;
     this.#isLogged = false;
     const took = (this.#machine.clock.now() - since) / 1000;
-    this.#machine.log.notice(`the disk answers again, after ${took.toFixed(1)} s`);
+    this.#machine.log.notice(`the disk responds again, after ${took.toFixed(1)} s`);
   }
 }

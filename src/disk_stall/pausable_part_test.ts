@@ -52,7 +52,7 @@ Deno.test("during a disk stall the part's timers wait, and it is told repeatedly
   assert.deepEqual(woken, [50, 100]);
   assert.match(
     fixture.log.lines.join("\n"),
-    /^ERR the disk does not answer, asked for "a": .*\nINF the disk answers again, after \d\.\d s$/,
+    /^ERR the disk does not respond, asked for "a": .*\nINF the disk responds again, after \d\.\d s$/,
   );
 });
 
@@ -90,5 +90,5 @@ Deno.test("a part stops if a queued change fails", async () => {
   fixture.files.onCall = () => ({ code: "other" });
   fixture.files.hangs = false;
   await fixture.clock.advance(10);
-  assert.match(fixture.failures.join(), /^the disk answers again, and has failed: /);
+  assert.match(fixture.failures.join(), /^the disk responds again, and has failed: /);
 });

@@ -61,7 +61,7 @@ export class BoltFile {
     if (newest === undefined) throw this.#corrupt(0, "it has no valid meta page");
     this.#meta = newest;
     const isWhole = metas.every((meta) => meta !== undefined);
-    if (!isWhole) this.fallback = `${file.path}: one of its two meta pages is damaged, the other one is used`;
+    if (!isWhole) this.fallback = `${file.path}: one of its two meta pages is corrupt, the other one is used`;
   }
 
   /** All buckets, by name. Throws GoFileDamaged. */
@@ -133,11 +133,13 @@ export class BoltFile {
     const first = this.#read(at, pageSize);
     const view = viewOf(first);
     const found = view.getBigUint64(0, true);
-    if (found !== BigInt(id)) throw this.#corrupt(at, `page ${found} stands where page ${id} should be`);
+    if (found !== BigInt(id)) throw this.#corrupt(at, `page ${found} is where page ${id} should be`);
     const overflow = view.getUint32(12, true);
     if (overflow === 0) return { bytes: first, view, at };
     const whole = (overflow + 1) * pageSize;
-    if (at + whole > this.#size || whole > LARGEST_PAGE) throw this.#corrupt(at, `page ${id} ends behind the file`);
+    if (at + whole > this.#size || whole > LARGEST_PAGE) {
+      throw this.#corrupt(at, `page ${id} ends beyond the end of the file`);
+    }
     const bytes = this.#read(at, whole);
     return { bytes, view: viewOf(bytes), at };
   }

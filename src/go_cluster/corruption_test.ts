@@ -23,7 +23,7 @@ Deno.test("one corrupt meta page is tolerated, two are not", () => {
   const { last, corruptions } = readNodePast(files, PATH);
   // The last transaction may have been the other page's.
   assert.ok(last.index >= whole.last.index - 1, `the log ends at ${last.index}`);
-  assert.match(corruptions.join(), /raft\.log: one of its two meta pages is damaged, the other one is used/);
+  assert.match(corruptions.join(), /raft\.log: one of its two meta pages is corrupt, the other one is used/);
   files.rot(LOG, 4096 + 64);
   assert.throws(
     () => readNodePast(files, PATH),
@@ -60,7 +60,7 @@ Deno.test("whatever is in the file, reading ends with a state or with GoFileDama
 });
 
 Deno.test({
-  name: "a damaged snapshot: the one before it is used where the log goes that far back, else the node is refused",
+  name: "a corrupt snapshot: the one before it is used where the log goes that far back, else the node is refused",
   ignore: !isThere("snapshots"),
   fn() {
     const files = goClusterInMemory("snapshots");

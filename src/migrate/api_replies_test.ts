@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { failureOf, replyOf } from "./api_replies.ts";
 import { JetStreamApiError } from "./library.ts";
 
-/** As the servers answer, with their own words. */
+/** The servers' replies, with their exact texts. */
 const refusals: readonly (readonly [status: number, code: number, text: string, whether: "again" | "impossible"])[] = [
   [500, 10118, "stream is offline", "again"],
   [500, 10119, "consumer is offline", "again"],

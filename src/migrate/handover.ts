@@ -1,6 +1,6 @@
 /**
  * Makes a consumer that goes on where a durable stopped: first what that had not acknowledged, marked as delivered before,
- * then what it was never sent. And finds out where a consumer stands, for the way back.
+ * then what it was never sent. It also finds a consumer's position, for a rollback.
  */
 import { type Clock, sleep } from "../ports/clock.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";

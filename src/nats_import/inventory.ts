@@ -60,7 +60,7 @@ export function isSkipped(skip: readonly string[], { account, name }: Pick<Strea
 export class LocalSource implements Source {
   /** Set once the journal is open. */
   node = "";
-  /** Of the directory as it was verified. */
+  /** The value for the directory as it was verified. */
   readonly fingerprint: string;
   readonly servers: number;
   readonly #settings: Pick<ImportSettings, "root" | "skip" | "isPartial">;

@@ -31,7 +31,7 @@ Deno.test("the highest sequence wins, then the intact copy, then the one with th
   assert.equal(chosen(copy("A"), copy("A", { count: 9 })), "n1");
 });
 
-Deno.test("a damaged copy that alone has the newest messages is a problem", () => {
+Deno.test("a corrupt copy is a problem if no other has the newest messages", () => {
   const corrupt = copy("A", { damage: ["msgs/1.blk: corrupt"] });
   const { problems } = planImport([node("a", [copy("A", { last: 9 })]), node("b", [corrupt])], EMPTY);
   assert.match(problems.join(), /damaged: node b: A\/msgs\/1.blk/);

@@ -47,7 +47,7 @@ function byProgress({ state: a }: StoredConsumer, { state: b }: StoredConsumer):
     a.pending.length - b.pending.length;
 }
 
-/** Returns the damage that the import would carry over: that of the chosen messages, and of consumers without a good copy. */
+/** Returns the corruption that the import would carry over: that of the chosen messages, and of consumers without a good copy. */
 export function remainingCorruption(best: Replica, replicas: readonly Replica[]): { replica: Replica; text: string }[] {
   const readable = new Set(replicas.flatMap(({ content }) => content.consumers.map(({ name }) => name)));
   return replicas.flatMap((replica) =>
@@ -62,7 +62,7 @@ function messageCorruptionOf({ damage }: Replica["content"]): string[] {
   return damage.filter((text) => consumerOf(text) === undefined);
 }
 
-/** Damage begins with the path of its file. */
+/** A report of corruption begins with the path of its file. */
 function consumerOf(damage: string): string | undefined {
   return /^obs\/([^/]+)\//.exec(damage)?.[1];
 }

@@ -95,7 +95,7 @@ Deno.test("reading continues after any sequence", () => {
   }
 });
 
-Deno.test("a missing key, a wrong key and another account's key are told apart from damage", () => {
+Deno.test("a missing key, a wrong key and another account's key are told apart from corruption", () => {
   const files = streamFiles("2.10-aes", "ORDERS");
   assert.throws(() => open(files, "ORDERS", ""), /meta.inf: it is encrypted, and no key is configured/);
   assert.throws(() => open(files, "ORDERS", "another"), /encrypted with another key/);
@@ -111,7 +111,7 @@ Deno.test("a corrupt record is named, and costs only its own message", () => {
   assert.deepEqual(linesOf(stream), expectedLines("2.9", "ORDERS").filter((line) => !line.startsWith("10 ")));
 });
 
-Deno.test("a corrupt record of a deleted message is no damage", () => {
+Deno.test("a corrupt record of a deleted message is not reported", () => {
   const files = streamFiles("2.9", "ORDERS");
   files.get("msgs/1.blk")![offsetOf(files, 1, 7) + 100]! ^= 1;
   const { damage, notes } = open(files, "ORDERS");
@@ -119,7 +119,7 @@ Deno.test("a corrupt record of a deleted message is no damage", () => {
   assert.match(notes.join(), /held no live message/);
 });
 
-Deno.test("a missing block is damage, whether it is the oldest, an inner or the newest one", () => {
+Deno.test("a missing block is corruption, whether it is the oldest, an inner or the newest one", () => {
   for (const block of [1, 2, 3]) {
     const files = streamFiles("2.14", "ORDERS");
     files.delete(`msgs/${block}.blk`);
@@ -132,7 +132,7 @@ Deno.test("a missing block is damage, whether it is the oldest, an inner or the 
   assert.match(open(files, "ORDERS").damage.join(), /msgs\/2.blk is missing/);
 });
 
-Deno.test("an incomplete last write is dropped with a note, but a truncated block is damage", () => {
+Deno.test("an incomplete last write is dropped with a warning, but a truncated block is corruption", () => {
   const files = streamFiles("2.14-killed", "JOBS");
   const block = files.get("msgs/1.blk")!;
   files.set("msgs/1.blk", joined([block, block.subarray(0, 25)]));

@@ -137,7 +137,7 @@ export class PageLogin {
     if (what.error !== undefined) return failure(409, what.error);
     if (!LOOKS.has(name)) {
       const text = JSON.stringify(request);
-      this.#deps.system.log.notice(`Status page: user ${JSON.stringify(session.user)} ordered ${name} ${text}`);
+      this.#deps.system.log.notice(`Status page: user ${JSON.stringify(session.user)} ran ${name} ${text}`);
     }
     if (name !== "channel.messages") return json(200, what);
     return json(200, {

@@ -49,7 +49,7 @@ export const MARKS = 5;
  * Where a packed message comes from:
  *
  * - `stan`: a STAN client. It has a guid and a client.
- * - `copy`: a mirror, a source or a backup. Its position there stands in the place of the guid, and it has no client.
+ * - `copy`: a mirror, a source or a backup. Its position there replaces the guid, and it has no client.
  *   A message that a schedule has produced also counts as one, with the schedule's sequence in that place.
  * - `plain`: a JetStream publisher, or the server itself. It has neither.
  */

@@ -121,7 +121,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
       applied(entry, count, bytes) {
         digests.record(entry.index, replica.digest);
         node.applied(entry);
-        // A snapshot spares the next start from importing the state again.
+        // With a snapshot, the next start need not import the state again.
         if (entry.kind === "inheritance") void snapshotter.take(entry.index);
         else snapshotter.applied(entry, count, bytes);
       },

@@ -35,7 +35,7 @@ export const committedLimits: StoreLimits = { maxChannels: 0, global: UNLIMITED 
 export interface ResolvedLimits {
   readonly maxChannels: number;
   readonly global: ChannelLimits;
-  /** Returns a channel's limits. `notes`: its recovered metadata records. */
+  /** Returns a channel's limits. `metadata` has its recovered metadata records. */
   of(channel: string, metadata?: ReadonlyMap<string, string>): ChannelLimits;
 }
 

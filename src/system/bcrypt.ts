@@ -1,5 +1,5 @@
 /** Compares a password with a bcrypt hash; slow by design. */
-// The version stands here and not in the import map, which is not read when the server is run from a web address.
+// The version is here and not in the import map, which is not read when the server is run from a web address.
 // deno-lint-ignore no-import-prefix
 import bcrypt from "npm:bcryptjs@3.0.3";
 

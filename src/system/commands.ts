@@ -1,7 +1,7 @@
 /** Runs other programs. */
 import type { CommandResult, Commands } from "../ports/commands.ts";
 
-/** Of a program's output, this many bytes are kept. */
+/** This many bytes of a program's output are kept. */
 const MAX_OUTPUT = 64 * 1024;
 
 /** Runs programs with the rights and the environment of this process. */

@@ -77,6 +77,8 @@ export class StallTolerantSink implements LogSink {
     this.#isMoved = false;
     this.#lost = 0;
     for (const line of lines) this.#inner.write(...line);
-    if (lost > 0) this.#inner.write(lines.at(-1)![0], "WRN", `${lost} lines are missing here: the disk did not answer`);
+    if (lost > 0) {
+      this.#inner.write(lines.at(-1)![0], "WRN", `${lost} lines are missing here: the disk did not respond`);
+    }
   }
 }

@@ -61,7 +61,7 @@ Deno.test("lines beyond the queue's limit are dropped, and the log reports it", 
   for (let i = 0; i < 10_007; i++) fixture.say("x");
   fixture.hangs = false;
   await fixture.until(10_001);
-  assert.equal(fixture.said.at(-1), "7 lines are missing here: the disk did not answer");
+  assert.equal(fixture.said.at(-1), "7 lines are missing here: the disk did not respond");
 });
 
 Deno.test("close() writes the queued lines, or gives up if the disk still stalls", () => {

@@ -245,7 +245,7 @@ const subscriptions: Record<string, Case> = {
 };
 
 const requests: Record<string, Case> = {
-  async "answers a request with the first reply, in bytes of the caller's own"({ a, b }) {
+  async "returns the first reply to a request, in a buffer that the caller owns"({ a, b }) {
     b.subscribe("service", (message) => {
       const reply = message.buffer.slice(message.replyStart, message.replyEnd);
       const payload = message.buffer.slice(message.payloadStart, message.payloadEnd);
@@ -269,7 +269,7 @@ const requests: Record<string, Case> = {
     await a.flush();
     assert.deepEqual(got.seen, [{ subject: "my.inbox", reply: "", payload: "", noResponders: true }]);
   },
-  async "answers `timeout` when somebody listens and says nothing"({ a, b, fixture }) {
+  async "returns `timeout` when a subscriber does not reply"({ a, b, fixture }) {
     let asked = 0;
     b.subscribe("silent", () => asked++);
     await b.flush();

@@ -4,7 +4,7 @@ import { probes } from "../scenarios/nats_probes.ts";
 import { runProbe } from "../support/probing.ts";
 
 Deno.test({
-  name: "real nats-server answers every probe as the table says",
+  name: "real nats-server replies to every probe as the table says",
   ignore: natsServerPath === undefined,
   fn: async () => {
     const server = await startNatsServer();

@@ -21,7 +21,7 @@ for (const [version, path] of Object.entries(versions)) {
 }
 
 for (const [version, path] of Object.entries(versions)) {
-  Deno.test(`servers of both kinds exchange accounts, and answer together in the system account (${version})`, async () => {
+  Deno.test(`servers of both kinds exchange accounts, and both reply in the system account (${version})`, async () => {
     const [operator, first, second] = [new Operator(), createAccount(), createAccount()];
     const folder = await Deno.makeTempDir();
     const config = (dir: string) =>

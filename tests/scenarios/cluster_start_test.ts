@@ -50,7 +50,7 @@ scenario("the store of a standalone server is not started clustered, and stays a
 });
 
 scenario(
-  "a store of a cluster that was started alone in between goes back to its cluster, with all messages",
+  "a store of a cluster that ran standalone in between goes back to its cluster, with all messages",
   async (fixture) => {
     const store = ["-store", "file", "-dir", "store"];
     const clustered = [...store, "-clustered", "-cluster_node_id", "a", "-cluster_bootstrap"];

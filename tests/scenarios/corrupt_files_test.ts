@@ -7,7 +7,7 @@ import { order } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
 
 scenario(
-  "one damaged message: subscribers get all others, log, page and metrics name it, a backup has the rest",
+  "one corrupt message: subscribers get all others, log, page and metrics name it, a backup has the rest",
   async (fixture) => {
     const file = ["-store", "file", "-dir", "data"];
     const first = await fixture.server(file);

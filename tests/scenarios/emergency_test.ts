@@ -6,7 +6,7 @@ import { scenario } from "../support/scenario.ts";
 const COUNT = 300;
 
 scenario(
-  "a killed node that is started alone has every acknowledged message, and none is lost on the way back",
+  "a killed node that is started standalone has every acknowledged message, and none is lost on the way back",
   async (fixture) => {
     // Only the last leader is sure to have every message.
     const cluster = await Cluster.ofThree(fixture, "embedded", {}, ...Cluster.steady(fixture));

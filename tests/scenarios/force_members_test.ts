@@ -5,7 +5,7 @@ import { eventually } from "../support/deadline.ts";
 import { scenario } from "../support/scenario.ts";
 
 scenario(
-  "the last of three nodes goes on alone with everything, others join it again, lost ones are turned away",
+  "the last of three nodes continues with all data, others join it again, lost ones are turned away",
   async (fixture) => {
     const cluster = await Cluster.ofThree(fixture, "embedded");
     const client = await fixture.client(cluster.url, "me");

@@ -13,7 +13,7 @@ async function holds(node: ClusterNode, count: number): Promise<void> {
 }
 
 scenario(
-  "a node without its log, then one with a damaged one, come back to the living cluster",
+  "a node without its log, then one with a corrupt one, come back to the living cluster",
   async (fixture) => {
     const cluster = await Cluster.ofThree(fixture, "embedded");
     const client = await fixture.client(cluster.url, "me");
@@ -31,7 +31,7 @@ scenario(
     await damaged!.process.kill();
     flipBit(`${fixture.folder}/log-${damaged!.id}/test-cluster/log/00000001.wal`, 400);
     const repaired = cluster.start(damaged!.id);
-    await repaired.process.line(/disagreed: cluster log .*00000001\.wal is damaged at offset \d+/);
+    await repaired.process.line(/disagreed: cluster log .*00000001\.wal is corrupt at offset \d+/);
     await repaired.process.line(/cluster members: a, b, c$/);
     await client.publishMany("foo", 10);
     for (const node of cluster.nodes.values()) await holds(node, 60);
@@ -57,7 +57,7 @@ scenario(
     const text = again.process.lines.join("\n");
     assert.match(
       text,
-      /streaming state was recovered but cluster log path "log-a" is empty; no other node of its cluster answers\. Give the log path/,
+      /streaming state was recovered but cluster log path "log-a" is empty; no other node of its cluster responds\. Give the log path/,
     );
   },
 );
@@ -77,7 +77,7 @@ scenario(
     assert.equal(await refused.process.exit(), 1);
     assert.match(
       refused.process.lines.join("\n"),
-      /00000001\.wal is damaged at offset \d+: .*; no other node .*keep both: started without -clustered, and with server\.dat removed/,
+      /00000001\.wal is corrupt at offset \d+: .*; no other node .*keep both: started without -clustered, and with server\.dat removed/,
     );
     Deno.removeSync(`${fixture.folder}/store-a/server.dat`);
     const alone = fixture.launch(["-store", "file", "-dir", "store-a", "-nats_server", cluster.url]);

@@ -97,7 +97,7 @@ scenario("a missing key stops the start, even that of a partial import", async (
   await assertServes(await (await old.start([], ENCRYPTED)).connect(), old.store);
 });
 
-scenario("damage and unsupported settings are all named, and only the operator accepts them", async (fixture) => {
+scenario("corruption and unsupported settings are all named, and only the operator accepts them", async (fixture) => {
   const old = new OldDirectory(fixture, "2.9");
   old.change("EVENTS/msgs/1.blk", (bytes) => bytes.with(-10, 0));
   old.change("JOBS/obs/worker/o.dat", (bytes) => bytes.subarray(0, 8));

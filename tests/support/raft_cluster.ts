@@ -234,7 +234,7 @@ export class TestCluster {
   async done<T>(promise: Promise<T>, limit = 5000): Promise<T> {
     let settled = false;
     promise.then(() => settled = true, () => settled = true);
-    await this.clock.until(() => settled, limit, "an answer");
+    await this.clock.until(() => settled, limit, "a reply");
     return promise;
   }
 

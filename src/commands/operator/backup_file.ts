@@ -5,8 +5,8 @@
  *     0 u8 kind   1 u32 length   5 u32 checksum   9 content
  *
  * The checksum, the CRC-32 of zlib, is that of all records so far, so that none can be missing. The last one says how much
- * there is. All but messages are JSON; messages stand behind the sequence of the first one (u64), each in stored form
- * (MsgProto) behind its length (u32). Between two records of a channel's messages others may have been removed.
+ * there is. All but messages are JSON; messages follow the sequence of the first one (u64), each in stored form
+ * (MsgProto) after its length (u32). Between two records of a channel's messages others may have been removed.
  */
 import { crc32 } from "node:zlib";
 import type { CopiedChannel, CopiedSubscription } from "../../protocol/administration.ts";
@@ -115,7 +115,7 @@ export function* readBackup(read: (into: Uint8Array) => number): Generator<Backu
     const view = new DataView(head.buffer);
     const kind = KINDS[view.getUint8(0)];
     const length = view.getUint32(1, true);
-    const corrupt = new CommandFailed(`the backup is damaged between byte ${start} and ${start + HEAD + length}`);
+    const corrupt = new CommandFailed(`the backup is corrupt between byte ${start} and ${start + HEAD + length}`);
     if (kind === undefined || length > CONTENT_MAX) throw corrupt;
     const content = take(length);
     sum = sumAfter(sum, head, content);

@@ -276,7 +276,7 @@ async function moveBack({ call, jetstream, target, channel, subscriptions }: Mov
   };
   await call.admin.ask("sub.return", request);
   await handover.remove();
-  call.tell(request, `${whose} is served here again, behind message ${request.last_sent}`);
+  call.tell(request, `${whose} is served here again, after message ${request.last_sent}`);
 }
 
 /** Finishes a `--back` that was interrupted before its last step. */

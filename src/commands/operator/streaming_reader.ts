@@ -69,7 +69,7 @@ export class StreamingReader {
       ackWaitInSecs: ACK_WAIT_SECONDS,
     });
     const response = await requests.send(subjects.subRequests, request, SUBSCRIBE_TIMEOUT);
-    if (response.kind !== "reply") throw new CommandFailed("no streaming server answers", false, NO_REPLY);
+    if (response.kind !== "reply") throw new CommandFailed("no streaming server replies", false, NO_REPLY);
     const { error, ackInbox } = SubscriptionResponse.decode(response.payload);
     if (error !== "") throw new CommandFailed(error);
     this.#ackInbox = new TextEncoder().encode(ackInbox);

@@ -61,7 +61,7 @@ export class StreamingSession {
     const subjects = response.kind === "reply" ? ConnectResponse.decode(response.payload) : undefined;
     if (subjects?.error === "") return new StreamingSession({ bus, clientId, connId, nuid, requests, subjects });
     await bus.close();
-    const reason = subjects?.error ?? `no streaming server answers for cluster ${JSON.stringify(clusterId)}`;
+    const reason = subjects?.error ?? `no streaming server replies for cluster ${JSON.stringify(clusterId)}`;
     const code = subjects === undefined ? NO_REPLY : 1;
     throw new CommandFailed(`client ${shown(clientId)} cannot connect: ${reason}`, false, code);
   }

@@ -47,6 +47,6 @@ async function downloaded(
 ): Promise<string | undefined> {
   const { status, text } = await network.download!(url, TIMEOUT, tls);
   if (status === 404) return undefined;
-  if (status !== 200) throw new Error(`${url} answers ${status}`);
+  if (status !== 200) throw new Error(`${url} responded with status ${status}`);
   return text;
 }

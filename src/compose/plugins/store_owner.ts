@@ -1,5 +1,5 @@
 /**
- * Keeps the stored data with the NATS account that owns it. The streaming server answers in one account, so the account of
+ * Keeps the stored data with the NATS account that owns it. The streaming server serves one account, so the account of
  * its own login decides who can read the store. That must not change with the order of lines in a file.
  */
 import type { Options } from "../../config/mod.ts";

@@ -164,7 +164,7 @@ export class Follower implements Role {
   /**
    * Trusts the log again once it durably holds everything that the leader had committed after the comparison was
    * requested. The leader must have committed an entry of its own term, because until then its commit index may be
-   * behind its predecessors'.
+   * after its predecessors'.
    */
   #trustAgain(): void {
     const { log, distrustLog, term } = this.#state;

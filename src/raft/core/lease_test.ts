@@ -25,7 +25,7 @@ function readsOf(state: NodeState): unknown[] {
   return [...state.outbox.take(state.log, []).reads];
 }
 
-Deno.test("the lease runs from when the round was sent, less the drift, once a majority answered", () => {
+Deno.test("the lease runs from when the round was sent, less the drift, once a quorum has replied", () => {
   const { state, peers, lease } = setUp();
   const round = lease.startRound(true);
   state.now = 1_030;

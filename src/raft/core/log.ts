@@ -57,7 +57,7 @@ export class RaftLog {
     );
     assert(
       this.lastIndex === this.baseIndex ? this.#runs.length === 0 : this.#runs[0]?.from === this.baseIndex + 1,
-      "the terms of a log start behind its base",
+      "the terms of a log start after its base",
     );
   }
 

@@ -26,7 +26,7 @@ Deno.test("a heartbeat does not commit the stale entries of a rolled-back disk",
   assert.ok(c.raft.distrustsLog, "it may have voted for somebody since");
   const refusal = c.take().find((message) => message.kind === "append refusal");
   assert(refusal?.kind === "append refusal" && refusal.comparison > 0);
-  assert.equal(refusal.lastIndex, 1, "of what is behind its commit the leader may not count anything");
+  assert.equal(refusal.lastIndex, 1, "the leader may count no entry after its commit index");
 });
 
 Deno.test("a leader brings a member up to date whose old disk holds other entries in the same places", () => {

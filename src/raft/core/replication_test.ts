@@ -77,7 +77,7 @@ Deno.test("log backtracking costs one round per term, not per entry", () => {
     a.perform();
   }
   assert(refusals <= 4, `${refusals} refusals`);
-  assert.deepEqual(a.fetches.at(-1)?.from, 302, "behind the last common entry");
+  assert.deepEqual(a.fetches.at(-1)?.from, 302, "after the last common entry");
 });
 
 Deno.test("evicted entries are read from disk for replication and application", () => {

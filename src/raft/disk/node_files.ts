@@ -44,7 +44,7 @@ export function openNodeFiles(
   }
   const vote = checked(() => new HardStateFile(files, `${directory}/vote`));
   if (vote.wasRepaired) {
-    report(`one of the two copies in ${directory}/vote was damaged, and was restored from the other`);
+    report(`one of the two copies in ${directory}/vote was corrupt, and was restored from the other`);
   }
   let wal: Wal | undefined;
   try {
@@ -77,7 +77,7 @@ function holdsSnapshot(files: Files, directory: string): boolean {
 function checkTogether(wal: Wal, snapshot: Snapshot | undefined, directory: string): void {
   if (wal.corruption !== undefined) {
     const { path, offset, reason } = wal.corruption;
-    throw new CorruptState(`cluster log ${path} is damaged at offset ${offset}: ${reason}`);
+    throw new CorruptState(`cluster log ${path} is corrupt at offset ${offset}: ${reason}`);
   }
   const snapshotIndex = snapshot?.mark.index ?? 0;
   if (wal.baseIndex > snapshotIndex) {

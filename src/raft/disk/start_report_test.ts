@@ -33,7 +33,7 @@ function newest(files: MemoryFiles, directory: string): string {
 }
 
 /** `at` maps the size of the written data to the offset to corrupt. Zeros may follow that data. */
-function corruption(files: MemoryFiles, path: string, at: (size: number) => number): void {
+function corrupt(files: MemoryFiles, path: string, at: (size: number) => number): void {
   const file = files.open(path, { mode: "existing" });
   const bytes = new Uint8Array(file.size());
   file.readAt(bytes, 0);
@@ -54,7 +54,7 @@ const CASES: [what: string, change: (files: MemoryFiles) => void, lines: RegExp[
     /^done: this node founds a cluster of a$/,
   ]],
   ["a clean start", () => {}, [NODE, STATE, ...NOTHING]],
-  ["a torn tail", (files) => corruption(files, "/raft/test/log/00000001.wal", (size) => size), [
+  ["a torn tail", (files) => corrupt(files, "/raft/test/log/00000001.wal", (size) => size), [
     NODE,
     STATE,
     /^disagreed: the log ended in an unfinished write of 3 bytes$/,
@@ -62,15 +62,15 @@ const CASES: [what: string, change: (files: MemoryFiles) => void, lines: RegExp[
   ]],
   [
     "a snapshot that cannot be read",
-    (files) => corruption(files, newest(files, "/raft/test/snapshots"), (size) => size - 9),
+    (files) => corrupt(files, newest(files, "/raft/test/snapshots"), (size) => size - 9),
     [
       /^disagreed: snapshot \/raft\/test\/snapshots\/1-\d+\.snapshot cannot be read: checksum of a snapshot's state/,
       /^disagreed: cluster log \/raft\/test\/log begins after entry \d+, but no snapshot up to there can be read/,
     ],
   ],
-  ["a damaged log", (files) => corruption(files, "/raft/test/log/00000001.wal", (size) => size - 400), [
+  ["a corrupt log", (files) => corrupt(files, "/raft/test/log/00000001.wal", (size) => size - 400), [
     /^read: \/raft\/test: node a$/,
-    /^disagreed: cluster log .* is damaged at offset \d+: /,
+    /^disagreed: cluster log .* is corrupt at offset \d+: /,
     REFUSED,
   ]],
 ];

@@ -65,7 +65,7 @@ export class HardStateFile {
     const second = decode(this.#read(SECOND_COPY_AT));
     const newest = first === undefined || (second !== undefined && second.counter > first.counter) ? second : first;
     if (newest === undefined) {
-      throw new FileFailed("other", path, `term and vote cannot be read: both copies in ${path} are damaged`);
+      throw new FileFailed("other", path, `term and vote cannot be read: both copies in ${path} are corrupt`);
     }
     this.#counter = newest.counter;
     this.#state = { term: newest.term, vote: newest.vote };

@@ -41,20 +41,20 @@ Deno.test("term and vote are one record: after a crash at any call both are the 
 Deno.test("one corrupt copy loses nothing, and two are reported", () => {
   const files = fresh();
   new HardStateFile(files, "/raft/vote").save({ term: 7, vote: "b" });
-  const corruption = (at: number) => {
+  const corrupt = (at: number) => {
     const file = files.open("/raft/vote", { mode: "existing" });
     file.writeAt(Uint8Array.of(0xff, 0xff), at + 20);
     file.close();
   };
   assert.equal(new HardStateFile(files, "/raft/vote").wasRepaired, false);
-  corruption(0);
+  corrupt(0);
   const reopened = new HardStateFile(files, "/raft/vote");
   assert.deepEqual([reopened.state, reopened.wasRepaired], [{ term: 7, vote: "b" }, true]);
-  corruption(4096);
+  corrupt(4096);
   assert.deepEqual(new HardStateFile(files, "/raft/vote").state, { term: 7, vote: "b" });
-  corruption(0);
-  corruption(4096);
-  assert.throws(() => new HardStateFile(files, "/raft/vote"), /both copies in .* are damaged/);
+  corrupt(0);
+  corrupt(4096);
+  assert.throws(() => new HardStateFile(files, "/raft/vote"), /both copies in .* are corrupt/);
 });
 
 Deno.test("a full disk does not keep a vote from being saved", () => {

@@ -260,7 +260,7 @@ export class Wal {
   }
 
   #usable(): Segment {
-    if (this.corruption !== undefined) throw new Error(`log damaged: ${this.corruption.path}`);
+    if (this.corruption !== undefined) throw new Error(`log corrupt: ${this.corruption.path}`);
     if (this.#failed !== undefined) throw new Error("log failed before", { cause: this.#failed });
     return this.#segments.active ?? this.#newSegment();
   }

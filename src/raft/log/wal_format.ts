@@ -92,7 +92,7 @@ export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | string {
   if (bytes.length < SEGMENT_HEADER) return "segment header cut off";
   if (!MAGIC.every((byte, i) => bytes[i] === byte)) return "not a log segment";
   if (getU32(bytes, 8) !== FORMAT) return `log format ${getU32(bytes, 8)}, this server reads ${FORMAT}`;
-  if (getU32(bytes, 44) !== crc32c(bytes, 0, 44)) return "segment header damaged";
+  if (getU32(bytes, 44) !== crc32c(bytes, 0, 44)) return "segment header corrupt";
   const header = { number: getU32(bytes, 12), identity: bytes.slice(16, 32), chain: getU32(bytes, 32) };
   return getU32(bytes, 36) === 1 ? { ...header, hasWatermark: true } : header;
 }

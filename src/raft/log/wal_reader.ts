@@ -25,7 +25,7 @@ export function readRun(file: OpenFile, index: WalIndex, from: number, to: numbe
     // A record may have been corrupted since the log was opened, and must not be replicated as valid.
     if (end > got || !holdsEntry(bytes, payload - RECORD_HEADER, end, at, index.term(at)!)) {
       if (at > from) break;
-      throw new FileFailed("other", file.path, `entry ${at} of the cluster log is damaged in ${file.path}`);
+      throw new FileFailed("other", file.path, `entry ${at} of the cluster log is corrupt in ${file.path}`);
     }
     payloads.push(bytes.subarray(payload, payload + length));
   }

@@ -193,13 +193,13 @@ class Recovery {
 
   #badRecord(path: string, bytes: Uint8Array, at: number, isLast: boolean): void {
     if (this.#corruption !== undefined) return;
-    if (!isLast) return this.#fail(path, at, "record damaged, and the log goes on after it");
+    if (!isLast) return this.#fail(path, at, "record corrupt, and the log goes on after it");
     const proof = provenDurable(bytes, at);
     if (proof !== undefined) {
       return this.#fail(
         path,
         at,
-        `record damaged: the record at offset ${proof} was written after it was safe on the disk`,
+        `record corrupt: the record at offset ${proof} was written after it was safe on the disk`,
       );
     }
     this.#torn += bytes.findLastIndex((byte) => byte !== 0) + 1 - at;

@@ -270,7 +270,7 @@ Deno.test("an entry that is corrupted after the log was opened is not returned",
   for (const from of [1, 3]) {
     assert.throws(
       () => wal.read(from, 4, 1e9),
-      (error) => error instanceof FileFailed && /entry 3 .* damaged/.test(error.message),
+      (error) => error instanceof FileFailed && /entry 3 .* corrupt/.test(error.message),
     );
   }
 });

@@ -81,7 +81,7 @@ export async function joinCluster(
     if (reply?.code === "refused") return reply.error;
     if (clock.now() - warnedAt >= WARNING_INTERVAL) {
       warnedAt = clock.now();
-      log.warn(`still trying to join Raft group ${clusterId}: no leader has answered`);
+      log.warn(`still trying to join Raft group ${clusterId}: no leader has replied`);
     }
     await sleep(clock, pause);
     pause = Math.min(pause * 2, LONGEST_PAUSE);

@@ -86,7 +86,7 @@ export function readMember(files: Files, path: string): MemberRecord | undefined
   const end = text.lastIndexOf("\n# crc32c ");
   const body = text.slice(0, end + 1);
   if (end < 0 || text.slice(end + 10).trim() !== crc32c(new TextEncoder().encode(body)).toString(16)) {
-    throw new FileFailed("other", path, `${path} is damaged or was edited: its checksum does not fit`);
+    throw new FileFailed("other", path, `${path} is corrupt or was edited: its checksum does not fit`);
   }
   const { format, ...record } = JSON.parse(body) as MemberRecord & { format: number };
   if (format !== FORMAT) {

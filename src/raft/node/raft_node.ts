@@ -401,7 +401,7 @@ export class RaftNode {
     } catch (error) {
       this.#ticker.stop();
       events.failed(error);
-      return "alone";
+      return "leaderless";
     }
     this.turn();
     const activity = this.#activity();
@@ -420,12 +420,12 @@ export class RaftNode {
     const { clock, options } = this.#deps;
     const wasBusy = this.#commit !== this.#commitAtTick;
     this.#commitAtTick = this.#commit;
-    if (this.raft.leader === "") return "alone";
+    if (this.raft.leader === "") return "leaderless";
     if (wasBusy) return "busy";
     if (this.raft.role === "leader") return this.raft.hasUncommitted ? "busy" : "idle";
     // A missed heartbeat may be the first sign of a failed leader.
     const isHeard = clock.now() - this.leaderContactAt < 3 * options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT;
-    return isHeard ? "idle" : "alone";
+    return isHeard ? "idle" : "leaderless";
   }
 
   #ticks(): number {

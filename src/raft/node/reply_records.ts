@@ -1,5 +1,5 @@
 /**
- * The log entry that lists requests which the leader answered without an operation. It is an entry of kind `facts` with
+ * The log entry that lists requests to which the leader replied without an operation. It is an entry of kind `facts` with
  * a protobuf field of its own, so earlier releases read it as an empty list of delivery facts.
  */
 import type { RequestKey } from "../../protocol/request_keys.ts";

@@ -11,8 +11,8 @@ const ALERT_INTERVAL: Millis = 10;
 /** How long an election message keeps the rate high. */
 const ALERT_DURATION: Millis = 500;
 
-/** `alone`: no leader is in contact. `idle`: a leader exists and nothing is being committed. */
-export type Activity = "alone" | "busy" | "idle";
+/** `leaderless`: no leader is in contact. `idle`: a leader exists and nothing is being committed. */
+export type Activity = "leaderless" | "busy" | "idle";
 
 export class Ticker {
   readonly #clock: Clock;
@@ -31,7 +31,7 @@ export class Ticker {
     this.#clock = clock;
     const busy = Math.max(ALERT_INTERVAL, Math.min(CALM_INTERVAL, heartbeatTimeout / 20));
     const idle = Math.max(busy, Math.min(IDLE_INTERVAL, heartbeatTimeout / 10, stall / 4));
-    this.#intervals = { alone: ALERT_INTERVAL, busy, idle };
+    this.#intervals = { leaderless: ALERT_INTERVAL, busy, idle };
     this.#tick = tick;
   }
 
@@ -48,7 +48,7 @@ export class Ticker {
     this.#alertUntil = now + ALERT_DURATION;
     if (!wasCalm || !this.#isRunning) return;
     this.#cancel();
-    this.#wakeAfter("alone");
+    this.#wakeAfter("leaderless");
   }
 
   /** Leaves the idle rate, because there is work. */
@@ -66,7 +66,7 @@ export class Ticker {
   #run(): void {
     const activity = this.#tick();
     if (!this.#isRunning) return;
-    this.#wakeAfter(this.#clock.now() < this.#alertUntil ? "alone" : activity);
+    this.#wakeAfter(this.#clock.now() < this.#alertUntil ? "leaderless" : activity);
   }
 
   #wakeAfter(activity: Activity): void {

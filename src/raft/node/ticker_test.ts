@@ -5,7 +5,7 @@ import { type Activity, Ticker } from "./ticker.ts";
 
 Deno.test("the ticker is fast without a leader and slow while idle", async () => {
   const clock = new VirtualClock();
-  let activity: Activity = "alone";
+  let activity: Activity = "leaderless";
   let ticks = 0;
   const ticker = new Ticker(clock, 1_000, 400, () => {
     ticks++;

@@ -101,7 +101,7 @@ export class BulkReply {
 /** Throws Malformed. */
 export function readReply(bytes: Uint8Array): { status: BulkStatus; body: ByteReader } {
   const body = new ByteReader(bytes);
-  if (body.u32() !== crc32c(bytes, 4)) throw new Malformed("checksum of an answer", 0);
+  if (body.u32() !== crc32c(bytes, 4)) throw new Malformed("checksum of a reply", 0);
   const status = STATUS[body.byte()];
   if (status === undefined) throw new Malformed("unknown status", 4);
   return { status, body };

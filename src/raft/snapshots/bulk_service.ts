@@ -151,7 +151,7 @@ export class BulkService {
 
   /**
    * Returns what this node holds of a channel. If the state has not reached the channel's creation, the log may show
-   * whose messages the store holds. Throws if neither can, so that the request is answered after a retry.
+   * whose messages the store holds. Throws if neither can, so that a retry of the request gets the reply.
    */
   #holding(channel: string, incarnation: number): { first: number; last: number } | Absence {
     const { replica, lifetimes } = this.#deps;

@@ -57,7 +57,7 @@ Deno.test("replaced or compacted entries no longer count", () => {
   assert.equal(lifetimes.deletion("foo", 3), 4);
   wal.cut(2);
   assert.deepEqual([lifetimes.deletion("foo", 1), lifetimes.deletion("foo", 3)], [undefined, 4]);
-  assert.equal(lifetimes.view("foo", 1, 0), "unclear", "what is behind the base the log does not tell");
+  assert.equal(lifetimes.view("foo", 1, 0), "unclear", "the log does not show what its base covers");
   wal.append([{ index: 4, term: 2, kind: 2, payload: new Uint8Array(0) }]);
   assert.equal(lifetimes.deletion("foo", 3), undefined);
 });
@@ -88,7 +88,7 @@ async function respond(wal: Wal, stateIndex: number, known: number | undefined, 
   const asked = net.connect("client").request("_STAN.raft.c.n.a.s", encodeRequest("c", "x", request), 100);
   let isOver = false;
   void asked.then(() => isOver = true);
-  await clock.until(() => isOver, 1000, "an answer");
+  await clock.until(() => isOver, 1000, "a reply");
   service.close();
   const reply = await asked;
   if (reply.kind !== "reply") return "silence";

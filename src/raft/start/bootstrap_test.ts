@@ -53,7 +53,7 @@ Deno.test("bootstrapping beside a cluster of peers is refused, and only that clu
   }
   assert.match(
     cluster.failed.get("z")!.message,
-    /^cluster "test" already exists: node "\w" answers\. Start without -cluster_bootstrap to join it$/,
+    /^cluster "test" already exists: node "\w" responds\. Start without -cluster_bootstrap to join it$/,
   );
 });
 
@@ -82,7 +82,7 @@ Deno.test("a seed that was wiped and is started with the flag again is refused; 
   const next = await cluster.untilLeader(10_000);
   cluster.add("a", { bootstrap: true });
   await cluster.clock.advance(5_000);
-  assert.match(cluster.failed.get("a")!.message, /already exists: node "[bc]" answers/);
+  assert.match(cluster.failed.get("a")!.message, /already exists: node "[bc]" responds/);
   assert.deepEqual(await agreeing(cluster), [next]);
   const back = cluster.add("a");
   await cluster.clock.advance(5_000);

@@ -34,7 +34,7 @@ async function trio(seed: number, count: number): Promise<{ cluster: TestCluster
 }
 
 for (const count of [10, 150]) {
-  Deno.test(`one of three is left, with ${count} operations: it goes on alone, and takes wiped nodes in`, async () => {
+  Deno.test(`one of three is left, with ${count} operations: it continues as the only member, and admits wiped nodes`, async () => {
     const { cluster, nodes: [a] } = await trio(501, count);
     const identity = a!.journal.status().identity;
     const files = a!.files.afterKill();

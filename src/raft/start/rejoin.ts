@@ -96,7 +96,7 @@ async function askLeader(
   }
   const reply = await requestMembership(bus, clusterId, applicant);
   if (reply === undefined) {
-    const reason = `node ${JSON.stringify(leader.nodeId)} leads, but did not answer the request to join`;
+    const reason = `node ${JSON.stringify(leader.nodeId)} leads, but did not reply to the join request`;
     return { kind: "retry", reason };
   }
   if (reply.error === "") return { kind: "taken in" };
@@ -105,13 +105,13 @@ async function askLeader(
 
 function noMember(found: ReadonlyMap<string, Presence>, clusterId: string, identity: string): string {
   const other = [...found.values()].find((one) => one.identity !== "");
-  if (other === undefined) return "no other node of its cluster answers";
-  return `node ${JSON.stringify(other.nodeId)} answers, but belongs to another cluster with the ID ` +
+  if (other === undefined) return "no other node of its cluster responds";
+  return `node ${JSON.stringify(other.nodeId)} responds, but belongs to another cluster with the ID ` +
     `${JSON.stringify(clusterId)} (identity ${other.identity}, this node was of ${identity})`;
 }
 
 function noLeader(members: readonly Presence[]): string {
   const names = members.map((one) => one.nodeId).sort().join(", ");
-  return `of its cluster ${names} answer${members.length === 1 ? "s" : ""}, but nobody leads: ` +
+  return `of its cluster ${names} respond${members.length === 1 ? "s" : ""}, but nobody leads: ` +
     `start a majority of the other nodes first`;
 }

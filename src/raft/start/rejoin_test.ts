@@ -43,27 +43,27 @@ const DAMAGES: [what: string, damage: (files: MemoryFiles) => void, text: RegExp
   [
     "a flipped bit in the log",
     (files) => flip(files, "/raft/test/log/00000001.wal", 300),
-    /cluster log \/raft\/test\/log\/00000001\.wal is damaged at offset \d+: record damaged/,
+    /cluster log \/raft\/test\/log\/00000001\.wal is corrupt at offset \d+: record corrupt/,
   ],
   [
     "a flipped bit in a segment's header",
     (files) => flip(files, "/raft/test/log/00000001.wal", 20),
-    /00000001\.wal is damaged at offset 0: segment header damaged/,
+    /00000001\.wal is corrupt at offset 0: segment header corrupt/,
   ],
   ["no log", (files) => files.removeTree("/raft/test/log"), /cluster log \/raft\/test\/log is empty/],
   ["no vote", (files) => files.remove("/raft/test/vote"), /\/raft\/test\/vote, which holds term and vote, is missing/],
   [
-    "both copies of the vote damaged",
+    "both copies of the vote corrupt",
     (files) => {
       flip(files, "/raft/test/vote", 30);
       flip(files, "/raft/test/vote", 4096 + 30);
     },
-    /term and vote cannot be read: both copies in \/raft\/test\/vote are damaged/,
+    /term and vote cannot be read: both copies in \/raft\/test\/vote are corrupt/,
   ],
   [
     "a flipped bit in the member file",
     (files) => flip(files, "/raft/test/member", 40),
-    /\/raft\/test\/member is damaged or was edited/,
+    /\/raft\/test\/member is corrupt or was edited/,
   ],
   [
     "no member file",
@@ -113,7 +113,10 @@ for (const [what, damage, text] of DAMAGES) {
       await cluster.clock.until(() => cluster.failed.size > 0, 20_000, "a refusal");
       const { message } = cluster.failed.get(victim.name)!;
       assert.match(message, text);
-      assert.match(message, /; no other node of its cluster answers\. (Where other nodes have everything, move|Give) /);
+      assert.match(
+        message,
+        /; no other node of its cluster responds\. (Where other nodes have everything, move|Give) /,
+      );
     }
     assert.deepEqual(tree(files), before);
   });
@@ -140,7 +143,7 @@ const CASES: [
     "another cluster",
     () => IDENTITY,
     {},
-    /is empty; node "[abc]" answers, but belongs to another cluster with the ID "test"/,
+    /is empty; node "[abc]" responds, but belongs to another cluster with the ID "test"/,
   ],
   ["another cluster, bootstrap given", () => IDENTITY, { bootstrap: true }, /belongs to another cluster/],
   ["another cluster, peers given", () => IDENTITY, { peers: ["a", "b", "c"] }, /belongs to another cluster/],
@@ -181,7 +184,7 @@ Deno.test("a majority with corrupt logs is refused, each with its own reason, an
   for (const { message } of cluster.failed.values()) {
     assert.match(
       message,
-      /damaged at offset \d+: .*; of its cluster [abc] answers, but nobody leads: start a majority/,
+      /corrupt at offset \d+: .*; of its cluster [abc] responds, but nobody leads: start a majority/,
     );
   }
   assert.equal(leader.fatal, undefined);

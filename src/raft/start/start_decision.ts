@@ -75,7 +75,7 @@ async function bootstrap(
   const member = alive(found);
   if (member !== undefined) {
     throw new StartFailed(
-      `cluster ${JSON.stringify(options.clusterId)} already exists: node ${JSON.stringify(member.nodeId)} answers. ` +
+      `cluster ${JSON.stringify(options.clusterId)} already exists: node ${JSON.stringify(member.nodeId)} responds. ` +
         `Start without -cluster_bootstrap to join it`,
     );
   }

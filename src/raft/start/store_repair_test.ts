@@ -5,11 +5,11 @@ import { TestCluster } from "../../../tests/support/raft_cluster.ts";
 for (
   const [what, trailingLogs, kept, done] of [
     ["the log from its beginning", 1000, 30, /applied again from its beginning on/],
-    ["the log behind an older snapshot", 14, 30, /applied again from snapshot \d+ on/],
+    ["the log after an older snapshot", 14, 30, /applied again from snapshot \d+ on/],
     ["nothing", 0, 0, /what the store lacks, it is lost: channel "m": messages 1 to \d+$/m],
   ] as const
 ) {
-  Deno.test(`alone, with a store that was put back to an older state, a node repairs it from ${what}`, async () => {
+  Deno.test(`a single node whose store was reverted repairs it from ${what}`, async () => {
     const cluster = new TestCluster(90);
     const options = { bootstrap: true, snapshotEntries: 8, trailingLogs, logSnapshots: 3 };
     const alone = cluster.add("a", options);

@@ -59,7 +59,7 @@ export class LogComparison {
 
   #compare(voters: readonly string[], others: readonly Presence[]): void {
     const { node, clock, log, directory } = this.#deps;
-    // Who does not know the cluster cannot vote for one that does.
+    // A node that does not know the cluster cannot vote for one that does.
     const trusted = others.filter((one) => !one.distrusted && one.identity !== "").length;
     const present = others.length + 1;
     if (trusted >= quorumOf(voters.length) || present < quorumOf(voters.length)) return;

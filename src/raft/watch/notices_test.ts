@@ -77,7 +77,7 @@ Deno.test("a second process with a node's name exits, the first one is not distu
   assert.ok(leader.replica.leading, "the leader still leads");
 });
 
-Deno.test("the second process gives way also where the first one is the last to answer", async () => {
+Deno.test("the second process exits even if the first one is the last to reply", async () => {
   const cluster = new TestCluster(12);
   cluster.trio();
   const leader = await cluster.untilLeader();

@@ -93,7 +93,7 @@ Deno.test("a cluster with a secret accepts only nodes that know it", async () =>
   assert.equal(knows.replica.applied.length, 1);
   for (const outsider of [guesses, silent]) {
     assert.equal(outsider.replica.applied.length, 0);
-    assert.ok(outsider.lines.some((line) => line.includes("no leader has answered")), outsider.lines.join("\n"));
+    assert.ok(outsider.lines.some((line) => line.includes("no leader has replied")), outsider.lines.join("\n"));
   }
   assert.deepEqual(leader.journal.status().members.map(({ id }) => id), ["a", "b", "c", "d"]);
   assert.equal(leader.lines.filter((line) => line.includes("not signed with this cluster's secret")).length, 1);

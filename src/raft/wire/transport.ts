@@ -193,7 +193,7 @@ export class Transport {
     if (envelope.maxPayload > 0) peer.maxPayload = envelope.maxPayload;
     const meant = envelope.toBoot === NO_BOOT || envelope.toBoot === this.#options.boot;
     if (!meant && REPLY_MESSAGES.has(message.kind)) {
-      return this.#options.events.dropped("answer to an earlier start of this node");
+      return this.#options.events.dropped("reply to an earlier start of this node");
     }
     this.#options.events.message(message);
   }

@@ -1,4 +1,4 @@
-/** Follows the applied log entries and notes which client requests they decide. */
+/** Follows the applied log entries and records which client requests they decide. */
 import type { Clock } from "../../ports/clock.ts";
 import type { DecisionObserver } from "../../ports/journal.ts";
 import { MARKS, messageKind, type Operation, type Publish } from "../../protocol/operations.ts";

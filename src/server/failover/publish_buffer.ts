@@ -26,7 +26,7 @@ export interface TakeLate {
 /** Consecutive requests. A JetStream publish is copied from its subject on, a STAN publish from its reply subject on. */
 interface Slab {
   readonly bytes: Uint8Array;
-  /** Per request, the offsets of an {@link Inbound}. Typed arrays spare the garbage collector from copying them. */
+  /** Per request, the offsets of an {@link Inbound}. The garbage collector does not copy typed arrays. */
   readonly marks: Uint32Array;
   /** Per JetStream publish. */
   readonly keys: Float64Array;

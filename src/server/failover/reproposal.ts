@@ -73,7 +73,7 @@ async function reproposeFrom(
       if (time !== undefined) batch.addEmpty(Math.min(to, next + MAX_EMPTY - 1), time);
       if (next > toldUntil) {
         const which = to === next ? `message ${next}` : `messages ${next} to ${to}`;
-        const end = time === undefined ? "" : ". Those behind it are kept";
+        const end = time === undefined ? "" : ". Later ones are kept";
         deps.log.error(`channel ${JSON.stringify(channel)}: ${which} cannot be read: ${error.message}${end}`);
         toldUntil = to;
       }

@@ -74,7 +74,7 @@ export class HeldRequests {
     if (expired > 0 || this.#others.length > MAX_REQUESTS) this.#others = this.#others.slice(Math.max(1, expired));
   }
 
-  /** On the leader, returns whether an earlier leader has answered a request that arrives only now. */
+  /** On the leader, returns whether an earlier leader has replied to a request that arrives only now. */
   takeReplied(operation: ApiOperation, request: ApiRequest): boolean {
     if (this.#cluster === undefined || !isWrite(operation)) return false;
     return this.#cluster.replies.ledger.takeDecided(this.#keyOf({ operation, request }), this.#cluster.clock.now());
@@ -90,7 +90,7 @@ export class HeldRequests {
     if (!isRefusal) send();
   }
 
-  /** Removes and returns the requests that a leader would have answered by now. Called about once per second. */
+  /** Removes and returns the requests that a leader would have replied to by now. Called about once per second. */
   overdue(now: Millis): readonly HeldRequest[] {
     const isOverdue = ({ at }: HeldRequest) => at <= now - NO_LEADER_TIMEOUT;
     const overdue = this.#awaitingReply.filter(isOverdue);
@@ -98,7 +98,7 @@ export class HeldRequests {
     return overdue;
   }
 
-  /** Forgets requests that have been answered. */
+  /** Forgets requests that have got a reply. */
   drop(replied: readonly HeldRequest[]): void {
     const dropped = new Set(replied);
     this.#others = this.#others.filter((held) => !dropped.has(held));
@@ -115,7 +115,7 @@ export class HeldRequests {
 
   #mayReplay(held: HeldRequest, shared: ReadonlySet<string>, now: Millis): boolean {
     if (this.#cluster === undefined || !isWrite(held.operation)) {
-      // A read may have been answered already, and a second reply on a shared subject would pass for another request's.
+      // A read may have got its reply already, and a second reply on a shared subject would pass for another request's.
       return held.at >= now - MAX_AGE && !shared.has(latin1(held.request.reply));
     }
     return held.at >= now - MAX_WRITE_AGE && this.#cluster.replies.ledger.takeUndecided(this.#keyOf(held));

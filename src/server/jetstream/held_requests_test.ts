@@ -33,7 +33,7 @@ Deno.test("a request that only this server received is executed however late, bu
   assert.deepEqual(requests.take(60_000).others.map(({ operation }) => operation), [once]);
 });
 
-Deno.test("the next leader replays neither an answered write nor a read whose reply subject is shared", async () => {
+Deno.test("the next leader replays neither an acknowledged write nor a read whose reply subject is shared", async () => {
   const clock = new VirtualClock();
   const follower = new ReplyLog({}, clock);
   const leader = new ReplyLog({

@@ -1,5 +1,5 @@
 /**
- * Receives one archive and loads its stream. Each chunk is a request, which is answered when the reader has consumed it, so
+ * Receives one archive and loads its stream. Each chunk is a request, which gets its reply when the reader has consumed it, so
  * the client cannot outrun the disk. The reply to the final, empty request says that the stream is whole and durable.
  */
 import { Pauses } from "../../ports/clock.ts";

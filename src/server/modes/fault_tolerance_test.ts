@@ -294,7 +294,7 @@ Deno.test("a missing or corrupt owner record stops the active server, and counts
   const server = fixture.start("a");
   await fixture.clock.advance(2_000);
   fixture.shared.note = "{";
-  assert.throws(() => server.ft.fence(), { message: /the note of its owner is gone/ });
+  assert.throws(() => server.ft.fence(), { message: /its owner file is gone/ });
   await server.die();
   const next = fixture.start("b");
   await fixture.clock.advance(3_000);

@@ -63,7 +63,7 @@ export class StoreOwnership {
     const found = store.readOwner();
     if (found === this.#own) return;
     const other = decoded(found)?.server;
-    const who = other === undefined ? "the note of its owner is gone" : `server "${other}" has taken it`;
+    const who = other === undefined ? "its owner file is gone" : `server "${other}" has taken it`;
     throw new StoreFailed("io", `ft: the store is no longer this server's: ${who}`);
   }
 }

@@ -139,7 +139,7 @@ Deno.test("a record that does not decompress is unreadable, and its neighbours a
   await store.close();
 });
 
-Deno.test("decompressing damaged bytes throws nothing but Malformed", () => {
+Deno.test("decompressing corrupt bytes throws nothing but Malformed", () => {
   const random = new SeededRandom(3);
   const fields = fieldsOf("abcdefgh".repeat(40));
   const compressed = compressFields(fields, 0, fields.length)!;

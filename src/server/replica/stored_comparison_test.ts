@@ -152,7 +152,7 @@ Deno.test("an asynchronous store is compared too", async () => {
 for (
   const [what, takes, text, difference] of [
     ["a disk that takes a message and does not give it back", true, "a", 1],
-    ["a damaged message whose place cannot be written to", false, "a", 1],
+    ["a corrupt message whose place cannot be written to", false, "a", 1],
     ["one that was committed as empty, because it could not be read", false, "", undefined],
   ] as const
 ) {

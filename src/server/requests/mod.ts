@@ -1,6 +1,6 @@
 /**
  * Handles client requests (connect, subscribe, publish) and delivers messages.
- * Knows the replica, through which requests are committed, recorded and answered.
+ * Knows the replica, through which requests are committed, recorded and replied to.
  * Must not know which server led before, nor how requests survive a change of leader.
  */
 export { ByteTable } from "./byte_table.ts";

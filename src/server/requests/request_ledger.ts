@@ -43,7 +43,7 @@ export class RequestLedger {
     return this.#change(key, 1, now) > 0;
   }
 
-  /** Counts a request that the log has stored, refused or answered. */
+  /** Counts a request that the log has stored, refused or replied to. */
   decided(key: RequestKey, now: Millis): void {
     this.#change(key, -1, now);
   }

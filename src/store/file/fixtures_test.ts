@@ -33,14 +33,14 @@ const better: Readonly<Record<string, string>> = {
   "mini-idx-empty-file/truncate_bad_eof": "an empty index is rebuilt",
   "mini-strays/default": "a foreign folder is no channel",
   "mini-strays/truncate_bad_eof": "a foreign folder is no channel",
-  "basic-flipped/same data, idx file removed first": "one damaged message is passed over",
+  "basic-flipped/same data, idx file removed first": "one corrupt message is passed over",
   "killed-continued/same data, idx file removed first": "what a kill left between messages is passed over",
   "mini-dat-only-removed/default": "the numbers of missing messages are not given to others",
   "mini-dat-only-removed/truncate_bad_eof": "what tells of missing messages goes",
-  "mini-subs-crc/default": "one damaged record is passed over",
-  "mini-subs-crc/truncate_bad_eof": "one damaged record is passed over",
-  "mini-subs-unknown-type/default": "one damaged record is passed over",
-  "mini-subs-unknown-type/truncate_bad_eof": "one damaged record is passed over",
+  "mini-subs-crc/default": "one corrupt record is passed over",
+  "mini-subs-crc/truncate_bad_eof": "one corrupt record is passed over",
+  "mini-subs-unknown-type/default": "one corrupt record is passed over",
+  "mini-subs-unknown-type/truncate_bad_eof": "one corrupt record is passed over",
 };
 
 /** The losses expected in some fixtures. All others must open without reporting any. */
@@ -108,13 +108,13 @@ const passedOver: [name: string, channel: string, withIndex: boolean, content: o
     "mini",
     true,
     { first: 1, last: 10, subscriptions: 1 },
-    /subs\.dat" was damaged at offset \d+: corrupted data/,
+    /subs\.dat" was corrupt at offset \d+: corrupted data/,
   ],
   ["mini-subs-unknown-type", "mini", true, { first: 1, last: 10, subscriptions: 1 }, /unexpected record type: 9/],
 ];
 
 for (const [name, channel, withIndex, content, loss] of names.length === 0 ? [] : passedOver) {
-  Deno.test(`fixture ${name}: damage at one place costs no more than that`, async () => {
+  Deno.test(`fixture ${name}: corruption in one place loses nothing else`, async () => {
     const files = copyOfFixture(name);
     if (!withIndex) { for (const each of [channel, "foo"]) files.remove(`/data/${each}/msgs.1.idx`); }
     const store = open(files, readFixture(name).cases[0]!, new RecordingLog());

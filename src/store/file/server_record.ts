@@ -70,7 +70,7 @@ export class ServerRecord {
     const { ports: { files, log } } = this.#context;
     const { path } = this.#handle;
     log.error(
-      `${corruptionText(corruption)}. It is rebuilt, and the damaged one kept as "${path}${QUARANTINE_SUFFIX}"`,
+      `${corruptionText(corruption)}. It is rebuilt, and the corrupt one kept as "${path}${QUARANTINE_SUFFIX}"`,
     );
     this.#handle.close();
     files.rename(path, path + QUARANTINE_SUFFIX);
@@ -79,7 +79,7 @@ export class ServerRecord {
 
   #corruptionOf(refusal: StoreFailed): Damage {
     const { path } = this.#handle;
-    const kept = this.#isUnreadable ? `, and the damaged one kept as "${path}${QUARANTINE_SUFFIX}"` : "";
+    const kept = this.#isUnreadable ? `, and the corrupt one kept as "${path}${QUARANTINE_SUFFIX}"` : "";
     const setAside = () => `file "${path}" was rebuilt from what the cluster log knows${kept}`;
     return { text: corruptionText(refusal), refusal, harmless: true, setAside };
   }

@@ -96,7 +96,7 @@ function decoded(text: string): string {
   try {
     return decodeURIComponent(text.replaceAll("+", "%20"));
   } catch {
-    throw new StartFailed(`sql_source: "%" must be written "%25" behind the slash`);
+    throw new StartFailed(`sql_source: "%" must be written "%25" after the slash`);
   }
 }
 

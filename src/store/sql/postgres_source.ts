@@ -154,5 +154,5 @@ function missingEquals(key: string, isAfterPassword: boolean): string {
   // This may be a malformed URL that contains a password.
   if (/[:@]/.test(key)) return "sql_source is neither postgres://user:password@host:port/database nor host=… dbname=…";
   if (!isAfterPassword) return `missing "=" after ${JSON.stringify(key)} in connection info string"`;
-  return "missing \"=\" in connection info string, behind the password: a value with blanks stands in '…'";
+  return "missing \"=\" in connection info string, after the password: write a value with spaces as '…'";
 }

@@ -92,7 +92,7 @@ Deno.test("an invalid connection string is refused with the remedy, and without 
   };
   refused(parsePostgresSource, "hello", /^missing "=" after "hello" in connection info string"$/);
   refused(parsePostgresSource, "postgres//nss:secret@db/data", /^sql_source is neither postgres:/);
-  refused(parsePostgresSource, "password=top secret", /behind the password: a value with blanks stands in '…'/);
+  refused(parsePostgresSource, "password=top secret", /after the password: write a value with spaces as '…'/);
   refused(parsePostgresSource, "password='secret", /^unterminated quoted string/);
   refused(parsePostgresSource, "sslmode=prefer", /^unsupported sslmode "prefer"; only "require"/);
   refused(parsePostgresSource, "port=0", /port must be 1 to 65535, not "0"/);

@@ -48,14 +48,14 @@ Deno.test("a recovered client keeps all fields of its connect request", () => {
   );
 });
 
-Deno.test("a client that answers is kept", () => {
+Deno.test("a client that replies to heartbeats is kept", () => {
   const driver = new MachineDriver(FAST);
   driver.connect();
   for (let i = 0; i < 50; i++) assert.equal(beat(driver, "me", true), 50);
   assert.deepEqual(driver.evictions, []);
 });
 
-Deno.test("a client that does not answer is evicted after one more failure than allowed", () => {
+Deno.test("a client that misses heartbeats is evicted after one more failure than allowed", () => {
   const driver = new MachineDriver(FAST);
   driver.connect();
   for (let i = 0; i < FAST.heartbeatFailCount; i++) beat(driver, "me", false);
@@ -85,7 +85,7 @@ Deno.test("an unrequested heartbeat reply is ignored, and no second heartbeat is
   assert.deepEqual(driver.heartbeats, ["me"]);
 });
 
-Deno.test("recovered clients have fresh timers and are evicted when they do not answer", () => {
+Deno.test("recovered clients have fresh timers and are evicted when they miss heartbeats", () => {
   const driver = new MachineDriver(FAST);
   driver.connect("a");
   driver.connect("b");

@@ -19,7 +19,7 @@ export const CONDITIONS = [
   "full",
   /** Messages could not be read, or published to its inbox; they are tried again. */
   "send_failed",
-  /** Its client does not answer heartbeats. */
+  /** Its client does not reply to heartbeats. */
   "client_silent",
   /** The subscription waits for its subscribe reply, or its group waits for a resumed member. */
   "starting",

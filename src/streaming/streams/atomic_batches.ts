@@ -36,7 +36,7 @@ export function stageAtomicBatch(staging: Staging, messages: PackedMessages, fir
   );
   if (hasMarker) members.push(rewritten(staging, members.pop()!, [COMMIT_HEADER], `${COMMIT_HEADER} 1\r\n`));
   const checked = new BatchCheck(staging).all(members);
-  // The leader has answered the other messages as they arrived.
+  // The leader has replied to the other messages as they arrived.
   for (const { place } of received) if (place !== final.place) staging.describe(place, NO_ACK);
   if ("err_code" in checked) {
     for (const { place } of received) staging.skip(place, place === final.place ? checked : { duplicateOf: 0 });

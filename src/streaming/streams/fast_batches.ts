@@ -1,6 +1,6 @@
 /**
  * Stages the messages of fast batches. A batch's progress is replicated, so it survives a leader change, and a message
- * that is refused stops those that are already in the log behind it.
+ * that is refused stops those that are already in the log after it.
  *
  * Invariants:
  * - Unless a batch allows gaps, its stored messages and duplicates are a prefix of those that were sent.
@@ -111,7 +111,7 @@ class Progress {
     batch.last = sequence;
     if (why !== undefined || !isLast) this.#ackIfDue();
     if (!isLast) return;
-    // A batch of one message is answered like an ordinary publish.
+    // A batch of one message gets the reply of an ordinary publish.
     const isDuplicate = why !== undefined && sequence === 1 && !batch.allowsGaps;
     if (isDuplicate) batch.stored = why.duplicateOf;
     this.#finish(isDuplicate);

@@ -122,7 +122,7 @@ test("a client that crashed and connects again is known by its new inbox everywh
   assert.equal(await sim.ping("first"), Text.unknownConnection);
 });
 
-test("a client that answers no heartbeats is dropped, after a fail-over too", async (sim) => {
+test("a client that misses its heartbeats is dropped, after a fail-over too", async (sim) => {
   await sim.connect("gone");
   await sim.connect("me");
   sim.silence("gone");

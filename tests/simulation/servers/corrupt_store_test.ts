@@ -71,13 +71,13 @@ function remove(files: MemoryFiles, slice: number): void {
 
 const DAMAGES: [what: string, damage: (files: MemoryFiles) => void, says: RegExp, kept: RegExp][] = [
   [
-    "the last message of the first slice is damaged",
+    "the last message of the first slice is corrupt",
     (files) => spoil(files, 1),
     /ERR channel "foo": message 20 cannot be read: corrupted data, expected crc .* \(file "\/store\/foo\/msgs\.1\.dat", offset \d+\)/,
     /INF channel "foo": message 20 can be read again, as other nodes have it/,
   ],
   [
-    "the last message of a slice in the middle is damaged",
+    "the last message of a slice in the middle is corrupt",
     (files) => spoil(files, 4),
     /ERR channel "foo": message 80 cannot be read: corrupted data.* \(file "\/store\/foo\/msgs\.4\.dat", offset \d+\)/,
     /INF channel "foo": message 80 can be read again, as other nodes have it/,
@@ -125,13 +125,13 @@ const DAMAGES: [what: string, damage: (files: MemoryFiles) => void, says: RegExp
     /done: what the store lacks is fetched from other nodes before this one may lead/,
   ],
   [
-    "the file of subscriptions is damaged, which nothing is kept in",
+    "the file of subscriptions is corrupt, which a cluster node does not use",
     (files) => files.open(`${FOO}/subs.dat`, { mode: "empty" }).close(),
     /disagreed: unable to recover subscription store for \[foo\]: unable to verify file version: EOF/,
     /done: file "\/store\/foo\/subs\.dat" was rebuilt/,
   ],
   [
-    "the file of clients is damaged, which nothing is kept in",
+    "the file of clients is corrupt, which a cluster node does not use",
     (files) => files.open("/store/clients.dat", { mode: "empty" }).close(),
     /disagreed: unable to recover client file .*unable to verify file version: EOF/,
     /done: file "\/store\/clients\.dat" was rebuilt/,
@@ -215,7 +215,7 @@ test("the beginning is lost where limits had evicted some: only the rest is fetc
   tells(back, /disagreed: channel "foo": messages 121 to \d+ are missing before file/);
 }, 30);
 
-test("damage on a majority: everybody starts, and gets all from the one that has it", async (sim) => {
+test("with corruption on a majority, every node starts and fetches from the intact one", async (sim) => {
   await publish(sim, 150);
   await sim.pass(500);
   const left = [...sim.nodes.values()].map((node) => [node.name, node.files.afterKill()] as const);
@@ -228,7 +228,7 @@ test("damage on a majority: everybody starts, and gets all from the one that has
   assert.equal((await sim.converged(stored)).length, 150);
 });
 
-Deno.test("a cluster of one node refuses a damaged channel with the store's own text, and leaves it as it is", async () => {
+Deno.test("a cluster of one node refuses a corrupt channel with the store's own text, and leaves it as it is", async () => {
   const sim = await Harness.start({}, 1, { store: { sliceMaxMessages: 20 }, raft: { bootstrap: true } }, ["a"]);
   try {
     await sim.connect("me");

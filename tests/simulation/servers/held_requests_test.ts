@@ -58,7 +58,7 @@ function subscriptionsOf(node: SimulatedNode): string[] {
   return [...node.server!.machine.state.channels.get("foo")?.subscriptions.values() ?? []].map(({ inbox }) => inbox);
 }
 
-test("every kind of request that is sent while nobody leads is answered by the next leader, once", async (sim) => {
+test("every kind of request that is sent while nobody leads gets one reply from the next leader", async (sim) => {
   const held = await sim.subscribe("me", "foo");
   const durable = await sim.subscribe("me", "foo", { durableName: "d" });
   await sim.connect("leaver");
@@ -81,7 +81,7 @@ test("every kind of request that is sent while nobody leads is answered by the n
   assert.deepEqual((await sim.converged(subscriptionsOf)).sort(), [durable.inbox, "_INBOX.one"].sort());
 });
 
-test("a request that the old leader executed without a reply is answered by the next one, not repeated", async (sim) => {
+test("a request that the old leader executed without a reply gets it from the next one, and is not repeated", async (sim) => {
   const old = await sim.leader();
   const own = new Set(old.buses.map(({ name }) => name));
   // The leader's messages no longer reach the client.
@@ -117,7 +117,7 @@ test("a request that was executed and undone before the leader died is not repla
   assert.deepEqual(await sim.converged(subscriptionsOf), []);
 });
 
-test("a second client under an id whose holder answers is refused by the next leader too, once it holds the lease", async (sim) => {
+test("a second client under an id whose holder responds is refused by the next leader too, once it holds the lease", async (sim) => {
   (await sim.leader()).kill();
   const refused = ask(sim, "discover", connecting("me", "_INBOX.hb.other"));
   await sim.pass(5_000);
@@ -178,7 +178,7 @@ test("a connect that waits for a ping reply is not repeated after another leader
   await sim.clock.until(() => !first.serving, 2_000, "another leader");
   const second = await sim.leader();
   assert.notEqual(second, first);
-  await sim.clock.until(() => asked.responses.length > 0, 300, "an answer");
+  await sim.clock.until(() => asked.responses.length > 0, 300, "a reply");
   const { clients } = second.server!.machine.state;
   assert.equal(clients.get("gone")!.heartbeatInbox, "_INBOX.hb.again");
   const subscribed = ask(sim, "sub", subscribing("_INBOX.kept", { clientId: "gone" }));

@@ -51,7 +51,7 @@ test("a follower that is stopped under load loses nothing and comes back", async
   assert.deepEqual(await sim.converged(texts), expected);
 });
 
-test("what a queue passes on to another member is with that one alone, on every node", async (sim) => {
+test("a message that a queue group reassigns is pending only at its new member, on every node", async (sim) => {
   await sim.connect("other");
   const deaf = await sim.subscribe("me", "foo", { queueGroup: "q", ackWaitInSecs: 1, maxInFlight: 10 });
   deaf.auto = false;

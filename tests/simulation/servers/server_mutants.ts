@@ -304,7 +304,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     favourites: ["kill", "restartAll", "wipe"],
   },
   {
-    bug: "leaves damaged messages to those who need them",
+    bug: "repairs corrupt messages only when they are read",
     seed: 103,
     changes: [{
       file: "server/replica/peer_fetcher.ts",

@@ -62,7 +62,7 @@ function copies(sim: Harness, names: readonly string[]): Map<string, MemoryFiles
 
 for (const [what, old] of [["log", 20], ["log and snapshot", 70]] as const) {
   test(
-    `alone, with an older ${what}: what the store holds beyond it is kept, and new messages follow on that`,
+    `a single node with an older ${what} keeps the newer stored messages and appends after them`,
     ["a"],
     async (sim) => {
       await publish(sim, old, "old");
@@ -90,7 +90,7 @@ for (const [what, old] of [["log", 20], ["log and snapshot", 70]] as const) {
 }
 
 test(
-  "alone, with an older log, and a damaged message beyond it: those behind keep their places",
+  "a single node with an older log and a corrupt newer message keeps the later sequences",
   ["a"],
   async (sim) => {
     await publish(sim, 20, "old");
@@ -108,7 +108,7 @@ test(
     assert.deepEqual(received.map(({ sequence }) => sequence), others);
     assert.match(
       node.log.lines.join("\n"),
-      /ERR channel "foo": message 25 cannot be read: .* Those behind it are kept/,
+      /ERR channel "foo": message 25 cannot be read: .* Later ones are kept/,
     );
     assert.match(node.server!.losses.join("\n"), /^channel "foo": message 25 cannot be read/);
   },

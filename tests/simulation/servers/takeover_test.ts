@@ -67,7 +67,7 @@ test("a request that only the preferred successor received is executed, though a
   const { loses } = sim.net;
   const [own, lost] = [new Set(busesOf(old)), new Set(busesOf(successor))];
   sim.net.loses = (from, to) => own.has(from) && lost.has(to);
-  assert.equal(await sim.publish("me", "foo", "the heir's log lacks this"), "");
+  assert.equal(await sim.publish("me", "foo", "the successor's log lacks this"), "");
   old.kill();
   sim.net.loses = loses;
   const outcome = sim.publish("me", "foo", "between two leaders");
@@ -82,7 +82,7 @@ test("a request that only the preferred successor received is executed, though a
   assert.equal(stored(next).length, 2);
 });
 
-test("a paused leader answers nothing of what came meanwhile", async (sim) => {
+test("a paused leader replies to no request that arrived during the pause", async (sim) => {
   const old = await sim.leader();
   old.freeze();
   const next = await sim.leader();
@@ -115,7 +115,7 @@ test("a paused leader answers nothing of what came meanwhile", async (sim) => {
   assert.ok(!old.server!.machine.leading);
 });
 
-test("a ping to a leader without a lease is answered as soon as it has one", async (sim) => {
+test("a ping to a leader without a lease gets its reply as soon as it has one", async (sim) => {
   const old = await sim.leader();
   old.kill();
   const serves = (node: SimulatedNode) =>

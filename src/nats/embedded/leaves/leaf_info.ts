@@ -1,5 +1,5 @@
 /**
- * INFO and CONNECT between a hub and its leaves. The hub speaks first; the leaf answers with CONNECT, and hears in a second
+ * INFO and CONNECT between a hub and its leaves. The hub sends INFO first; the leaf replies with CONNECT, and learns from a second
  * INFO what it may do. `compression.ts` describes the INFO that may come in between.
  */
 import type { PermissionRules, SubjectRules } from "../embedded_nats_options.ts";

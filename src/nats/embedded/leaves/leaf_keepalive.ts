@@ -26,7 +26,7 @@ export interface KeptConnection {
 }
 
 export class LeafKeepalive {
-  /** Of the last timed ping, including the time in queues; 0 before the first reply. */
+  /** The round-trip time of the last timed ping, including the time in queues; 0 before the first reply. */
   roundTrip: Millis = 0;
   spacing = MIN_SPACING;
   readonly #connection: KeptConnection;

@@ -11,7 +11,7 @@ const FETCH_TIMEOUT: Millis = 1_900;
 
 /** The system account, as the exchange uses it. */
 export interface SystemBus {
-  /** Subscribes to a subject, and sends what `response` returns, one message or several, as the reply. */
+  /** Subscribes to a subject, and sends what `handle` returns, one message or several, as the reply. */
   serve(subject: string, handle: (text: string, subject: string) => Awaitable<string | readonly string[]>): void;
   /** Wraps JSON in the envelope of system replies. */
   enveloped(json: string, name: "data" | "error"): string;

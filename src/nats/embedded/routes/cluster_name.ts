@@ -5,7 +5,7 @@
  */
 const MAX_LENGTH = 256;
 
-/** Has the form of a generated name and is greater than any, so a server that has it keeps it. */
+/** This name looks generated and sorts after every generated one, so a server that has it keeps it. */
 export const LASTING_NAME = "zzzzzzzzUnnamedCluster";
 
 export class ClusterName {

@@ -58,7 +58,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   registered = false;
   /** When it was registered, on the monotonic clock. */
   registeredAt: Millis = 0;
-  /** When the unanswered probe was sent, and when the last one was answered, on the monotonic clock. */
+  /** When the unanswered probe was sent, and when the last reply arrived, on the monotonic clock. */
   askedAt: Millis | undefined = undefined;
   repliedAt: Millis;
   protected readonly wanted: PeerInterests;

@@ -70,7 +70,7 @@ export function hex32(value: number): string {
 /**
  * What the scanner found at its position.
  * - `record`: one, whole and right.
- * - `end`: the file ends here; `tail` says how many bytes of a header without payload lie behind.
+ * - `end`: the file ends here; `tail` says how many bytes of a header without payload follow.
  * - `zeros`: zeros in place of a header.
  * - `torn`: the file ends inside a record.
  * - `crc`: the payload is not what the checksum says.

@@ -72,7 +72,7 @@ Deno.test("a corrupt message is repaired in place, and the repair is logged", as
   assert.equal(messages.mend!(51, time, fields, 0, fields.length), false, "no such message");
   assert.ok(messages.mend!(7, time, fields, 0, fields.length));
   assert.deepEqual(readFile(place.files, DATA), sound);
-  assert.equal(log.count(/WRN File ".*msgs\.1\.dat" was damaged at offset \d+: message 7 is stored again/), 1);
+  assert.equal(log.count(/WRN File ".*msgs\.1\.dat" was corrupt at offset \d+: message 7 is stored again/), 1);
 });
 
 Deno.test("index entries corrupted under a running store are rebuilt without loss", async () => {
@@ -92,7 +92,7 @@ Deno.test("index entries corrupted under a running store are rebuilt without los
     if (corrupt.some((byte, i) => byte !== before[i])) {
       assert.match(
         log.lines.join("\n"),
-        /WRN File ".*msgs\.1\.idx" was damaged at offset \d+: its entry of message \d+ is rebuilt/,
+        /WRN File ".*msgs\.1\.idx" was corrupt at offset \d+: its entry of message \d+ is rebuilt/,
       );
     }
   }

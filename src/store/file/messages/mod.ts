@@ -1,6 +1,6 @@
 /**
  * A channel's messages in slices, the newest also in memory: appended, read, evicted.
- * Knows the data and index files of a slice, and the notes beside them.
+ * Knows the data and index files of a slice, and the marker files beside them.
  * Must not know what a start after a crash finds, or other channels.
  */
 export type { Gap } from "./gap_marker.ts";

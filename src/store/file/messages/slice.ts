@@ -232,7 +232,7 @@ export class Slice implements Extent {
     const sequence = entrySequence(entry, 0);
     const at = VERSION_SIZE + record * ENTRY_SIZE;
     const { log } = this.#context.ports;
-    log.warn(`File "${this.index.path}" was damaged at offset ${at}: its entry of message ${sequence} is rebuilt`);
+    log.warn(`File "${this.index.path}" was corrupt at offset ${at}: its entry of message ${sequence} is rebuilt`);
     try {
       this.index.unsynced = true;
       this.index.file.writeAt(entryBytes(entry, 0, 1), at);
@@ -244,7 +244,7 @@ export class Slice implements Extent {
   /** Overwrites a corrupt record. Throws FileFailed. */
   replaceRecord(sequence: Sequence, at: Offset, record: Uint8Array): void {
     const { path, file } = this.data;
-    this.#context.ports.log.warn(`File "${path}" was damaged at offset ${at}: message ${sequence} is stored again`);
+    this.#context.ports.log.warn(`File "${path}" was corrupt at offset ${at}: message ${sequence} is stored again`);
     this.data.unsynced = true;
     file.writeAt(record, at);
   }

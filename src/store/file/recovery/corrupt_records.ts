@@ -43,7 +43,7 @@ export class CorruptRecords {
     openFiles.create(path + QUARANTINE_SUFFIX, sync, content);
     rewrite();
     const more = this.#count === 1 ? "" : `, and ${this.#count - 1} more`;
-    const kept = `the damaged file is kept as "${path}${QUARANTINE_SUFFIX}"`;
-    return [{ problem: `file "${path}" was damaged at ${this.#first}${more}: ${what}; ${kept}` }];
+    const kept = `the corrupt file is kept as "${path}${QUARANTINE_SUFFIX}"`;
+    return [{ problem: `file "${path}" was corrupt at ${this.#first}${more}: ${what}; ${kept}` }];
   }
 }

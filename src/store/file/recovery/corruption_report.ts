@@ -4,7 +4,7 @@ import type { Offset } from "../../../protocol/units.ts";
 import { HEADER_SIZE, hex32, MAX_PAYLOAD, type RecordScanner, writeU32 } from "../format/mod.ts";
 
 const BYTES_PER_LINE = 20;
-/** Of a large record only the beginning is shown. */
+/** Only the beginning of a large record is shown. */
 const MAX_SHOWN_BYTES = 64 * BYTES_PER_LINE;
 
 /** Reports a torn last record. `cut`: the file will be truncated there. */
@@ -19,7 +19,7 @@ export function reportTorn(
   log.error(`Unexpected EOF for file "${path}"`);
   if (!cut) {
     log.error(`Make a copy of the whole store "${root}", then start once with -file_truncate_bad_eof:`);
-    log.error(`it cuts this file off at offset ${found.at}, and what is behind is lost. This is the record there:`);
+    log.error(`it cuts this file off at offset ${found.at}, and what follows is lost. This is the record there:`);
   }
   dump(log, typed, found);
   if (cut) return;

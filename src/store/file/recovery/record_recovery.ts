@@ -24,7 +24,7 @@ export class Unreadable extends Error {
 }
 
 /** The remedy for a torn last record. */
-const CUT_OFF = "Start once with -file_truncate_bad_eof to cut off what is behind its last whole record";
+const CUT_OFF = "Start once with -file_truncate_bad_eof to cut off what follows its last whole record";
 
 /** Receives the payload `bytes[start, end)` of the record at file offset `at`. Throws Malformed or Error if invalid. */
 export type TakeRecord = (type: number, bytes: Uint8Array, start: Offset, end: Offset, at: Offset) => void;

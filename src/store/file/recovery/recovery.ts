@@ -180,7 +180,7 @@ export function recoverTolerantly<T>(
 }
 
 /**
- * Throws StoreFailed for an unusable slice; a cluster node returns it as Damage instead. Individual corrupt messages
+ * Throws StoreFailed for an unusable slice; a cluster node returns it as `Damage` instead. Individual corrupt messages
  * are added to `losses`.
  */
 function recoverMessages(
@@ -351,7 +351,7 @@ function recoverMetadata(
   const texts = new Map<string, string>();
   if (context.options.replicated || !context.ports.files.exists(metadata.handle.path)) return texts;
   const corruption = new CorruptRecords(metadata.handle, context);
-  const prefix = `unable to recover notes for [${channel}]`;
+  const prefix = `unable to recover metadata for [${channel}]`;
   openOrCreate(metadata.handle, context, prefix, METADATA_REMEDY);
   try {
     const take = replayMetadata.bind(undefined, texts);

@@ -130,7 +130,7 @@ for (
   Deno.test(`clients.dat with ${what}`, async () => {
     const place = await filled();
     append(place.files, "clients.dat", ...record);
-    await passesOver(place, new RegExp(`^file "/data/clients.dat" was damaged at offset \\d+: ${problem}`));
+    await passesOver(place, new RegExp(`^file "/data/clients.dat" was corrupt at offset \\d+: ${problem}`));
   });
 }
 
@@ -166,7 +166,7 @@ Deno.test("server.dat with a flipped bit after its version", async () => {
       assert.deepEqual((await store.recover())!.info, identity, "only its size is wrong");
     } else {
       await assert.rejects(async () => await store.recover(), /no server state recovered but channels present/);
-      assert.match(log.lines.join("\n"), /corrupted data, expected crc .* It is rebuilt, and the damaged one kept/);
+      assert.match(log.lines.join("\n"), /corrupted data, expected crc .* It is rebuilt, and the corrupt one kept/);
       assert.ok(place.names().includes("server.dat.damaged"));
       store.init(identity);
       assert.equal((await store.recover())!.channels.get("foo")!.store.messages.count, 10);
@@ -182,7 +182,7 @@ Deno.test("subs.dat with a size and no payload, or with junk under each type", a
   for (const type of [1, 2, 3, 4, 5]) {
     const other = await filled();
     append(other.files, "foo/subs.dat", ...encodeRecord(type, Uint8Array.of(0xff, 0xff, 0xff), checksum));
-    await passesOver(other, /^file "\/data\/foo\/subs.dat" was damaged at offset \d+: proto: /);
+    await passesOver(other, /^file "\/data\/foo\/subs.dat" was corrupt at offset \d+: proto: /);
   }
   const unknown = await filled();
   append(unknown.files, "foo/subs.dat", ...encodeRecord(99, Uint8Array.of(8, 1), checksum));

@@ -33,7 +33,7 @@ export async function replayLog(dependencies: ReplayDependencies): Promise<void>
   if (segments.length === 0) return;
   for (const { path, contents } of segments) {
     for (const at of contents?.corrupt ?? []) {
-      log.warn(`File "${path}" is damaged at offset ${at}: after a power loss, the commit there may be lost`);
+      log.warn(`File "${path}" is corrupt at offset ${at}: after a power loss, the commit there may be lost`);
     }
   }
   const appends = appendsInForce(segments.map(({ contents }) => contents));
