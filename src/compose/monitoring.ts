@@ -61,7 +61,7 @@ export class Monitoring {
     if (path !== "/streaming" && !path.startsWith("/streaming/")) return this.#natsPageAt(path, query);
     if (/^\/streaming\/status[._]/.test(path)) return statusFile(path);
     const needsConsistency = query.get("consistent") === "1";
-    if (needsConsistency && this.#part?.standsStill) return errorPage(503, NOT_FRESH);
+    if (needsConsistency && this.#part?.isStalled) return errorPage(503, NOT_FRESH);
     const confirm = needsConsistency ? server?.journal.confirm?.() : undefined;
     if (confirm !== undefined) {
       return confirm.then((fresh) => fresh ? this.#streamingPage(path, query) : errorPage(503, NOT_FRESH));
@@ -193,8 +193,8 @@ export class Monitoring {
       streaming: server?.machine.state ?? emptyState(),
       stores: server?.recorder.channels ?? new Map(),
       losses: server?.losses ?? [],
-      troubles: server?.troubles.present ?? { failure: "", warnings: [] },
-      places: server?.troubles.places ?? [],
+      troubles: server?.health.present ?? { failure: "", warnings: [] },
+      places: server?.health.places ?? [],
       startupProblems: this.startupProblems.all,
       jetstream: server?.jetstream?.inspector,
       connections: (query) => {

@@ -52,7 +52,7 @@ export class PausablePart {
     });
   }
 
-  get standsStill(): boolean {
+  get isStalled(): boolean {
     return this.#stall.isOn;
   }
 

@@ -3,7 +3,7 @@ import type { DeliveryFact, Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
 import type { Awaitable, Sequence } from "../protocol/units.ts";
 import type { InheritedState } from "./predecessor.ts";
-import type { Damage, MessageVisitor } from "./store.ts";
+import type { Corruption, MessageVisitor } from "./store.ts";
 
 /** The part of a replica that a standalone server's journal uses. */
 export interface StandaloneReplica {
@@ -30,7 +30,7 @@ export interface Replica extends StandaloneReplica {
   /** Identifies the hash function. Digests of different schemes are not comparable. */
   readonly digestScheme: number;
   /** The corrupt or missing data that the store found when it opened. */
-  readonly damages: readonly Damage[];
+  readonly damages: readonly Corruption[];
   /** The number of messages in this node's store. */
   readonly messageCount: number;
   /** An operations version that, by the replicated state, every member once had; 0 if the state shows none. */

@@ -203,7 +203,7 @@ export interface RecoveredChannel {
 }
 
 /** Corrupt or missing data. A store reports it, instead of refusing to open, only if other nodes hold replicas. */
-export interface Damage {
+export interface Corruption {
   /** A description with channel, file and offset. */
   readonly text: string;
   /** Why the store is unusable if no other node has the data; `undefined` if it is usable as it is. */
@@ -228,7 +228,7 @@ export interface RecoveredState {
   /** Missing or corrupt data that needs no decision. */
   readonly losses?: readonly Loss[];
   /** Nothing may be stored until the caller has decided how to handle these. */
-  readonly damages?: readonly Damage[];
+  readonly damages?: readonly Corruption[];
 }
 
 export interface Store {

@@ -52,7 +52,7 @@ const KINDS = [
   "delete message",
   "correct time",
   "purge",
-  "settle messages",
+  "remove messages",
   "restart consumer",
   "begin load",
   "load messages",
@@ -79,7 +79,7 @@ const ChannelBody = message({
   incarnation: uint64(2),
   first: uint64(3),
   last: uint64(4),
-  ordered: bool(5),
+  byOperator: bool(5),
 });
 const SubscribeBody = message({
   clientId: string(1),
@@ -161,7 +161,7 @@ const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
   "delete consumer": message({ channel: string(1), consumer: string(2) }),
   "delete message": MessageBody,
   "correct time": message({ channel: string(1), time: int64(2) }),
-  "settle messages": message({ channel: string(1), incarnation: uint64(2), removed: packed(3), exhausted: packed(4) }),
+  "remove messages": message({ channel: string(1), incarnation: uint64(2), removed: packed(3), exhausted: packed(4) }),
   purge: message({
     channel: string(1),
     incarnation: uint64(2),
@@ -395,9 +395,9 @@ function operationOf(kind: Exclude<Operation["kind"], "publish">, body: Record<s
     return last === 0 ? { kind, channel } : { kind, channel, last };
   }
   if (kind === "delete channel" || kind === "expire") {
-    const { channel, incarnation, first, last, ordered } = body as Message<typeof ChannelBody>;
+    const { channel, incarnation, first, last, byOperator } = body as Message<typeof ChannelBody>;
     const what = kind === "expire" ? { kind, channel, incarnation, first } : { kind, channel, incarnation, last };
-    return ordered ? { ...what, ordered } : what;
+    return byOperator ? { ...what, byOperator } : what;
   }
   return { kind, ...body } as Operation;
 }

@@ -40,7 +40,7 @@ const operations: Operation[] = [
   { kind: "delete message", channel: "foo", incarnation: 7, sequence: 12 },
   { kind: "set stream", channel: "foo", config: "{}", created: 7n, first: 3, size: 80 },
   { kind: "purge", channel: "$JS.s", incarnation: 7, filter: "a.>", before: 9, keep: 1 },
-  { kind: "settle messages", channel: "$JS.s", incarnation: 7, removed: [1, 3, 8, 8], exhausted: [5, 5] },
+  { kind: "remove messages", channel: "$JS.s", incarnation: 7, removed: [1, 3, 8, 8], exhausted: [5, 5] },
   { ...publishOf(2), conditional: true } as Operation,
   { kind: "correct time", channel: "foo", time: 1_800_000_000_000_000_000n },
   {
@@ -57,8 +57,8 @@ const operations: Operation[] = [
   { kind: "create channel", channel: "foo" },
   { kind: "create channel", channel: "foo", last: 41 },
   { kind: "delete channel", channel: "foo", incarnation: 7, last: 12 },
-  { kind: "delete channel", channel: "foo", incarnation: 7, last: 12, ordered: true },
-  { kind: "expire", channel: "foo", incarnation: 7, first: 3, ordered: true },
+  { kind: "delete channel", channel: "foo", incarnation: 7, last: 12, byOperator: true },
+  { kind: "expire", channel: "foo", incarnation: 7, first: 3, byOperator: true },
   publishOf(5),
   {
     kind: "subscribe",

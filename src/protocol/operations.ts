@@ -106,7 +106,7 @@ export interface DeleteChannel {
   /** The channel's newest sequence when this was proposed. */
   readonly last: Sequence;
   /** An admin command requested the deletion. */
-  readonly ordered?: boolean;
+  readonly byOperator?: boolean;
 }
 
 export interface Publish {
@@ -168,7 +168,7 @@ export interface Expire {
   readonly incarnation: number;
   readonly first: Sequence;
   /** An admin command requested the removal, so the age limit would not repeat it after a restart. */
-  readonly ordered?: boolean;
+  readonly byOperator?: boolean;
 }
 
 /** Limits that every replica applies, whatever its own configuration says. */
@@ -266,7 +266,7 @@ export interface Purge {
 
 /** Consumers have finished with messages of a stream that has interest or work-queue retention. */
 export interface RemoveAcknowledged {
-  readonly kind: "settle messages";
+  readonly kind: "remove messages";
   readonly channel: string;
   readonly incarnation: number;
   /** The messages to remove, as pairs of the first and last sequence of each range. */

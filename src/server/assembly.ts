@@ -1,7 +1,7 @@
 /** Wires a server's components together. Each gets only the dependencies that it uses. */
 import type { Journal } from "../ports/journal.ts";
 import { LimitedLog } from "../ports/limited_log.ts";
-import type { Damage } from "../ports/store.ts";
+import type { Corruption } from "../ports/store.ts";
 import type { Nuid } from "../protocol/nuid.ts";
 import type { PackedMessages } from "../protocol/operations.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
@@ -48,7 +48,7 @@ export interface Core {
   readonly belongTo: (identity: string) => Awaitable<void>;
   readonly losses: Losses;
   /** The corruption that the store found. */
-  readonly damages: readonly Damage[] | undefined;
+  readonly damages: readonly Corruption[] | undefined;
 }
 
 export interface Assembled {
@@ -64,7 +64,7 @@ export interface Assembled {
   /** `reader` and `refusals` must be closed at shutdown. */
   readonly reader: MessageReader;
   readonly refusals: LimitedLog;
-  readonly troubles: HealthMonitor;
+  readonly health: HealthMonitor;
 }
 
 export function assemble(deps: ServerDependencies, core: Core): Assembled {
@@ -138,14 +138,14 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const { belongTo, damages } = core;
   const places = () => placesOf(deps.disk, journal);
   const { nodeId } = journal;
-  const troubles = new HealthMonitor({
+  const health = new HealthMonitor({
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
   });
   const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, recent, damages, limits, arrivals };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);
-  const replica = new Replica({ ...replicaDeps, troubles, listener: leaderRole, published });
-  return { publisher, deliverer, leaderRole, replica, jetstream, buffers, clusterLimits, reader, refusals, troubles };
+  const replica = new Replica({ ...replicaDeps, health, listener: leaderRole, published });
+  return { publisher, deliverer, leaderRole, replica, jetstream, buffers, clusterLimits, reader, refusals, health };
 }
 
 /** Returns the directories of the store and the Raft log with their disk space, one per disk. */

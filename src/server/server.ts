@@ -58,7 +58,7 @@ export class StreamingServer {
   readonly #clusterLimits: ClusterLimits | undefined;
   readonly #refusals: LimitedLog;
   readonly #losses: Losses;
-  readonly #troubles: HealthMonitor;
+  readonly #health: HealthMonitor;
   #info: ServerInfo;
   #stopped: Promise<void> | undefined;
 
@@ -138,7 +138,7 @@ export class StreamingServer {
     this.#clusterLimits = assembled.clusterLimits;
     this.reader = assembled.reader;
     this.#refusals = assembled.refusals;
-    this.#troubles = assembled.troubles;
+    this.#health = assembled.health;
     bus.onBatchEnd(() => this.#batchEnded());
   }
 
@@ -207,8 +207,8 @@ export class StreamingServer {
   }
 
   /** This server's health problems and disk space. */
-  get troubles(): Pick<HealthMonitor, "present" | "places"> {
-    return this.#troubles;
+  get health(): Pick<HealthMonitor, "present" | "places"> {
+    return this.#health;
   }
 
   /** JetStream, for client admission and monitoring; `undefined` if it is disabled. */
@@ -267,8 +267,8 @@ export class StreamingServer {
   }
 
   #checkHealth(): void {
-    this.#housekeeping.set("troubles", this.#deps.clock.now() + HEALTH_INTERVAL, async () => {
-      await this.#troubles.look();
+    this.#housekeeping.set("health", this.#deps.clock.now() + HEALTH_INTERVAL, async () => {
+      await this.#health.look();
       if (this.#stopped === undefined) this.#checkHealth();
     });
   }

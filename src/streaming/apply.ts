@@ -58,7 +58,7 @@ export function applyOperation(context: Context, operation: Operation, index: nu
       return deleteConsumer(context, operation);
     case "delete message":
       return deleteMessage(context, operation);
-    case "settle messages":
+    case "remove messages":
       return removeAcked(context, operation);
     case "purge":
       return purge(context, operation);

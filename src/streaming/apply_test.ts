@@ -81,10 +81,10 @@ function randomOperation(random: SeededRandom, machine: Machine): Operation {
     case 4:
       return { kind: "delete message", channel, incarnation, sequence: sequence() };
     case 5:
-      return { kind: "expire", channel, incarnation, first: sequence(), ordered: random.chance(0.5) };
+      return { kind: "expire", channel, incarnation, first: sequence(), byOperator: random.chance(0.5) };
     case 6:
       return {
-        kind: "settle messages",
+        kind: "remove messages",
         channel,
         incarnation,
         removed: [last, last + 2],

@@ -32,7 +32,7 @@ const KINDS = {
   "delete consumer": 12,
   "delete message": 13,
   "correct time": 14,
-  "settle messages": 16,
+  "remove messages": 16,
   "purge": 15,
   "restart consumer": 17,
   "begin load": 40,

@@ -31,7 +31,7 @@ export function standaloneRecords(state: State, channel: Channel): Map<string, s
   recordAllDeleted(context, channel);
   if (exhausted.size > 0) {
     const runs = runsOf([...exhausted].sort((a, b) => a - b));
-    removeAcked(context, { kind: "settle messages", channel: name, incarnation, removed: [], exhausted: runs });
+    removeAcked(context, { kind: "remove messages", channel: name, incarnation, removed: [], exhausted: runs });
   }
   if (schedules !== undefined) {
     const all = schedules.unrecorded = new Set();

@@ -186,7 +186,7 @@ function restoreDeliveries(context: Context, consumer: Consumer, record: Consume
   if (exhausted.length > 0 && channel.stream!.config.retention !== "limits") {
     const { name, incarnation } = channel;
     for (const sequence of exhausted) consumer.dispatch.exhausted.set(sequence, "exhausted");
-    removeAcked(context, { kind: "settle messages", channel: name, incarnation, removed: [], exhausted });
+    removeAcked(context, { kind: "remove messages", channel: name, incarnation, removed: [], exhausted });
   }
   if (pending.length === 0) return;
   const [number, sequence] = record.floor;

@@ -1,12 +1,12 @@
 /** The members of a replica that tests of the Raft journal rarely need. They do nothing. */
 import type { HealthProblems, Lack } from "../../src/ports/journal.ts";
 import type { InheritedState } from "../../src/ports/predecessor.ts";
-import type { Damage } from "../../src/ports/store.ts";
+import type { Corruption } from "../../src/ports/store.ts";
 
 export class InertReplica {
   readonly digest = 0;
   readonly digestScheme = 0;
-  readonly damages: readonly Damage[] = [];
+  readonly damages: readonly Corruption[] = [];
   readonly troubles: HealthProblems = { failure: "", warnings: [] };
 
   attend(): void {}

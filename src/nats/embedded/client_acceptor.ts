@@ -8,7 +8,7 @@ import type { Millis } from "../../protocol/units.ts";
 import { errorFrame, infoFrame } from "../wire/frames.ts";
 import { type Client, type ClientHost, ClientSession } from "./clients/mod.ts";
 import { ConnectionRate } from "./connection_rate.ts";
-import { greet } from "./tls_handshake.ts";
+import { acceptHandshake } from "./tls_handshake.ts";
 import { newNonce } from "./identity.ts";
 import type { EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 
@@ -145,7 +145,7 @@ export class ClientAcceptor {
   async #secure(id: number, connection: Connection, nonce: string): Promise<void> {
     this.#arriving.add(connection);
     try {
-      const handshake = await greet(connection, {
+      const handshake = await acceptHandshake(connection, {
         network: this.#server.network,
         clock: this.#server.clock,
         tls: this.#server.options.tls!,

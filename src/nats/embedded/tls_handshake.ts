@@ -28,7 +28,7 @@ export interface HandshakeDependencies {
 }
 
 /** Sends INFO and performs the TLS handshake. Rejects with NetworkFailed, after which the connection is unusable. */
-export async function greet(raw: Connection, deps: HandshakeDependencies): Promise<HandshakeResult> {
+export async function acceptHandshake(raw: Connection, deps: HandshakeDependencies): Promise<HandshakeResult> {
   const { tls } = deps;
   const first = tls.handshakeFirst ?? false;
   if (typeof first === "boolean" && tls.allowNonTls !== true) {

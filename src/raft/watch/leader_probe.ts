@@ -87,8 +87,8 @@ export class LeaderProbe {
     const { suspicious, silenced } = this.#times;
     const leader = leaderOf();
     direct?.ask(leader);
-    const standsStill = clock.now() - heardAt() >= silenced && (direct?.silence(leader) ?? 0) >= suspicious;
-    if (standsStill) gone(leader);
+    const isStalled = clock.now() - heardAt() >= silenced && (direct?.silence(leader) ?? 0) >= suspicious;
+    if (isStalled) gone(leader);
     else this.probe();
   }
 

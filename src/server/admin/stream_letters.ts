@@ -49,6 +49,6 @@ export async function requeueInTwoSteps(
 function removalOf({ name: channel, incarnation, stream }: Channel, letters: readonly Returning[]): Operation {
   const sequences = letters.map(({ sequence }) => sequence);
   return isIndexed({ stream })
-    ? { kind: "settle messages", channel, incarnation, removed: runsOf(sequences), exhausted: [] }
-    : { kind: "expire", channel, incarnation, first: sequences.at(-1)! + 1, ordered: true };
+    ? { kind: "remove messages", channel, incarnation, removed: runsOf(sequences), exhausted: [] }
+    : { kind: "expire", channel, incarnation, first: sequences.at(-1)! + 1, byOperator: true };
 }

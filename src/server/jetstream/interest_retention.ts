@@ -80,7 +80,7 @@ export class AckedMessageRemover {
     if (this.#deps.machine.state.channels.get(name) !== channel || !stream!.contents.isComplete) return [];
     const gone = removable(channel, candidates);
     const operations: Operation[] = [];
-    const base = { kind: "settle messages", channel: name, incarnation } as const;
+    const base = { kind: "remove messages", channel: name, incarnation } as const;
     if (exhausted.length > 0) {
       operations.push({ ...base, removed: [], exhausted: runsOf(exhausted.sort((a, b) => a - b)) });
     }
@@ -91,7 +91,7 @@ export class AckedMessageRemover {
   }
 
   #removal({ name, incarnation }: Channel, sequences: readonly Sequence[]): Operation {
-    return { kind: "settle messages", channel: name, incarnation, removed: runsOf(sequences), exhausted: [] };
+    return { kind: "remove messages", channel: name, incarnation, removed: runsOf(sequences), exhausted: [] };
   }
 
   #of(channel: Channel): Candidates | undefined {

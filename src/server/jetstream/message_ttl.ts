@@ -75,7 +75,7 @@ export class MessageExpirer {
       const { markers, putOff } = await this.#markersFor(channel, due, wall);
       const { name, incarnation } = channel;
       const removed = runsOf(putOff.size === 0 ? due : due.filter((sequence) => !putOff.has(sequence)));
-      const removal: Operation = { kind: "settle messages", channel: name, incarnation, removed, exhausted: [] };
+      const removal: Operation = { kind: "remove messages", channel: name, incarnation, removed, exhausted: [] };
       await commit(this.#deps, markers === undefined ? [removal] : [markers, removal]);
       return true;
     } catch (error) {

@@ -46,7 +46,7 @@ Deno.test("a message expires at its TTL, not half a second later", async () => {
   const [{ at, operations }] = commits as [(typeof commits)[number]];
   assert.ok(at - begun >= 1_000 && at - begun < 1_050, `after ${at - begun} ms`);
   assert.deepEqual(operations, [{
-    kind: "settle messages",
+    kind: "remove messages",
     channel: "s",
     incarnation: 7,
     removed: [1, 1],

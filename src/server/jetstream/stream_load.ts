@@ -246,7 +246,7 @@ export class StreamLoad {
       if (isLive(sequence)) first = sequence;
       return first > this.#last;
     });
-    if (first > 1) await this.#commit([{ kind: "expire", channel, incarnation, first, ordered: true }]);
+    if (first > 1) await this.#commit([{ kind: "expire", channel, incarnation, first, byOperator: true }]);
     for (let next = first; next <= this.#last;) {
       const dead: Sequence[] = [];
       this.#channel!.stream.contents.visitSequences(next, (sequence) => {
@@ -257,7 +257,7 @@ export class StreamLoad {
       if (this.#subject !== undefined && dead.length > CHANNEL_GAPS_MAX) await this.#addIndex();
       await this.#commit(
         this.#subject === undefined
-          ? [{ kind: "settle messages", channel, incarnation, removed: runsOf(dead), exhausted: [] }]
+          ? [{ kind: "remove messages", channel, incarnation, removed: runsOf(dead), exhausted: [] }]
           : dead.map((sequence) => ({ kind: "delete message", channel, incarnation, sequence })),
       );
       next = dead.at(-1)! + 1;

@@ -134,7 +134,7 @@ export class StreamLoader {
   }
 
   async #delete({ name: channel, incarnation, last }: Channel): Promise<void> {
-    await commit(this.#deps, [{ kind: "delete channel", channel, incarnation, last, ordered: true }]);
+    await commit(this.#deps, [{ kind: "delete channel", channel, incarnation, last, byOperator: true }]);
   }
 
   /** A crash at the beginning of a load can leave such a channel. */

@@ -47,7 +47,7 @@ export async function purge(
   let purged = 0;
   if (index === undefined) {
     const { first, count } = purgedPrefix(channel, asked);
-    operation = { kind: "expire", channel: name, incarnation, first, ordered: true };
+    operation = { kind: "expire", channel: name, incarnation, first, byOperator: true };
     purged = count;
   } else if (isLarge(channel, asked)) purged = await removeInSlices(deps, channel, asked);
   const [outcome] = await commit(deps, [operation]);
@@ -106,7 +106,7 @@ async function removeInSlices(
       found = found.filter((sequence) => index!.has(sequence));
       const removed = found.splice(0, Math.max(0, found.length - keep));
       const [outcome] = await commit(deps, [
-        { kind: "settle messages", channel: name, incarnation, removed: runsOf(removed), exhausted: [] },
+        { kind: "remove messages", channel: name, incarnation, removed: runsOf(removed), exhausted: [] },
       ]);
       if (isRefusal(outcome!)) break;
       count += removed.length;

@@ -129,8 +129,8 @@ export class CompressedLog implements MessageLog {
   sequenceAt(timestamp: Nanos, now?: Nanos): Awaitable<Sequence> {
     return this.#inner.sequenceAt(timestamp, now);
   }
-  evictBefore(sequence: Sequence, ordered?: boolean): void {
-    this.#inner.evictBefore(sequence, ordered);
+  evictBefore(sequence: Sequence, durably?: boolean): void {
+    this.#inner.evictBefore(sequence, durably);
   }
   persistEvictions(): void {
     this.#inner.persistEvictions?.();

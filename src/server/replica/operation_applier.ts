@@ -285,15 +285,15 @@ export class OperationApplier {
       outcomes.push(outcome);
       if (!isRefusal(outcome)) this.#recent?.record(operation, now);
       if (outcome.kind === "channel deleted" && operation.kind === "delete channel") {
-        const reason = operation.ordered === true ? "operator" : "max_inactivity";
+        const reason = operation.byOperator === true ? "operator" : "max_inactivity";
         this.#recorder.removals[reason] += this.#messagesOf(operation.channel);
         const deleted = this.#recorder.deleteChannel(operation.channel);
         if (isLater(deleted)) (waiting ??= []).push(deleted);
       } else if (operation.kind === "expire" && !isRefusal(outcome)) {
         const before = this.#messagesOf(operation.channel);
-        const { ordered = false } = operation;
-        this.#recorder.evictBefore(operation.channel, operation.first, ordered);
-        this.#recorder.removals[ordered ? "operator" : "max_age"] += before - this.#messagesOf(operation.channel);
+        const { byOperator = false } = operation;
+        this.#recorder.evictBefore(operation.channel, operation.first, byOperator);
+        this.#recorder.removals[byOperator ? "operator" : "max_age"] += before - this.#messagesOf(operation.channel);
       } else if (operation.kind === "set limits") this.limitAll();
       else if (operation.kind === "set stream" || operation.kind === "begin load" || operation.kind === "finish load") {
         this.#limit(operation.channel);

@@ -163,7 +163,7 @@ export class Outbound {
         this.#attempt(effect.channel, 0, () => this.#recorder.setMetadata(effect.channel, effect.key, effect.text));
         return true;
       case "trim":
-        this.#recorder.trim(effect.channel, effect.first, effect.ordered);
+        this.#recorder.trim(effect.channel, effect.first, effect.durably);
         return true;
       case "repeated":
         this.#recordRepeated(effect);

@@ -187,9 +187,9 @@ export class Recorder {
     if (maxMessages > 0 || maxBytes > 0) this.#pushedOut(store, count - store.messages.count);
   }
 
-  /** `ordered` is true if an operator requested the eviction. */
-  evictBefore(channel: string, first: Sequence, ordered = false): void {
-    this.#channels.get(channel)?.messages.evictBefore(first, ordered);
+  /** `durably` is true if an operator requested the eviction. */
+  evictBefore(channel: string, first: Sequence, durably = false): void {
+    this.#channels.get(channel)?.messages.evictBefore(first, durably);
   }
 
   /**

@@ -5,7 +5,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
-import type { Damage, MessageVisitor } from "../../ports/store.ts";
+import type { Corruption, MessageVisitor } from "../../ports/store.ts";
 import { type DeliveryFact, type Operation, OPERATIONS_VERSION } from "../../protocol/operations.ts";
 import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
@@ -51,8 +51,8 @@ export class Replica implements ReplicaPort {
   readonly #applying: OperationApplier;
   readonly #compactor: StreamCompactor;
   readonly #configuredLimits: ResolvedLimits;
-  readonly damages: readonly Damage[];
-  readonly #troubles: { readonly present: HealthProblems } | undefined;
+  readonly damages: readonly Corruption[];
+  readonly #health: { readonly present: HealthProblems } | undefined;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
   readonly #unverified = new Set<string>();
   /** The incarnations of the channels of a state that is being restored. */
@@ -75,9 +75,9 @@ export class Replica implements ReplicaPort {
       /** Records the arrival of messages that expire by age. */
       arrivals?: Arrivals;
       /** The corruption that the store found. */
-      damages?: readonly Damage[] | undefined;
+      damages?: readonly Corruption[] | undefined;
       /** This server's current health problems. */
-      troubles?: { readonly present: HealthProblems };
+      health?: { readonly present: HealthProblems };
       /** The configured limits, applied to an inherited state. The default is no limits. */
       limits?: ResolvedLimits;
     },
@@ -92,7 +92,7 @@ export class Replica implements ReplicaPort {
     this.#listener = listener;
     this.#belongTo = deps.belongTo;
     this.damages = damages;
-    this.#troubles = deps.troubles;
+    this.#health = deps.health;
     this.#configuredLimits = deps.limits ?? { maxChannels: 0, channels: [] };
     this.#compactor = new StreamCompactor({
       ...{ machine, recorder, outbound, clock },
@@ -129,7 +129,7 @@ export class Replica implements ReplicaPort {
   }
 
   get troubles(): HealthProblems {
-    return this.#troubles?.present ?? { failure: "", warnings: [] };
+    return this.#health?.present ?? { failure: "", warnings: [] };
   }
 
   /** The leader raises every stream to a version once all members have announced it. */

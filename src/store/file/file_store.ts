@@ -4,7 +4,7 @@ import { FileFailed, type FileLock } from "../../ports/files.ts";
 import {
   type ChannelLimits,
   type ChannelStore,
-  type Damage,
+  type Corruption,
   type Loss,
   type RecoveredChannel,
   type RecoveredState,
@@ -14,7 +14,7 @@ import {
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
 import type { ClientInfo, ServerInfo } from "../../protocol/stored_records.ts";
 import { defaultLimits, type ResolvedLimits, resolveLimits, type StoreLimits } from "../limits.ts";
-import { ClientsLog, FileNoteLog, FileSubscriptionsLog } from "./records/mod.ts";
+import { ClientsLog, FileMetadataLog, FileSubscriptionsLog } from "./records/mod.ts";
 import { folderObstacle, listChannelFolders, makeChannelFolder, unreadable } from "./channel_folder.ts";
 import { type FileContext, type FileStorePorts, join } from "./context.ts";
 import { Inventory } from "./inventory.ts";
@@ -71,7 +71,7 @@ class FileStore implements Store {
   #lock: FileLock | undefined;
   #marked = false;
   /** What the last recovery found. */
-  #damages: Damage[] = [];
+  #damages: Corruption[] = [];
   #losses: Loss[] = [];
   readonly #jobs = new ChannelJobs();
   readonly #removal: ChannelRemoval;
@@ -125,7 +125,7 @@ class FileStore implements Store {
       this.#guard(() => this.#inventory.read());
     }
     const names = this.#guard(() => listChannelFolders(files, options.directory, (path) => log.warn(unreadable(path))));
-    const damages = this.#damages = [] as Damage[];
+    const damages = this.#damages = [] as Corruption[];
     const losses = this.#losses = [] as Loss[];
     const record = this.#guard(() => this.#record.read(() => names.length > 0));
     const tolerate = <T>(recover: () => T) =>
@@ -188,7 +188,7 @@ class FileStore implements Store {
 
   #recoverOne(name: string): RecoveredChannel {
     const { replay, texts, damages, losses, ...channel } = this.#guard(() =>
-      recoverChannel(name, (notes) => this.#limits.of(name, notes), this.#context)
+      recoverChannel(name, (metadata) => this.#limits.of(name, metadata), this.#context)
     );
     this.#channels.set(name, channel);
     this.#damages.push(...damages);
@@ -239,8 +239,8 @@ class FileStore implements Store {
     const directory = this.#path(name);
     const messages = new FileMessageLog(name, directory, this.limitsOf(name), this.#context);
     const subscriptions = new FileSubscriptionsLog(name, directory, this.#context);
-    const notes = new FileNoteLog(directory, this.#context);
-    const channel = { name, directory, messages, subscriptions, notes };
+    const metadata = new FileMetadataLog(directory, this.#context);
+    const channel = { name, directory, messages, subscriptions, notes: metadata };
     // Registered first, so that concurrent creations count it against the channel limit.
     this.#channels.set(name, channel);
     const failed = (error: unknown) => {
@@ -268,9 +268,9 @@ class FileStore implements Store {
     await this.#jobs.delete(channel, async () => {
       await this.#maintaining?.catch(() => {});
       await channel.messages.stopCompacting();
-      await channel.messages.settle();
-      await channel.subscriptions.settle();
-      await channel.notes.settle();
+      await channel.messages.whenIdle();
+      await channel.subscriptions.whenIdle();
+      await channel.notes.whenIdle();
       channel.messages.release();
       channel.subscriptions.release();
       channel.notes.release();
@@ -303,12 +303,12 @@ class FileStore implements Store {
     for (const channel of [...this.#channels.values()]) {
       if (pauses.isDue) await pauses.pause();
       if (this.#jobs.isDeleting(channel)) continue;
-      const { messages, subscriptions, notes } = channel;
+      const { messages, subscriptions, notes: metadata } = channel;
       if (this.#context.options.flushLag > 0) await this.#flushLagging(messages);
       messages.maintain(now);
       const compacting = subscriptions.compactIfDue(now);
       if (isLater(compacting)) await compacting;
-      notes.compactIfDue();
+      metadata.compactIfDue();
     }
     this.#clients.compactIfDue(now);
     const { autoSync } = this.#context.options;
@@ -341,8 +341,8 @@ class FileStore implements Store {
   async #syncAll(): Promise<void> {
     let failure: unknown;
     for (const channel of [...this.#channels.values()]) {
-      const { messages, subscriptions, notes } = channel;
-      if (!messages.unsynced && !subscriptions.unsynced && !notes.unsynced) continue;
+      const { messages, subscriptions, notes: metadata } = channel;
+      if (!messages.unsynced && !subscriptions.unsynced && !metadata.unsynced) continue;
       try {
         await this.#jobs.run(channel, () => this.#syncChannel(channel));
       } catch (error) {
@@ -355,8 +355,8 @@ class FileStore implements Store {
     if (failure !== undefined) throw failure;
   }
 
-  async #syncChannel({ messages, subscriptions, notes }: ChannelFiles): Promise<void> {
-    for (const log of [messages, subscriptions, notes]) {
+  async #syncChannel({ messages, subscriptions, notes: metadata }: ChannelFiles): Promise<void> {
+    for (const log of [messages, subscriptions, metadata]) {
       if (!log.unsynced) continue;
       await log.flushNow();
       await this.#context.writer.runBeside(log.syncSteps());
@@ -391,10 +391,10 @@ class FileStore implements Store {
     } catch (error) {
       failures.push(error);
     }
-    for (const { messages, subscriptions, notes } of this.#channels.values()) {
-      await messages.settle();
-      await subscriptions.settle();
-      await notes.settle();
+    for (const { messages, subscriptions, notes: metadata } of this.#channels.values()) {
+      await messages.whenIdle();
+      await subscriptions.whenIdle();
+      await metadata.whenIdle();
       messages.release();
     }
     if (this.#context.writer.failure !== undefined) await this.#context.wal?.close();

@@ -2,7 +2,7 @@
  * `server.dat`, the identity of the store. A standalone server depends on it. A cluster node has the same data in its
  * Raft log, and recreates the file if it is corrupt or missing.
  */
-import { type Damage, StoreFailed } from "../../ports/store.ts";
+import { type Corruption, StoreFailed } from "../../ports/store.ts";
 import { ServerInfo } from "../../protocol/stored_records.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { corruptionText, openOrCreate, recoveryFailure } from "./recovery/mod.ts";
@@ -20,7 +20,7 @@ export class ServerRecord {
   readonly #handle: FileHandle;
   readonly #context: FileContext;
   /** What was wrong when it was read. */
-  #damage: Damage | undefined;
+  #damage: Corruption | undefined;
   #isUnreadable = false;
 
   constructor(context: FileContext) {
@@ -32,7 +32,9 @@ export class ServerRecord {
    * Returns the record and any corruption, or `undefined` for an empty store. `hasChannels`: whether the store has
    * other data. Throws StoreFailed, with the Go server's texts, if the file is unusable and cannot be recreated.
    */
-  read(hasChannels: () => boolean): { readonly info: ServerInfo | undefined; readonly damage?: Damage } | undefined {
+  read(
+    hasChannels: () => boolean,
+  ): { readonly info: ServerInfo | undefined; readonly damage?: Corruption } | undefined {
     this.#isUnreadable = false;
     try {
       const info = readRecord(this.#handle, this.#context);
@@ -77,7 +79,7 @@ export class ServerRecord {
     return this.read(hasChannels);
   }
 
-  #corruptionOf(refusal: StoreFailed): Damage {
+  #corruptionOf(refusal: StoreFailed): Corruption {
     const { path } = this.#handle;
     const kept = this.#isUnreadable ? `, and the corrupt one kept as "${path}${QUARANTINE_SUFFIX}"` : "";
     const setAside = () => `file "${path}" was rebuilt from what the cluster log knows${kept}`;

@@ -39,7 +39,7 @@ export class ClientWriter {
     return this.#flush();
   }
 
-  async settle(): Promise<void> {
+  async whenIdle(): Promise<void> {
     if (this.#changed.size > 0) await this.#flush();
     await this.#running;
   }

@@ -259,7 +259,7 @@ class SqlStore implements Store {
       }
     };
     await attempt(() => this.#maintaining);
-    await attempt(() => this.#clients.settle());
+    await attempt(() => this.#clients.whenIdle());
     await attempt(() => this.settle());
     for (const { messages } of this.#channels.values()) await attempt(() => messages.finish());
     await attempt(() => this.#markDeleted());

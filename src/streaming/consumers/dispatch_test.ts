@@ -134,7 +134,7 @@ Deno.test("a purge moves the cursor and the ack floor past the purged messages",
   const consumer = driver.consumer("c");
   const { name: channel, incarnation } = driver.channel();
   driver.pull(consumer, 2);
-  driver.commit({ kind: "expire", channel, incarnation, first: 5, ordered: true });
+  driver.commit({ kind: "expire", channel, incarnation, first: 5, byOperator: true });
   driver.restart();
   assert.deepEqual(ackFloorOf(driver.channel().consumers.get("c")!), { number: 2, sequence: 4 });
 });

@@ -28,7 +28,7 @@ export function releaseRemoved(context: Context, operation: Operation): void {
   const { stream, consumers } = channel;
   const deleted = operation.kind === "delete message" ? operation.sequence : undefined;
   if (operation.kind === "purge") skipPurged(context, channel, operation.filter);
-  else if (operation.kind === "expire" && operation.ordered === true) skipPurged(context, channel, ">");
+  else if (operation.kind === "expire" && operation.byOperator === true) skipPurged(context, channel, ">");
   if (stream.index !== undefined) {
     for (const [consumer, sequence] of consumerIndexOf(channel)?.takeRemovals() ?? []) {
       if (consumers.get(consumer.name) === consumer && !isLeft(stream, sequence)) evict(context, consumer, sequence);

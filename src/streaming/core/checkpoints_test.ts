@@ -15,7 +15,7 @@ function indexed(count: number) {
   const remove = (sequences: readonly number[]) => {
     const removed = sequences.flatMap((sequence) => [sequence, sequence]);
     driver.commit({
-      kind: "settle messages",
+      kind: "remove messages",
       channel: CHANNEL,
       incarnation: channel.incarnation,
       removed,

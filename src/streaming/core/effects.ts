@@ -24,8 +24,8 @@ export type Effect =
   }
   /** Store `text` as a channel metadata record. `undefined` deletes the record. */
   | { readonly kind: "metadata"; readonly channel: string; readonly key: string; readonly text: string | undefined }
-  /** Messages before `first` are removed. The store may evict them, and must do so durably if `ordered` is set. */
-  | { readonly kind: "trim"; readonly channel: string; readonly first: Sequence; readonly ordered: boolean }
+  /** Messages before `first` are removed. The store may evict them, and must do so durably if `durably` is set. */
+  | { readonly kind: "trim"; readonly channel: string; readonly first: Sequence; readonly durably: boolean }
   /** Store and report redelivery counts, as pairs of sequence and count. A count of 0 deletes the entry. */
   | { readonly kind: "repeated"; readonly subscription: Subscription; readonly counts: readonly number[] }
   // Leader effects.

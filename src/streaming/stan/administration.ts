@@ -35,7 +35,7 @@ export function admitPurge({ name, incarnation, last }: Channel, before: Sequenc
     const newest = last === 0 ? "nothing was published yet" : `the newest message is ${last}`;
     return refused(`channel ${JSON.stringify(name)} has no message ${before - 1}: ${newest}`);
   }
-  return { kind: "expire", channel: name, incarnation, first: before, ordered: true };
+  return { kind: "expire", channel: name, incarnation, first: before, byOperator: true };
 }
 
 /**
@@ -53,7 +53,7 @@ export function admitChannelRemoval(channel: Channel, force?: boolean): readonly
     );
   }
   const ends = online.map((subscription) => endOf(subscription, true));
-  return [...ends, { kind: "delete channel", channel: name, incarnation, last, ordered: true }];
+  return [...ends, { kind: "delete channel", channel: name, incarnation, last, byOperator: true }];
 }
 
 function counted(count: number, what: string): string {

@@ -54,7 +54,7 @@ Deno.test("a message that reached max_deliver stays, and acknowledged ones go", 
   driver.pull(consumer, 4);
   driver.ack(consumer.sub, 1, 3, 4);
   const settle = (removed: number[], exhausted: number[]) =>
-    driver.commit({ kind: "settle messages", channel: CHANNEL, incarnation, removed, exhausted });
+    driver.commit({ kind: "remove messages", channel: CHANNEL, incarnation, removed, exhausted });
   settle([], [4, 4]);
   assert.deepEqual(findRemovable(driver.channel(CHANNEL)), [1, 3]);
   settle([1, 1, 3, 3], []);

@@ -131,7 +131,7 @@ export function trim(context: Context, channel: Channel, durably = false): void 
   const first = stream.contents.first || last + 1;
   if (stream.index !== undefined) trimTo(context, channel, first, durably);
   // `expiredBefore` is replicated, and the first sequence of a channel-backed stream is not.
-  else context.emit({ kind: "trim", channel: name, first, ordered: durably });
+  else context.emit({ kind: "trim", channel: name, first, durably });
 }
 
 /** As {@link trim} for an indexed stream, whose index may already include publishes that are yet to be applied. */
@@ -139,5 +139,5 @@ export function trimTo(context: Context, channel: Channel, first: Sequence, dura
   if (channel.stream?.index?.isComplete !== true) return;
   if (first < channel.expiredBefore || (first === channel.expiredBefore && !durably)) return;
   channel.expiredBefore = first;
-  context.emit({ kind: "trim", channel: channel.name, first, ordered: durably });
+  context.emit({ kind: "trim", channel: channel.name, first, durably });
 }

@@ -227,7 +227,7 @@ Deno.test("random publishes, purges and limit changes end alike on replicas, aft
       /** The store's contents: all published messages, except those deleted one by one. */
       const stored = new Map<number, Published>();
       /** The lowest sequence at which the store can begin. */
-      let ordered = 0;
+      let purgedBefore = 0;
       /** The summary that the last shutdown wrote; none once a message was erased. */
       let summary: Uint8Array[] = [];
       for (const step of steps) {
@@ -245,11 +245,11 @@ Deno.test("random publishes, purges and limit changes end alike on replicas, aft
           const count = model.list.length;
           driver.commit({ kind: "purge", channel: CHANNEL, incarnation, ...step, before });
           model.purge(step.filter, before, step.keep);
-          if (model.list.length < count) ordered = driver.channel(CHANNEL).expiredBefore;
+          if (model.list.length < count) purgedBefore = driver.channel(CHANNEL).expiredBefore;
         } else if ("drop" in step) {
           const outcome = driver.commit({ kind: "delete message", channel: CHANNEL, incarnation, sequence: step.drop });
           if (outcome.kind !== "done") continue;
-          ordered = driver.channel(CHANNEL).expiredBefore;
+          purgedBefore = driver.channel(CHANNEL).expiredBefore;
           model.list = model.list.filter(({ sequence }) => sequence !== step.drop);
           stored.delete(step.drop);
           summary = [];
@@ -261,7 +261,7 @@ Deno.test("random publishes, purges and limit changes end alike on replicas, aft
       replica.restore(driver.machine.snapshot(), 0);
       assert.deepEqual(left({ machine: replica }), left(driver));
       const { expiredBefore } = driver.channel(CHANNEL);
-      for (const first of [ordered, expiredBefore]) {
+      for (const first of [purgedBefore, expiredBefore]) {
         assert.deepEqual(left({ machine: restarted(driver, stored, first) }), left(driver));
         assert.deepEqual(left({ machine: restarted(driver, stored, first, summaryIn(summary)) }), left(driver));
       }

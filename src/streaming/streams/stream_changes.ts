@@ -40,7 +40,7 @@ export function refusalBySeal(state: State, operation: Operation): Refusal | und
       return refuseIf(operation.first > 0 && isSealed(operation.channel));
     case "purge":
     case "delete message":
-    case "settle messages":
+    case "remove messages":
       return refuseIf(isSealed(operation.channel));
     default:
       return undefined;
@@ -63,7 +63,7 @@ export function afterStreamChange(context: Context, channel: Channel, kind: Oper
   }
   if (kind === "publish") checkpointIfDue(context, channel);
   else if (kind === "set stream" || kind === "delete message") checkpoint(context, channel);
-  else if (kind === "expire" || kind === "purge" || kind === "settle messages") checkpointRemovals(context, channel);
+  else if (kind === "expire" || kind === "purge" || kind === "remove messages") checkpointRemovals(context, channel);
 }
 
 /** The sizes of a channel-backed stream's messages were read from the store: its limits can be enforced. */

@@ -119,7 +119,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
   async run(hasSentInfo: boolean): Promise<void> {
     const { log } = this.server;
     if (log.debugging) log.debug(`${this} - Client connection created`);
-    if (!hasSentInfo) this.greet();
+    if (!hasSentInfo) this.sendInfo();
     const anonymous = this.server.clientPorts.anonymous(this);
     if (anonymous !== undefined) this.admit(anonymous);
     else this.expectIdentity(this.server.clientPorts.authTimeoutOf(this));
@@ -161,14 +161,14 @@ export abstract class Client extends Session<ClientHost> implements Target {
     return this.#stopped;
   }
 
-  greet(): void {
+  sendInfo(): void {
     this.#toldInfoVersion = this.server.infoVersion;
     this.write(infoFrame(this.server.clientPorts.infoFor(this)));
   }
 
   /** Sends a changed INFO. nats.go disconnects if one arrives before the first PONG. */
   sendChangedInfo(): void {
-    if (this.#acceptsInfo && this.#toldInfoVersion !== this.server.infoVersion) this.greet();
+    if (this.#acceptsInfo && this.#toldInfoVersion !== this.server.infoVersion) this.sendInfo();
   }
 
   /** Sends an INFO that says lame duck mode to this client only. Returns whether the client accepts one. */

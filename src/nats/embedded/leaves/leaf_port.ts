@@ -5,7 +5,7 @@ import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
 import { demandsCertificates, type LeafCompression, type LeafPortOptions } from "../embedded_nats_options.ts";
 import { ownUrls } from "../addresses.ts";
-import { greet } from "../tls_handshake.ts";
+import { acceptHandshake } from "../tls_handshake.ts";
 import { newNonce } from "../identity.ts";
 import { type Admission, type Authenticator, tlsFault } from "../security/mod.ts";
 import { AcceptedLeaf, type LeafAcceptor } from "./accepted_leaf.ts";
@@ -212,7 +212,7 @@ export class LeafPort implements LeafAcceptor {
     const { network, clock } = this.#host;
     const { tls } = this.#options;
     if (tls === undefined || raw.isWebSocket === true) return { connection: raw, informed: false };
-    return await greet(raw, {
+    return await acceptHandshake(raw, {
       network,
       clock,
       tls,

@@ -114,20 +114,20 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   /** Serves the peer until the connection closes. With `sendsInfoFirst`, this server does not wait for the peer's INFO. */
   async run(sendsInfoFirst: boolean): Promise<void> {
     this.server.log.notice(`${this} - Route connection created`);
-    if (sendsInfoFirst) this.greet();
+    if (sendsInfoFirst) this.sendInfo();
     if (this.#mustSayWho) this.expectIdentity(this.mesh.authTimeout!);
     await this.serve();
   }
 
   /** Sends this server's first lines. Idempotent. */
-  greet(): void {
+  sendInfo(): void {
     if (this.#hasSentInfo) return;
     this.#hasSentInfo = true;
     this.write(this.mesh.hello(this));
   }
 
   override ping(): void {
-    this.greet();
+    this.sendInfo();
     super.ping();
   }
 

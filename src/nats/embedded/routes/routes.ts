@@ -301,7 +301,7 @@ export class Routes implements RouteMesh, RouteTable {
   }
 
   #register(session: Route, info: PeerInfo): void {
-    session.greet();
+    session.sendInfo();
     session.register();
     this.#byServer.set(info.serverId, session);
     session.announceInterest();

@@ -171,7 +171,7 @@ export class FlushQueue {
   }
 
   /** Waits until no flush is in flight. */
-  async settle(): Promise<void> {
+  async whenIdle(): Promise<void> {
     while (this.#running !== undefined) await this.#running.catch(() => {});
   }
 }

@@ -335,7 +335,7 @@ export class FileMessageLog implements MessageLog {
   }
 
   empty(restartAt: Sequence = 0): Awaitable<void> {
-    if (this.#flushes.running) return this.#flushes.settle().then(() => this.empty(restartAt));
+    if (this.#flushes.running) return this.#flushes.whenIdle().then(() => this.empty(restartAt));
     if (this.#compactor.isRunning) return this.#compactor.stop().then(() => this.empty(restartAt));
     this.context.writer.check();
     this.release();
@@ -381,8 +381,8 @@ export class FileMessageLog implements MessageLog {
   }
 
   /** Waits until no flush is in flight. */
-  settle(): Promise<void> {
-    return this.#flushes.settle();
+  whenIdle(): Promise<void> {
+    return this.#flushes.whenIdle();
   }
 
   /** Whether any data is unflushed, or written but not fsynced. */

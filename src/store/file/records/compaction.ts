@@ -21,7 +21,7 @@ export interface Compactable {
   /** Writes the buffered records. No flush may be in flight. */
   drain(): void;
   /** Waits until no flush is in flight. */
-  settle(): Promise<void>;
+  whenIdle(): Promise<void>;
 }
 
 /** Compacts `subs.dat`. Returns the live state and the new end offset. A port's error leaves the file unchanged. */
@@ -36,7 +36,7 @@ export async function compactSubscriptions(
     at = replayUntil(log, context, replay, at, Math.min(log.end, at + READ_STEP));
     await pauses.pause();
   }
-  await log.settle();
+  await log.whenIdle();
   // No await between here and the rename, so the new file includes all records appended in the meantime.
   log.drain();
   replayUntil(log, context, replay, at, log.end);

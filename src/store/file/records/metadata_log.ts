@@ -18,7 +18,7 @@ const COMPACT_RATIO = 4;
 const MetadataRecord = message({ key: string(1), text: string(2) });
 type MetadataRecord = Message<typeof MetadataRecord>;
 
-/** Applies one record to `notes`. Throws Malformed, or an Error for an unknown type. */
+/** Applies one record to `metadata`. Throws Malformed, or an Error for an unknown type. */
 export function replayMetadata(
   metadata: Map<string, string>,
   type: number,
@@ -29,16 +29,16 @@ export function replayMetadata(
   const { key, text } = MetadataRecord.decode(bytes, start, end);
   if (type === SET) metadata.set(key, text);
   else if (type === DELETE) metadata.delete(key);
-  else throw new Error(`invalid note record type: ${type}`);
+  else throw new Error(`invalid metadata record type: ${type}`);
 }
 
-export class FileNoteLog extends RecordLog implements MetadataLog {
+export class FileMetadataLog extends RecordLog implements MetadataLog {
   readonly #directory: string;
   #metadata = new Map<string, string>();
   /** The encoded size of the live records. */
   #liveBytes = 0;
   #isMade = false;
-  /** A full disk rolled back writes, so the file lacks changes that are in {@link #notes}. */
+  /** A full disk rolled back writes, so the file lacks changes that are in {@link #metadata}. */
   #isFileStale = false;
 
   constructor(directory: string, context: FileContext) {
@@ -48,7 +48,7 @@ export class FileNoteLog extends RecordLog implements MetadataLog {
 
   /** Installs the recovered state. `end` is the offset after the last valid record. */
   adopt(metadata: ReadonlyMap<string, string>, end: Offset): void {
-    this.standAt(end);
+    this.setEnd(end);
     this.#isMade = true;
     this.#metadata = new Map(metadata);
     this.#liveBytes = 0;
@@ -60,7 +60,7 @@ export class FileNoteLog extends RecordLog implements MetadataLog {
     if (this.#metadata.get(key) === text) return;
     const entry = { key, text };
     const size = MetadataRecord.size(entry);
-    if (size > MAX_TYPED_PAYLOAD) throw new StoreFailed("refused", `note ${key} takes ${size} bytes`);
+    if (size > MAX_TYPED_PAYLOAD) throw new StoreFailed("refused", `metadata record ${key} takes ${size} bytes`);
     this.#forget(key);
     this.#metadata.set(key, text);
     this.#liveBytes += size;
@@ -150,7 +150,7 @@ export class FileNoteLog extends RecordLog implements MetadataLog {
     const metadata = [...this.#metadata].map(([key, text]) => ({ key, text }));
     const end = rewriteMetadata(metadata, MetadataRecord, SET, this.handle, this.context);
     this.buffer.clear();
-    this.standAt(end);
+    this.setEnd(end);
     this.#isFileStale = false;
   }
 }

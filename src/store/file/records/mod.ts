@@ -4,6 +4,6 @@
  * Must not know messages, or how a corrupt file is recovered.
  */
 export { ClientReplay, ClientsLog } from "./clients_log.ts";
-export { FileNoteLog, replayMetadata } from "./metadata_log.ts";
+export { FileMetadataLog, replayMetadata } from "./metadata_log.ts";
 export { SubscriptionReplay } from "./subscription_records.ts";
 export { FileSubscriptionsLog } from "./subscriptions_log.ts";

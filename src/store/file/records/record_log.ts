@@ -34,7 +34,7 @@ export abstract class RecordLog implements Flushable {
   }
 
   /** Resets the log to a clean state whose valid records end at `end`. */
-  protected standAt(end: Offset): void {
+  protected setEnd(end: Offset): void {
     this.#end = this.#flushedEnd = end;
     this.#setDirty(false);
   }
@@ -140,8 +140,8 @@ export abstract class RecordLog implements Flushable {
     if (this.handle.unsynced) yield [this.handle];
   }
 
-  settle(): Promise<void> {
-    return this.flushes.settle();
+  whenIdle(): Promise<void> {
+    return this.flushes.whenIdle();
   }
 
   /** Closes the file and drops the buffered records. */

@@ -33,14 +33,14 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
 
   /** Installs the recovered state. `end` is the offset after the last valid record. */
   adopt(replay: SubscriptionReplay, end: Offset): void {
-    this.standAt(end);
+    this.setEnd(end);
     this.handle.unsynced = this.context.unclean;
     this.#count(replay);
   }
 
   /** Rewrites the file from the recovered state. Must precede any append. Throws the ports' errors. */
   rewrite(replay: SubscriptionReplay): void {
-    this.standAt(rewriteSubscriptions(replay, this.handle, this.context));
+    this.setEnd(rewriteSubscriptions(replay, this.handle, this.context));
   }
 
   #count(replay: SubscriptionReplay): void {
@@ -132,7 +132,7 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
   async compact(): Promise<void> {
     try {
       const { replay, end } = await compactSubscriptions(this, this.context);
-      this.standAt(end);
+      this.setEnd(end);
       this.#count(replay);
       this.#records = replay.subscriptions.size;
       for (const { pending } of replay.subscriptions.values()) this.#records += pending.size;

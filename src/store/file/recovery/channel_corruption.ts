@@ -2,7 +2,7 @@
  * Handles corrupt or missing slices on a cluster node: finds the intact prefix of a channel, and quarantines the other
  * slices when the caller decides to.
  */
-import type { Damage, StoreFailed } from "../../../ports/store.ts";
+import type { Corruption, StoreFailed } from "../../../ports/store.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import type { FileContext } from "../context.ts";
 import { type FileMessageLog, setFilesAside, type Slice, sliceFiles } from "../messages/mod.ts";
@@ -23,7 +23,7 @@ export function channelCorruption(
   found: readonly Slice[],
   bad: readonly BadSlice[],
   context: FileContext,
-): Damage | undefined {
+): Corruption | undefined {
   const worst = bad.toSorted((a, b) => a.number - b.number)[0];
   const readable = found.filter(({ number }) => worst === undefined || number < worst.number);
   const lost = lostBeginning(readable, messages.firstMarker.read());

@@ -1,11 +1,11 @@
 /** Recovers the clients and channels of a store directory after a shutdown or crash. */
 import type { Files } from "../../../ports/files.ts";
-import { type ChannelLimits, type Damage, type Loss, StoreFailed } from "../../../ports/store.ts";
+import { type ChannelLimits, type Corruption, type Loss, StoreFailed } from "../../../ports/store.ts";
 import { type BadSlice, channelCorruption } from "./channel_corruption.ts";
 import {
   ClientReplay,
   type ClientsLog,
-  FileNoteLog,
+  FileMetadataLog,
   FileSubscriptionsLog,
   replayMetadata,
   SubscriptionReplay,
@@ -29,7 +29,7 @@ export interface ChannelFiles {
   readonly directory: string;
   readonly messages: FileMessageLog;
   readonly subscriptions: FileSubscriptionsLog;
-  readonly notes: FileNoteLog;
+  readonly notes: FileMetadataLog;
 }
 
 const CLIENTS_REMEDY = "Move this file away, and the server starts without it: its clients have to connect again";
@@ -111,7 +111,7 @@ function isBlank(files: Files, path: string): boolean {
 interface RecoveredContent {
   readonly replay: SubscriptionReplay;
   readonly texts: ReadonlyMap<string, string>;
-  readonly damages: readonly Damage[];
+  readonly damages: readonly Corruption[];
   readonly losses: readonly Loss[];
 }
 
@@ -124,7 +124,7 @@ export function recoverChannel(
   const directory = join(context.options.directory, name);
   if (!context.ports.files.isWritable(directory)) throw new StoreFailed("io", unwritable(directory));
   const subscriptions = new FileSubscriptionsLog(name, directory, context);
-  const metadata = new FileNoteLog(directory, context);
+  const metadata = new FileMetadataLog(directory, context);
   const slices: Slice[] = [];
   const losses: Loss[] = [];
   // The last run may have ended between renaming a file and syncing its folder.
@@ -156,7 +156,7 @@ export function recoverChannel(
  * `undefined`; `setAside` then recreates the file.
  */
 export function recoverTolerantly<T>(
-  damages: Damage[],
+  damages: Corruption[],
   handle: FileHandle,
   { options: { replicated, sync }, openFiles }: FileContext,
   recover: () => T,
@@ -180,7 +180,7 @@ export function recoverTolerantly<T>(
 }
 
 /**
- * Throws StoreFailed for an unusable slice; a cluster node returns it as `Damage` instead. Individual corrupt messages
+ * Throws StoreFailed for an unusable slice; a cluster node returns it as `Corruption` instead. Individual corrupt messages
  * are added to `losses`.
  */
 function recoverMessages(
@@ -189,7 +189,7 @@ function recoverMessages(
   limits: ChannelLimits,
   context: FileContext,
   losses: Loss[],
-): Damage | undefined {
+): Corruption | undefined {
   const { files, clock } = context.ports;
   const { replicated } = context.options;
   const bad: BadSlice[] = [];
@@ -343,7 +343,7 @@ function recoverSubscriptions(
 
 /** Reads a channel's metadata records. A cluster node gets them from the Raft log instead. */
 function recoverMetadata(
-  metadata: FileNoteLog,
+  metadata: FileMetadataLog,
   channel: string,
   context: FileContext,
   losses: Loss[],
