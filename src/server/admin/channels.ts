@@ -5,7 +5,14 @@ import { isLoading } from "../../protocol/load_operations.ts";
 import { goDuration } from "../../protocol/measures.ts";
 import { isRefusal, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
-import { admitChannelRemoval, admitPurge, type Channel, findSeen, type SeenChannel } from "../../streaming/mod.ts";
+import {
+  admitChannelRemoval,
+  admitPurge,
+  type Channel,
+  findSeen,
+  isIndexed,
+  type SeenChannel,
+} from "../../streaming/mod.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { commit } from "../requests/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
@@ -94,7 +101,7 @@ function viewOf({ recorder }: AdminDependencies, channel: Channel): ChannelView 
     max_bytes: limits.maxBytes,
     max_age: goDuration(limits.maxAge),
     max_inactivity: goDuration(limits.maxInactivity),
-    ...(stream && { stream: { name: stream.config.name, indexed: stream.index !== undefined || isLoading(stream) } }),
+    ...(stream && { stream: { name: stream.config.name, indexed: isIndexed({ stream }) || isLoading(stream) } }),
     ...(limits.maxDeliver === undefined ? {} : { max_deliver: limits.maxDeliver }),
     ...(limits.backoff === undefined
       ? {}

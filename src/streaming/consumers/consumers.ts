@@ -25,6 +25,7 @@ import {
   dropSelection,
   filtersOf,
   forgetCounts,
+  isIndexed,
   ordersByKey,
   pendingInOrder,
   type QueueGroup,
@@ -137,8 +138,8 @@ function conflictInQueue({ stream, consumers }: Channel, config: ConsumerConfig)
   return undefined;
 }
 
-function isByLastOfSubjects({ stream }: Channel, { deliver_policy: policy }: ConsumerConfig): boolean {
-  return stream!.index !== undefined && policy === "last_per_subject";
+function isByLastOfSubjects(channel: Channel, { deliver_policy: policy }: ConsumerConfig): boolean {
+  return isIndexed(channel) && policy === "last_per_subject";
 }
 
 /** Resolves a "last" start position to the last message that matches the consumer's filters. */

@@ -99,7 +99,7 @@ export function releaseBefore(context: Context, consumer: Consumer, first: Seque
  */
 export function releaseAllRemoved(context: Context, consumer: Consumer): void {
   const { stream } = consumer.sub.channel;
-  if (stream!.index?.isComplete === false) return;
+  if (!stream!.contents.knowsSequences) return;
   for (const { pending } of consumer.group.members) {
     for (const sequence of pending.keys()) if (!isLeft(stream!, sequence)) evict(context, consumer, sequence);
   }

@@ -2,10 +2,10 @@
 import type { ByteRun } from "../../protocol/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
-import type { Consumer } from "./state.ts";
+import { type Consumer, isIndexed } from "./state.ts";
 
 export function ordersByKey({ config, sub }: Consumer): boolean {
-  return config.order_by !== undefined && sub.channel.stream!.index !== undefined;
+  return config.order_by !== undefined && isIndexed(sub.channel);
 }
 
 /** Whether the leader does not know the keys yet. It must release no message until it does. */

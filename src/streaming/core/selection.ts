@@ -47,7 +47,8 @@ export function consumersMatching(channel: Channel, subject: ByteRun): Consumer[
 /** Whether the consumer's filters exclude the only subject of a channel-backed stream. */
 export function isForNone({ config, sub: { channel } }: Consumer): boolean {
   if (config.filter_subject === undefined && config.filter_subjects === undefined) return false;
-  return channel.stream?.index === undefined && !filtersOf(config).some((filter) => matches(filter, channel.name));
+  const subject = channel.stream!.contents.fixedSubject;
+  return subject !== undefined && !filtersOf(config).some((filter) => matches(filter, subject));
 }
 
 /** The number of messages after `lastSent` for a subscription or its group, in a channel that begins at `first`. */
