@@ -11,14 +11,14 @@ Deno.test('a prompt "no leader" reply is retried after a pause', async () => {
     channels: async () => {
       asked.push(clock.now());
       if (asked.length === 1) return [{ name: "foo", last_seq: 1 }];
-      throw new CopyFailed(asked.length < 4 ? "again" : "impossible", "nobody answers");
+      throw new CopyFailed(asked.length < 4 ? "again" : "impossible", "no server replies");
     },
     look: () => new Promise(() => {}),
   };
   const parts = { source, clock, pace: new Pace(0), follows: true, tell() {} };
   const planned = () => [{ channel: "foo", stream: "foo" }];
   const copying = new Copying({ ...parts, planned } as unknown as CopyingDependencies).run();
-  const ended = assert.rejects(copying, /^CopyFailed: nobody answers/);
+  const ended = assert.rejects(copying, /^CopyFailed: no server replies/);
   await clock.advance(2_000);
   await ended;
   assert.deepEqual(asked.map((at) => at - asked[0]!), [0, 200, 400, 600]);

@@ -132,7 +132,7 @@ class Planner {
 
   #checkReplicas(label: string, config: StreamConfig, best: Replica, replicas: readonly Replica[]): void {
     for (const { replica, text } of remainingCorruption(best, replicas)) {
-      const damage = `${label} is damaged: ${placeOf(replica)}/${text}`;
+      const damage = `${label} is corrupt: ${placeOf(replica)}/${text}`;
       if (this.#mayHaveOtherCopies && config.num_replicas > 1) {
         this.#warnings.push(`${damage}; another copy must serve`);
       } else this.#reportLoss(damage, `Restore the file, or import the rest with ${PARTIAL}`);

@@ -34,7 +34,7 @@ Deno.test("the highest sequence wins, then the intact copy, then the one with th
 Deno.test("a corrupt copy is a problem if no other has the newest messages", () => {
   const corrupt = copy("A", { damage: ["msgs/1.blk: corrupt"] });
   const { problems } = planImport([node("a", [copy("A", { last: 9 })]), node("b", [corrupt])], EMPTY);
-  assert.match(problems.join(), /damaged: node b: A\/msgs\/1.blk/);
+  assert.match(problems.join(), /corrupt: node b: A\/msgs\/1.blk/);
 });
 
 Deno.test("an intact copy that is chosen over an unreadable one is named", () => {

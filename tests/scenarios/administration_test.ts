@@ -157,7 +157,7 @@ scenario("every admin command gets a reply even if the leader is killed as it is
   for (const id of [first.id, third]) await cluster.nodes.get(id)!.process.kill();
   const nobody = await order(["channel", "rm", "orders", "--yes", "--wait", "2s", "-nats_server", cluster.url]);
   assert.equal(nobody.code, 2);
-  assert.match(nobody.errors, /nobody answers for cluster "test-cluster": it has no leader/);
+  assert.match(nobody.errors, /no server replies for cluster "test-cluster": it has no leader/);
 });
 
 scenario("subscriptions are repositioned or removed, and clients are closed", async (fixture) => {
@@ -287,7 +287,7 @@ scenario("an impossible command is refused with the reason, and changes nothing"
       1,
     ],
     [["channel", "ls", "--verbose"], /--verbose is not an option/, 1],
-    [["channel", "ls", "-cid", "other", "--wait", "1s"], /nobody answers for cluster "other"/, 2],
+    [["channel", "ls", "-cid", "other", "--wait", "1s"], /no server replies for cluster "other"/, 2],
   ];
   for (const [args, reason, expected] of refusals) {
     const { code, errors, output } = await order([...args, ...boss]);

@@ -45,14 +45,14 @@ scenario("a problem on one node stops all of them, and the import waits for ever
   const { directories, start, startAll } = oldCluster(fixture);
   const flipMeta = () => directories[1]!.change("LOCAL1/obs/reader/meta.inf", (bytes) => bytes.with(5, ~bytes[5]!));
   flipMeta();
-  await assert.rejects(start(1), /"LOCAL1" is damaged: .*obs\/reader\/meta.inf/);
+  await assert.rejects(start(1), /"LOCAL1" is corrupt: .*obs\/reader\/meta.inf/);
   flipMeta();
   // No node can tell by itself that no copy is intact.
   const flip = () =>
     directories.forEach((each) => each.change("ORDERS/msgs/1.blk", (bytes) => bytes.with(50, ~bytes[50]!)));
   flip();
   const stopped = await startAll();
-  for (const { failed } of stopped) assert.match(await failed, /"ORDERS" is damaged: node n\d: .*msgs\/1.blk/);
+  for (const { failed } of stopped) assert.match(await failed, /"ORDERS" is corrupt: node n\d: .*msgs\/1.blk/);
   await Promise.all(stopped.map(({ server }) => server.stop()));
   flip();
   const [first] = await Promise.all([start(0), start(1)]);

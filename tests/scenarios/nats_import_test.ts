@@ -106,9 +106,9 @@ scenario("corruption and unsupported settings are all named, and only the operat
   await assert.rejects(old.start(), ({ message }: Error) => {
     assert.match(
       message,
-      /"EVENTS" is damaged: .*msgs\/1.blk: the 46 bytes at offset 368, after message 8, are corrupt/,
+      /"EVENTS" is corrupt: .*msgs\/1.blk: the 46 bytes at offset 368, after message 8, are corrupt/,
     );
-    assert.match(message, /"JOBS" is damaged: .*obs\/worker\/o.dat/);
+    assert.match(message, /"JOBS" is corrupt: .*obs\/worker\/o.dat/);
     assert.match(message, /"NEWS": consumer "idle": .*future_option/);
     assert.match(message, /"SENSORS": .*future_option.*-js_import_skip SENSORS/);
     return true;

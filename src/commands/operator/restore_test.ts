@@ -53,9 +53,9 @@ async function failing(
 Deno.test("an unresponsive server is asked only once to roll back a partial restore", async () => {
   const { asked, error } = await failing((what, channel) => {
     if (what === "restore.channel" && channel !== "c") return { incarnation: 1 };
-    throw new CommandFailed("nobody answers", false, 2);
+    throw new CommandFailed("no server replies", false, 2);
   });
-  assert.equal(error.message, 'nobody answers; what there is of a, b, c stays: remove it with "channel rm"');
+  assert.equal(error.message, 'no server replies; what there is of a, b, c stays: remove it with "channel rm"');
   assert.equal(error.code, 2);
   assert.equal(asked.length, 4);
 });

@@ -17,7 +17,7 @@ export interface ApplierEvents {
   applied(entry: Entry, count: number, bytes: number): void;
   /** Reports the outcomes of an entry's operations, before their proposer gets them. */
   decided?(entry: Entry, operations: readonly Operation[], outcomes: readonly Outcome[]): void;
-  /** Reports an entry that lists answered requests. */
+  /** Reports an entry that lists requests that got a reply. */
   replied?(entry: Entry, keys: readonly RequestKey[]): void;
   /** The entry at `index` is about to delete a channel, which other nodes then cannot fetch from this one. */
   deleting(index: number): void;
