@@ -18,10 +18,10 @@ type Known = WeakMap<ChannelStore, Map<Sequence, Nanos>>;
 export class MessageTimes {
   /** The timestamps of the previous call, by channel. */
   #known: Known = new WeakMap();
-  readonly #clock: Clock;
+  readonly clock: Clock;
 
   constructor(clock: Clock) {
-    this.#clock = clock;
+    this.clock = clock;
   }
 
   /** Returns the timestamp for each reference whose message is readable. */
@@ -38,7 +38,7 @@ export class MessageTimes {
       let time = known.get(store)?.get(each.oldest) ?? this.#known.get(store)?.get(each.oldest);
       if (time === undefined) {
         time = await timeOf(store, each.oldest);
-        if (++reads % READS_AT_ONCE === 0) await sleep(this.#clock, 0);
+        if (++reads % READS_AT_ONCE === 0) await sleep(this.clock, 0);
       }
       if (time === undefined) continue;
       times.set(each, time);

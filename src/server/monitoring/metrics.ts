@@ -2,6 +2,7 @@
  * `/metrics` for Prometheus. `nss_server_…` and `nss_chan_…` keep the names and labels of the NATS exporter;
  * the other metrics are additions. Channels and subscriptions are listed up to a limit; sums are over all.
  */
+import { Pauses } from "../../ports/clock.ts";
 import type { ClusterPage, Role } from "../../ports/journal.ts";
 import { Histogram } from "../../protocol/histogram.ts";
 import { ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
@@ -42,6 +43,7 @@ interface Listed {
 
 /** Returns all metrics; `offset` and `limit` choose the channels. */
 export async function metricsPage(server: Measured, query: URLSearchParams, times: MessageTimes): Promise<Page> {
+  const pauses = new Pauses(times.clock);
   const channels = pageOf(server.streaming.channels, paging(query));
   const durables: Backlog[] = [];
   const subscriptions: Subscription[] = [];
@@ -53,20 +55,25 @@ export async function metricsPage(server: Measured, query: URLSearchParams, time
   durables.length = Math.min(durables.length, SUBSCRIPTIONS_MAX);
   subscriptions.length = Math.min(subscriptions.length, SUBSCRIPTIONS_MAX);
   const oldest = await times.ofOldest(durables, server.stores);
-  const body = metricsText(server, { channels, subscriptions, durables, oldest });
+  let body = "";
+  for (const section of sectionsOf(server, { channels, subscriptions, durables, oldest })) {
+    body += section;
+    if (pauses.isDue) await pauses.pause();
+  }
   return { status: 200, headers: { "Content-Type": METRICS_TYPE }, body };
 }
 
-export function metricsText(server: Measured, listed: Listed): string {
-  return natsMetrics(server.nats, server.address) +
-    channelMetrics(server, listed.channels) +
-    subscriptionMetrics(server, listed.subscriptions) +
-    durableMetrics(server, listed) +
-    serverMetrics(server, listed) +
-    measuredMetrics(server) +
-    accountMetrics(server) +
-    diskMetrics(server) +
-    (server.cluster === undefined ? "" : raftMetrics(server.cluster, server.address));
+/** Each section is read in one turn, but two sections may be read in different turns. */
+function* sectionsOf(server: Measured, listed: Listed): Generator<string> {
+  yield natsMetrics(server.nats, server.address);
+  yield channelMetrics(server, listed.channels);
+  yield subscriptionMetrics(server, listed.subscriptions);
+  yield durableMetrics(server, listed);
+  yield serverMetrics(server, listed);
+  yield measuredMetrics(server);
+  yield accountMetrics(server);
+  yield diskMetrics(server);
+  if (server.cluster !== undefined) yield raftMetrics(server.cluster, server.address);
 }
 
 /** Name, type, help, and a row's value; rows without one are left out. */
