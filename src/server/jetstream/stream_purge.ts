@@ -13,8 +13,10 @@ import { type RemovalDependencies, whyNotDurable } from "./durable_removal.ts";
 import { errorOf } from "./errors.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
-/** One operation removes about this many messages from an index, which takes some 20 ms. */
-const REMOVED_AT_ONCE = 20_000;
+/** A purge of up to this many messages is one operation, which takes some 20 ms. */
+const ATOMIC_MAX = 20_000;
+/** One step of a larger purge visits this many messages. */
+const REMOVED_AT_ONCE = 8_000;
 
 interface PurgeRequest {
   readonly filter: string;
@@ -68,11 +70,11 @@ function purgedPrefix({ last, stream: { contents, deletions } }: StreamChannel, 
 
 /** Whether a single operation would stall the server. Removing everything is fast at any size. */
 function isLarge({ last, stream: { contents } }: StreamChannel, { filter, before, keep }: PurgeRequest): boolean {
-  if (contents.size <= REMOVED_AT_ONCE || (filter === ">" && keep === 0 && (before === 0 || before > last))) {
+  if (contents.size <= ATOMIC_MAX || (filter === ">" && keep === 0 && (before === 0 || before > last))) {
     return false;
   }
   let matching = 0;
-  for (const { count } of contents.subjects(filter)) if ((matching += count) > REMOVED_AT_ONCE) return true;
+  for (const { count } of contents.subjects(filter)) if ((matching += count) > ATOMIC_MAX) return true;
   return false;
 }
 
