@@ -168,6 +168,7 @@ const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
     filter: string(3),
     before: uint64(4),
     keep: uint64(5),
+    advances: bool(6),
   }),
   "restart consumer": message({
     channel: string(1),
@@ -390,6 +391,7 @@ function operationOf(kind: Exclude<Operation["kind"], "publish">, body: Record<s
     const { counter, ...rest } = body as Message<typeof MessageBody>;
     return { kind, ...rest, ...(counter === "" ? {} : { counter }) };
   }
+  if (kind === "purge" && body.advances === false) delete body.advances;
   if (kind === "create channel") {
     const { channel, last } = body as Message<typeof ChannelBody>;
     return last === 0 ? { kind, channel } : { kind, channel, last };

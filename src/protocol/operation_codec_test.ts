@@ -40,6 +40,7 @@ const operations: Operation[] = [
   { kind: "delete message", channel: "foo", incarnation: 7, sequence: 12 },
   { kind: "set stream", channel: "foo", config: "{}", created: 7n, first: 3, size: 80 },
   { kind: "purge", channel: "$JS.s", incarnation: 7, filter: "a.>", before: 9, keep: 1 },
+  { kind: "purge", channel: "s", incarnation: 7, filter: ">", before: 2 ** 52, keep: 0, advances: true },
   { kind: "remove messages", channel: "$JS.s", incarnation: 7, removed: [1, 3, 8, 8], exhausted: [5, 5] },
   { ...publishOf(2), conditional: true } as Operation,
   { kind: "correct time", channel: "foo", time: 1_800_000_000_000_000_000n },

@@ -262,6 +262,11 @@ export interface Purge {
   readonly before: Sequence;
   /** The number of newest messages to keep. */
   readonly keep: number;
+  /**
+   * The stream, which may be channel-backed, continues at `before` if that is beyond its end. `filter` is `>` and `keep`
+   * is 0. From {@link EXTENDED_STREAMS_VERSION} on.
+   */
+  readonly advances?: boolean;
 }
 
 /** Consumers have finished with messages of a stream that has interest or work-queue retention. */

@@ -105,8 +105,10 @@ function recoverStream(state: State, channel: Channel, metadata: ReadonlyMap<str
   const streamRecord = metadata.get(STREAM_KEY)!;
   // A store without messages does not know the sequence that the stream starts or continues with.
   const { first_seq: firstSequence = 1 } = (JSON.parse(streamRecord) as Pick<Stream, "config">).config;
-  const lastKnown = channel.last > 0 ? 0 : Math.max(firstSequence - 1, latestCheckpoint(metadata)?.last ?? 0);
-  if (lastKnown > 0) channel.expiredBefore = (channel.last = lastKnown) + 1;
+  const { first = 0, last = 0 } = latestCheckpoint(metadata) ?? {};
+  // A purge may have moved the stream beyond the store's last message.
+  const lastKnown = channel.last > 0 ? first - 1 : Math.max(firstSequence - 1, last);
+  if (lastKnown > channel.last) channel.expiredBefore = (channel.last = lastKnown) + 1;
   const stream = restoreStream(state, channel, streamRecord);
   restoreDeleted(stream, metadata, channel.last);
   restoreExhausted(stream, metadata);

@@ -348,6 +348,25 @@ function cutting(scenario: Scenario): void {
 }
 
 function skipping(scenario: Scenario): void {
+  scenario("a log whose messages are all evicted can continue far ahead", async (place, store) => {
+    const far = 2 ** 40;
+    const { messages } = await store.createChannel("foo");
+    putMany(messages, "foo", 1, 3);
+    await messages.flush();
+    messages.evictBefore(far, true);
+    messages.skipTo(far);
+    assert.deepEqual([messages.first, messages.last, messages.count], [far, far - 1, 0]);
+    messages.append(far, START + 4n * SECOND, Uint8Array.of(0x12, 0), 0, 2);
+    await messages.flush();
+    assert.deepEqual(await sequencesOf(messages), [far]);
+    await store.close();
+    if (!place.persistent) return;
+    const again = place.open(NO_LIMITS);
+    const found = (await start(again)).channels.get("foo")!.store.messages;
+    assert.deepEqual([found.first, found.last, await sequencesOf(found)], [far, far, [far]]);
+    await again.close();
+  });
+
   scenario("sequences can be left out, and nothing is stored under them", async (_place, store) => {
     const { messages } = await store.createChannel("foo");
     messages.skipTo(4);

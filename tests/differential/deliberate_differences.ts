@@ -103,13 +103,6 @@ export const DELIBERATE_DIFFERENCES: readonly KnownDifference[] = [
         (mayHaveExhausted(sighting) || happened(sighting, changesFilter(consumer.name)));
     },
   },
-  // The stores cannot skip sequences, and a mistyped sequence could never be undone.
-  {
-    name: "a purge up to a sequence beyond the end does not skip sequences",
-    diverges: true,
-    matches: ({ step, path }) =>
-      step.kind === "purge" && String(step.fields.seq).startsWith("@last+") && path === "stream.state.last_seq",
-  },
   // Both values describe an empty stream, and the stores do not record a purge without effect.
   {
     name: "a purge that removes nothing changes nothing, so first_seq of a stream that never had a message stays 0",

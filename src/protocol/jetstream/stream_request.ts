@@ -25,7 +25,7 @@ const SHORTEST_DURATION = SECOND / 10;
 /** nats-server's maximum. A cluster with more nodes accepts more. */
 const REPLICAS_MAX = 5;
 /** Leaves room for 2^52 messages before sequences stop being exact. */
-const FIRST_SEQUENCE_MAX = 2 ** 52;
+export const FIRST_SEQUENCE_MAX = 2 ** 52;
 const LIMITS = ["max_msgs", "max_msgs_per_subject", "max_bytes", "max_msg_size", "max_consumers"] as const;
 
 /**

@@ -1,22 +1,34 @@
 /** Purging a stream. */
 import { Pauses } from "../../ports/clock.ts";
-import { ApiErrors, isSubject, streamNotPurged } from "../../protocol/jetstream/mod.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  FIRST_SEQUENCE_MAX,
+  isSubject,
+  streamNotPurged,
+} from "../../protocol/jetstream/mod.ts";
+import { EXTENDED_STREAMS_VERSION, type Operation } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
 import { byteFilter } from "../../protocol/subject_filter.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
+import type { Machine } from "../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { type RemovalDependencies, whyNotDurable } from "./durable_removal.ts";
 import { errorOf } from "./errors.ts";
+import { mirrorsOf } from "./mirrors.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
 /** A purge of up to this many messages is one operation, which takes some 20 ms. */
 const ATOMIC_MAX = 20_000;
 /** One step of a larger purge visits this many messages. */
 const REMOVED_AT_ONCE = 8_000;
+/** A mirror stores a placeholder for every sequence that its origin skips. */
+const MIRRORED_SKIP_MAX = 1_000_000;
+
+type PurgeDependencies = CommitDependencies & RemovalDependencies & { readonly machine: Pick<Machine, "state"> };
 
 interface PurgeRequest {
   readonly filter: string;
@@ -27,7 +39,7 @@ interface PurgeRequest {
 }
 
 export async function purge(
-  deps: CommitDependencies & RemovalDependencies,
+  deps: PurgeDependencies,
   channel: StreamChannel,
   request: ApiRequest,
 ): Promise<ApiReply> {
@@ -47,7 +59,11 @@ export async function purge(
   if (index === undefined && !matches(asked.filter, name)) return { success: true, purged: 0 };
   let operation: Operation = { kind: "purge", channel: name, incarnation, ...asked };
   let purged = 0;
-  if (index === undefined) {
+  if (advances(deps, channel, asked)) {
+    const refusal = refusalToAdvance(deps, channel, asked.before);
+    if (refusal !== undefined) return refusal;
+    operation = { ...operation, advances: true };
+  } else if (index === undefined) {
     const { first, count } = purgedPrefix(channel, asked);
     operation = { kind: "expire", channel: name, incarnation, first, byOperator: true };
     purged = count;
@@ -57,6 +73,26 @@ export async function purge(
   const reason = await whyNotDurable(deps, name);
   if (reason !== undefined) return streamNotPurged(reason);
   return { success: true, purged: purged + (outcome!.kind === "purged" ? outcome!.count : 0) };
+}
+
+/** Whether the purge moves the stream's sequence forward. Until every node can do that, it only removes the messages. */
+function advances({ journal }: CommitDependencies, { last }: StreamChannel, { filter, before }: PurgeRequest): boolean {
+  return filter === ">" && before > last + 1 && (journal.operationsVersion ?? Infinity) >= EXTENDED_STREAMS_VERSION;
+}
+
+function refusalToAdvance(
+  { machine }: PurgeDependencies,
+  { last, stream: { config } }: StreamChannel,
+  next: Sequence,
+): ApiError | undefined {
+  const refuse = (reason: string) => streamNotPurged(`seq ${next} is beyond the last sequence ${last}, and ${reason}`);
+  if (next > FIRST_SEQUENCE_MAX) return refuse(`the maximum is ${FIRST_SEQUENCE_MAX}`);
+  if (config.mirror !== undefined) return refuse("a mirror keeps the sequences of its origin: purge without seq");
+  const [mirror] = next - last - 1 > MIRRORED_SKIP_MAX ? mirrorsOf(machine.state, config.name) : [];
+  return mirror &&
+    refuse(
+      `the mirror "${mirror.stream!.config.name}" can skip at most ${MIRRORED_SKIP_MAX} sequences: delete it first`,
+    );
 }
 
 /** Returns the first message that a purge leaves in a channel-backed stream, and how many messages precede it. */

@@ -165,6 +165,9 @@ export class Outbound {
       case "trim":
         this.#recorder.trim(effect.channel, effect.first, effect.durably);
         return true;
+      case "advance":
+        this.#recorder.advance(effect.channel, effect.next);
+        return true;
       case "repeated":
         this.#recordRepeated(effect);
         return true;

@@ -177,6 +177,17 @@ export class Recorder {
     return this.#channels.get(channel)?.messages.erase(sequence);
   }
 
+  /**
+   * Evicts the messages before `next` and skips the unused sequences up to it. A store that is ahead, as in a replay,
+   * keeps its later messages.
+   */
+  advance(channel: string, next: Sequence): void {
+    const messages = this.#channels.get(channel)?.messages;
+    if (messages === undefined) return;
+    messages.evictBefore(next, true);
+    if (next > messages.last + 1) messages.skipTo(next);
+  }
+
   /** A stream has no messages before `first`. `durably`: the store must remember that across a restart. */
   trim(channel: string, first: Sequence, durably: boolean): void {
     const store = this.#channels.get(channel);

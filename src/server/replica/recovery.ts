@@ -97,5 +97,9 @@ export function adopt(
   );
   for (const warning of warnings) log.warn(warning);
   for (const repair of repairs) recorder.repair(repair);
+  for (const { store: { name, messages } } of channels) {
+    const { last } = state.channels.get(name)!;
+    if (last > messages.last) recorder.advance(name, last + 1);
+  }
   return state;
 }

@@ -18,7 +18,7 @@ export class ChannelContents implements StreamContents, SubjectMessages {
   readonly #nameBytes: ByteRun;
   readonly #deleted: DeletedSequences;
   /** Deleted messages have size 0, and so do those that are not measured yet. */
-  readonly #sizes = new MessageSizes();
+  #sizes = new MessageSizes();
   /** No message is below `#start` or at or above `#end`. */
   #start: Sequence;
   #end: Sequence;
@@ -147,6 +147,13 @@ export class ChannelContents implements StreamContents, SubjectMessages {
 
   removeBefore(sequence: Sequence): void {
     if (sequence > this.#start) this.#advanceTo(Math.min(sequence, this.#end));
+  }
+
+  /** Removes all messages. The next one gets the sequence `next`, which must be beyond the end. */
+  restartAt(next: Sequence): void {
+    this.removeBefore(next);
+    this.#sizes = new MessageSizes();
+    this.#start = this.#end = next;
   }
 
   endOfRemovalStep(sequence: Sequence): Sequence {

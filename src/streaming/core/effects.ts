@@ -26,6 +26,8 @@ export type Effect =
   | { readonly kind: "metadata"; readonly channel: string; readonly key: string; readonly text: string | undefined }
   /** Messages before `first` are removed. The store may evict them, and must do so durably if `durably` is set. */
   | { readonly kind: "trim"; readonly channel: string; readonly first: Sequence; readonly durably: boolean }
+  /** The channel has no messages before `next`, and no later message gets a lower sequence. */
+  | { readonly kind: "advance"; readonly channel: string; readonly next: Sequence }
   /** Store and report redelivery counts, as pairs of sequence and count. A count of 0 deletes the entry. */
   | { readonly kind: "repeated"; readonly subscription: Subscription; readonly counts: readonly number[] }
   // Leader effects.

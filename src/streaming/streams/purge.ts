@@ -1,14 +1,19 @@
-/** Purging an indexed stream. A channel-backed stream is purged by an `expire` operation. */
+/** Purging an indexed stream. A channel-backed stream is purged by an `expire` operation, unless the purge advances it. */
 import { ApiErrors } from "../../protocol/jetstream/mod.ts";
 import type { Purge } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { Context } from "../core/mod.ts";
+import type { Channel, Context } from "../core/mod.ts";
+import { forgetDeleted } from "./message_deletion.ts";
 import { trim } from "./retention.ts";
-import type { SubjectIndex } from "../contents/mod.ts";
+import { ChannelContents, type SubjectIndex } from "../contents/mod.ts";
 
-export function purge(context: Context, { channel: name, incarnation, filter, before, keep }: Purge): Outcome {
+export function purge(context: Context, operation: Purge): Outcome {
+  const { channel: name, incarnation, filter, before, keep, advances } = operation;
   const channel = context.state.channels.get(name);
+  if (advances === true && channel?.stream !== undefined && channel.incarnation === incarnation) {
+    return advance(context, channel, before);
+  }
   const index = channel?.stream?.index;
   if (index === undefined || channel!.incarnation !== incarnation) {
     return refused(ApiErrors.streamNotFound.description);
@@ -22,6 +27,32 @@ export function purge(context: Context, { channel: name, incarnation, filter, be
   }
   const count = size - index.size;
   if (count > 0) trim(context, channel!, true);
+  return { kind: "purged", count };
+}
+
+/**
+ * Removes the messages before `next`. If `next` is beyond the end, the stream continues there. Invariants:
+ *
+ * - Skipped sequences are always below the first message, so they look like evicted ones to subscribers, snapshots and
+ *   peers, and nothing iterates over them.
+ * - `last` and `expiredBefore` depend only on replicated state, and never decrease.
+ * - A store need not remember the new end until it has a message there. A standalone server recovers the end from the
+ *   checkpoint that follows this operation, and a cluster node from its log or snapshot.
+ */
+function advance(context: Context, channel: Channel, next: Sequence): Outcome {
+  const { contents } = channel.stream!;
+  const { size } = contents;
+  contents.removeBefore(next);
+  const count = size - contents.size;
+  channel.expiredBefore = Math.max(channel.expiredBefore, next);
+  forgetDeleted(context, channel, channel.expiredBefore);
+  // Publishes that were committed since the request may have reached `next`.
+  if (next > channel.last + 1) {
+    channel.last = next - 1;
+    if (contents instanceof ChannelContents) contents.restartAt(next);
+  }
+  context.emit({ kind: "advance", channel: channel.name, next });
+  trim(context, channel, true);
   return { kind: "purged", count };
 }
 

@@ -111,7 +111,7 @@ export class RestartWorkload implements Workload {
       const purges = [{}, { filter: subject }, { filter: subject, keep: 1 }, { keep: 3 }, { seq }, {
         filter: subject,
         seq,
-      }];
+      }, { seq: last + random.pick([2, 1_000, 2 ** 33]) }];
       await (draw < 93 ? api("MSG.DELETE", { seq, no_erase: random.chance(0.5) }) : api("PURGE", random.pick(purges)));
     }
   }

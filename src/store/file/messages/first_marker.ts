@@ -152,6 +152,6 @@ export class FirstMarker {
 }
 
 /** Whether the error is an I/O failure or a corrupt file. */
-function isFileError(error: unknown): error is FileFailed | StoreFailed {
+export function isFileError(error: unknown): error is FileFailed | StoreFailed {
   return error instanceof FileFailed || error instanceof StoreFailed;
 }

@@ -9,6 +9,7 @@ import { StoreFailed } from "../../../ports/store.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import { type FileContext, join } from "../context.ts";
 import { VERSION_SIZE } from "../format/mod.ts";
+import { isFileError } from "./first_marker.ts";
 
 const NAME = ".gap";
 const SIZE = 20;
@@ -73,6 +74,19 @@ export class GapMarker {
     view.setUint32(16, checksum.of(bytes, 0, 16), true);
     openFiles.create(this.#path, true, bytes);
     files.syncDirectory(this.#directory);
+  }
+
+  /**
+   * Records a gap that follows the evicted message `last`, if a slice still holds one. That slice stays on disk until a
+   * later one is flushed, so recovery can find both.
+   */
+  writeAfterEvicted(last: Sequence | undefined, to: Sequence): void {
+    try {
+      if (last !== undefined && last < to) this.write({ from: last + 1, to });
+    } catch (error) {
+      // Without the file, recovery takes the gap for damage and gets the later messages from the cluster.
+      if (!isFileError(error)) throw error;
+    }
   }
 
   /** Trims the gap after the log was truncated to `last`. Throws FileFailed. */

@@ -73,3 +73,22 @@ Deno.test("emptying the log, or truncating it before the gap, removes the gap", 
     assert.equal(place.files.exists(NOTE), false);
   }
 });
+
+Deno.test("skips after evicted messages leave a sound log, wherever a kill interrupts the next append", async () => {
+  const place = new Place();
+  const { foo: { messages } } = await place.withChannel(replicated);
+  putMany(messages, "foo", 1, 3);
+  await messages.flush();
+  messages.evictBefore(4);
+  messages.skipTo(100);
+  messages.skipTo(2 ** 40);
+  const kills = [place.files.afterKill()];
+  place.files.onCall = () => void kills.push(place.files.afterKill());
+  putMany(messages, "foo", 2 ** 40, 2 ** 40);
+  await messages.flush();
+  place.files.onCall = undefined;
+  for (const files of [...kills, place.files]) {
+    const { sequences, first, last, damages } = await recovered(new Place(files));
+    assert.deepEqual([first, last, damages], [2 ** 40, 2 ** 40 - 1 + sequences.length, []]);
+  }
+});

@@ -330,6 +330,7 @@ export class FileMessageLog implements MessageLog {
     this.#resumesAt = 0;
     this.evictBefore((this.gapMarker.gap?.to ?? -1) + 1);
     if (this.count > 0) this.gapMarker.write({ from: this.last + 1, to: sequence - 1 });
+    else this.gapMarker.writeAfterEvicted(this.#held.slices.at(-1)?.last, sequence - 1);
     this.#held.numbered = sequence - 1;
     this.#recount(this.first);
   }
