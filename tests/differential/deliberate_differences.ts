@@ -103,11 +103,6 @@ export const DELIBERATE_DIFFERENCES: readonly KnownDifference[] = [
         (mayHaveExhausted(sighting) || happened(sighting, changesFilter(consumer.name)));
     },
   },
-  // Both values describe an empty stream, and the stores do not record a purge without effect.
-  {
-    name: "a purge that removes nothing changes nothing, so first_seq of a stream that never had a message stays 0",
-    matches: ({ path, expected, actual }) => path.endsWith("state.first_seq") && expected === 1 && actual === 0,
-  },
   // The batch is refused either way. To find the first reason, the leader would have to propose an invalid batch.
   {
     name: "an atomic batch that is refused for two reasons may be told the other one",

@@ -35,7 +35,7 @@ export async function streamInfo(
   cluster: ClusterPage | undefined,
   details: InfoDetails = {},
 ): Promise<object> {
-  const { config, created, omitsSubjects } = channel.stream;
+  const { config, created, omitsSubjects, purgedUnused } = channel.stream;
   const { messages } = stores.recorder.channels.get(channel.name)!;
   const { first, count, bytes, gone, subjects } = contentsOf(channel, messages);
   const oldest = count === 0 ? undefined : await readStored(stores, channel, first, channel.last);
@@ -51,8 +51,8 @@ export async function streamInfo(
     state: {
       messages: count,
       bytes,
-      // nats-server reports 0 for a stream that never had a message.
-      first_seq: channel.last === 0 ? 0 : first,
+      // nats-server reports 0 for a stream that never had a message or a purge.
+      first_seq: channel.last === 0 && !purgedUnused ? 0 : first,
       first_ts: apiTime(oldest?.time ?? 0n),
       last_seq: channel.last,
       last_ts: apiTime(lastTime(channel)),

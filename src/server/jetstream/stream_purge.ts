@@ -68,7 +68,7 @@ export async function purge(
     operation = { kind: "expire", channel: name, incarnation, first, byOperator: true };
     purged = count;
   } else if (isLarge(channel, asked)) purged = await removeInSlices(deps, channel, asked);
-  const [outcome] = await commit(deps, [operation]);
+  const [outcome] = await commit(deps, [operation, ...markOfUnused(deps, channel, asked)]);
   if (isRefusal(outcome!)) return errorOf(outcome, () => ApiErrors.streamNotFound);
   const reason = await whyNotDurable(deps, name);
   if (reason !== undefined) return streamNotPurged(reason);
@@ -76,8 +76,23 @@ export async function purge(
 }
 
 /** Whether the purge moves the stream's sequence forward. Until every node can do that, it only removes the messages. */
-function advances({ journal }: CommitDependencies, { last }: StreamChannel, { filter, before }: PurgeRequest): boolean {
-  return filter === ">" && before > last + 1 && (journal.operationsVersion ?? Infinity) >= EXTENDED_STREAMS_VERSION;
+function advances(deps: CommitDependencies, { last }: StreamChannel, { filter, before }: PurgeRequest): boolean {
+  return filter === ">" && before > last + 1 && canAdvance(deps);
+}
+
+function canAdvance({ journal }: CommitDependencies): boolean {
+  return (journal.operationsVersion ?? Infinity) >= EXTENDED_STREAMS_VERSION;
+}
+
+/** Returns the operation that records a full purge of a stream that never had a message, if this is one. */
+function markOfUnused(
+  deps: CommitDependencies,
+  { name, incarnation, last }: StreamChannel,
+  asked: PurgeRequest,
+): Operation[] {
+  const isFull = asked.filter === ">" && asked.before === 0 && asked.keep === 0;
+  if (last > 0 || !isFull || !canAdvance(deps)) return [];
+  return [{ kind: "purge", channel: name, incarnation, ...asked, before: 1, advances: true }];
 }
 
 function refusalToAdvance(

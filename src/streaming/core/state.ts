@@ -102,6 +102,8 @@ export interface Stream {
   version: number;
   /** Set for a mirror that was created under version 3 or later. Its info has no `subjects`, as on nats-server. */
   readonly omitsSubjects?: true | undefined;
+  /** Set if the stream was purged before its first message. Its info then has `first_seq` 1, as on nats-server. */
+  purgedUnused?: true | undefined;
   /** The storage type by which message sizes are counted. It is fixed at creation. */
   readonly sizing: StreamConfig["storage"];
   readonly contents: StreamContents;

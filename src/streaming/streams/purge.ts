@@ -1,11 +1,12 @@
 /** Purging an indexed stream. A channel-backed stream is purged by an `expire` operation, unless the purge advances it. */
-import { ApiErrors } from "../../protocol/jetstream/mod.ts";
+import { ApiErrors, STREAM_KEY } from "../../protocol/jetstream/mod.ts";
 import type { Purge } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Channel, Context } from "../core/mod.ts";
 import { forgetDeleted } from "./message_deletion.ts";
 import { trim } from "./retention.ts";
+import { encodeStreamRecord } from "./streams.ts";
 import { ChannelContents, type SubjectIndex } from "../contents/mod.ts";
 
 export function purge(context: Context, operation: Purge): Outcome {
@@ -50,6 +51,15 @@ function advance(context: Context, channel: Channel, next: Sequence): Outcome {
   if (next > channel.last + 1) {
     channel.last = next - 1;
     if (contents instanceof ChannelContents) contents.restartAt(next);
+  }
+  if (channel.last === 0) {
+    channel.stream!.purgedUnused = true;
+    context.emit({
+      kind: "metadata",
+      channel: channel.name,
+      key: STREAM_KEY,
+      text: encodeStreamRecord(channel.stream!),
+    });
   }
   context.emit({ kind: "advance", channel: channel.name, next });
   trim(context, channel, true);

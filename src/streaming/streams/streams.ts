@@ -196,12 +196,13 @@ interface StreamRecord {
   readonly version?: number;
   readonly sizing?: Stream["sizing"];
   readonly omitsSubjects?: true;
+  readonly purgedUnused?: true;
   /** The last sequence before the stream allowed schedules. */
   readonly schedulesAfter?: number;
 }
 
 export function encodeStreamRecord(stream: Stream): string {
-  const { config, created, index, version, sizing, omitsSubjects, schedules } = stream;
+  const { config, created, index, version, sizing, omitsSubjects, purgedUnused, schedules } = stream;
   const record: StreamRecord = {
     config,
     created: String(created),
@@ -210,6 +211,7 @@ export function encodeStreamRecord(stream: Stream): string {
     ...(version === JETSTREAM_VERSION ? {} : { version }),
     ...(sizing === "file" ? {} : { sizing }),
     ...(omitsSubjects && { omitsSubjects }),
+    ...(purgedUnused && { purgedUnused }),
     ...(schedules && { schedulesAfter: schedules.enabledAfter }),
   };
   return JSON.stringify(record);
@@ -221,6 +223,7 @@ export function restoreStream(state: State, channel: Channel, text: string): Str
   const { config, created, apart: indexed = !isChannel(config), version = JETSTREAM_VERSION, sizing = "file" } = record;
   const { schedulesAfter, omitsSubjects } = record;
   channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing, omitsSubjects }, indexed);
+  if (record.purgedUnused) channel.stream.purgedUnused = true;
   if (schedulesAfter !== undefined) {
     channel.stream.schedules = new MessageSchedules(channel.stream.index!, schedulesAfter);
   }

@@ -19,6 +19,17 @@ async function rangeOf(server: StandaloneStreams, stream = "S"): Promise<number[
 }
 
 for (const { kind, subject } of KINDS) {
+  Deno.test(`a full purge of ${kind} that never had a message makes first_seq 1`, async () => {
+    const server = await serverWith(subject, 0);
+    for (const partial of [{ filter: subject }, { keep: 1 }, { seq: 1 }]) await server.api("STREAM.PURGE.S", partial);
+    assert.deepEqual(await rangeOf(server), [0, 0, 0]);
+    await server.api("STREAM.PURGE.S");
+    await server.restart("kill");
+    assert.deepEqual(await rangeOf(server), [1, 0, 0]);
+    assert.equal((await server.request(subject, "x")).seq, 1);
+    await server.stop();
+  });
+
   Deno.test(`a purge beyond the end moves ${kind} and its consumer forward`, async () => {
     const server = await serverWith(subject, 3);
     const config = { durable_name: "C", ack_policy: "explicit" };
