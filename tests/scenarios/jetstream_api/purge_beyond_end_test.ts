@@ -129,3 +129,35 @@ virtualTest("a purge skips no sequences until every node is upgraded", threeNode
   assert.equal((await client.api("STREAM.PURGE.S", { seq: 100 })).purged, 1);
   assert.equal((await client.json("S.a", "x")).seq, 2);
 });
+
+for (const { kind, subject } of KINDS) {
+  virtualTest(
+    `a node that missed a purge beyond the end of ${kind} gets it from a snapshot`,
+    threeNodes,
+    async (servers) => {
+      const { client, harness } = servers;
+      await client.createStream({ name: "S", subjects: [subject] });
+      await client.createStream({ name: "other", subjects: ["other"] });
+      await client.json(subject, "x");
+      for (const [next, count] of [[100, 0], [FAR, 2]] as const) {
+        await harness.pass(500);
+        const absent = harness.followers[0]!;
+        absent.kill();
+        await client.api("STREAM.PURGE.S", { seq: next });
+        for (let i = 0; i < count; i++) await client.json(subject, "x");
+        for (let i = 0; i < 100; i++) await client.json("other", "x");
+        await harness.pass(2_000);
+        const returned = harness.restart(absent);
+        await harness.pass(3_000);
+        assert.ok(returned.log.lines.some((line) => /snapshot/i.test(line)));
+        await servers.restart();
+        await harness.pass(1_000);
+        for (const { server } of harness.nodes.values()) {
+          const { messages } = server!.recorder.channels.get(server!.machine.state.streams.get("S")!.name)!;
+          assert.deepEqual([messages.first, messages.last, messages.count], [next, next - 1 + count, count]);
+        }
+        await harness.converged((node) => node.server!.machine.state.digest);
+      }
+    },
+  );
+}
