@@ -111,6 +111,12 @@ export interface MessageLog {
   /** Persists an eviction that was to be durable, if that has failed so far. Throws StoreFailed if it fails again. */
   persistEvictions?(): void;
 
+  /**
+   * True in a replicated store that cannot tell whether the messages before `first` were evicted or their files were lost.
+   * The caller decides that from the replicated state, and calls {@link empty} to store the channel again.
+   */
+  readonly mayLackBeginning?: boolean | undefined;
+
   /** Replaces a message with an empty one, also for servers that read the store later. A failure is logged. */
   erase(sequence: Sequence): Awaitable<void>;
 

@@ -114,6 +114,9 @@ export class CompressedLog implements MessageLog {
   get bytes(): number {
     return this.#inner.bytes;
   }
+  get mayLackBeginning(): boolean | undefined {
+    return this.#inner.mayLackBeginning;
+  }
   get footprint(): number | undefined {
     return this.#inner.footprint;
   }

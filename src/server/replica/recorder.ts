@@ -118,7 +118,17 @@ export class Recorder {
     }
   }
 
-  #cutWhatDiffers({ name, messages }: ChannelStore, committed: Committed): Awaitable<void> {
+  /** The store's first messages were lost, not evicted. It is emptied, and stores the channel again from `from` on. */
+  storeAgain({ name, messages }: ChannelStore, from: Sequence): Awaitable<void> {
+    const channel = `channel ${JSON.stringify(name)}`;
+    this.#warn(`${channel}: the store lacks the messages before ${messages.first}: it is set aside and rebuilt`);
+    return messages.empty(from);
+  }
+
+  #cutWhatDiffers(store: ChannelStore, committed: Committed): Awaitable<void> {
+    const { name, messages } = store;
+    // The log has this message and all later ones, and repeats any eviction.
+    if (messages.mayLackBeginning && committed.first < messages.first) return this.storeAgain(store, committed.first);
     const cut = (from: Sequence | undefined) => {
       if (from === undefined) return;
       const which = `channel ${JSON.stringify(name)}: messages ${from} to ${messages.last} in the store`;

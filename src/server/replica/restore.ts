@@ -51,6 +51,7 @@ export async function restoreMessages(
       channel.name,
       channel.streams.some(({ metadata }) => wantsCompression(JSON.parse(metadata), true)),
     );
+    await checkBeginning(channel, source, recorder);
     await fill(channel, source, recorder);
     recorder.evictBefore(channel.name, beginning(channel));
   }
@@ -71,6 +72,20 @@ async function verifyOrDrop(
   }
   if (certain === undefined) await recorder.deleteChannel(name);
   else await messages.forgetAfter(certain);
+}
+
+/**
+ * Empties a store that has lost its first messages. They may also have been evicted since the snapshot, so that counts as
+ * a loss only if another node still holds one.
+ */
+async function checkBeginning(channel: ChannelSnapshot, source: MessageSource, recorder: Recorder): Promise<void> {
+  const store = recorder.channels.get(channel.name)!;
+  const from = Math.max(beginning(channel), 1);
+  const missing = Math.min(store.messages.first - 1, channel.last);
+  if (!store.messages.mayLackBeginning || missing < from) return;
+  let isHeld = false;
+  await source.fetch(channel.name, channel.incarnation, missing, missing, { take: () => isHeld = true, expired() {} });
+  if (isHeld) await recorder.storeAgain(store, from);
 }
 
 /**

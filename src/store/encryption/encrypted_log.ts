@@ -111,6 +111,9 @@ export class EncryptedLog implements MessageLog {
   flush(): Awaitable<void> {
     return this.#inner.flush();
   }
+  get mayLackBeginning(): boolean | undefined {
+    return this.#inner.mayLackBeginning;
+  }
   get footprint(): number | undefined {
     return this.#inner.footprint;
   }

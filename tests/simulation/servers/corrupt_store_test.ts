@@ -215,6 +215,45 @@ test("the beginning is lost where limits had evicted some: only the rest is fetc
   tells(back, /disagreed: channel "foo": messages 121 to \d+ are missing before file/);
 }, 30);
 
+/** The record of where the channel begins is lost too, so the files alone look like those after an eviction. */
+function removeBeginning(files: MemoryFiles, slices: number): void {
+  for (let slice = 1; slice <= slices; slice++) remove(files, slice);
+  files.remove(`${FOO}/.first`);
+}
+
+const LOST_BEGINNINGS = [["the log", 30, 1], ["a snapshot", 150, 2], ["a snapshot and the log", 150, 7]] as const;
+
+for (const [where, count, slices] of LOST_BEGINNINGS) {
+  test(`lost first slices whose messages are in ${where} are restored, even without .first`, async (sim) => {
+    await publish(sim, count);
+    await sim.pass(500);
+    const back = await restartWith(sim, sim.followers[0]!, (files) => removeBeginning(files, slices));
+    await sim.pass(2_000);
+    assert.deepEqual(sequencesOf(back), Array.from({ length: count }, (_, i) => i + 1));
+    tells(back, new RegExp(`channel "foo": the store lacks the messages before ${20 * slices + 1}`));
+    assert.ok(back.files.exists(`${FOO}/damaged/msgs.${slices + 1}.dat`));
+    assert.equal((await sim.converged(stored)).length, count);
+  });
+}
+
+test("if all nodes lose .first after an eviction, they keep their messages", async (sim) => {
+  await publish(sim, 150);
+  await sim.pass(500);
+  const left = [...sim.nodes.values()].map((node) => [node.name, node.files.afterKill()] as const);
+  for (const node of sim.nodes.values()) node.kill();
+  for (const [name, files] of left) {
+    files.remove(`${FOO}/.first`);
+    sim.begin(name, files);
+  }
+  await sim.leader();
+  await publish(sim, 1);
+  await sim.converged(stored);
+  for (const node of sim.nodes.values()) {
+    assert.deepEqual(sequencesOf(node), Array.from({ length: 30 }, (_, i) => i + 122));
+    assert.equal(alarmsOf(node), "");
+  }
+}, 30);
+
 test("with corruption on a majority, every node starts and fetches from the intact one", async (sim) => {
   await publish(sim, 150);
   await sim.pass(500);

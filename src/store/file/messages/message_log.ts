@@ -32,7 +32,7 @@ import { Slice } from "./slice.ts";
 import { LogCompactor } from "./log_compactor.ts";
 import { SparseMark } from "./sparse_mark.ts";
 import { LogFlusher } from "./log_flusher.ts";
-import { removeSliceFiles } from "./slice_files.ts";
+import { removeSliceFiles, setFilesAside, sliceFiles } from "./slice_files.ts";
 import { type SliceLimits, sliceLimits } from "./slice_limits.ts";
 import { SummaryFile } from "./summary_file.ts";
 import { Tail } from "./tail.ts";
@@ -53,6 +53,8 @@ export class FileMessageLog implements MessageLog {
   readonly #flushes: FlushQueue;
   #warned = false;
   readonly #compactor: LogCompactor;
+  /** On a cluster node that recovered without a valid `.first`: where the first slice begins. Otherwise 0. */
+  #unmarkedFirst: Sequence = 0;
   /** The messages before this sequence were removed: it follows the last record without filler. */
   #resumesAt: Sequence = 0;
 
@@ -118,6 +120,10 @@ export class FileMessageLog implements MessageLog {
     return this.#held.slices.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
+  get mayLackBeginning(): boolean {
+    return this.#unmarkedFirst > 1 && this.#unmarkedFirst === this.first;
+  }
+
   get lastTimestamp(): Nanos {
     return this.#held.lastTimestamp;
   }
@@ -133,6 +139,7 @@ export class FileMessageLog implements MessageLog {
     const { maxAge } = this.#limits;
     if (maxAge > 0n) this.evictBefore(this.#entries.firstAfter(slices, this.first, now - maxAge) ?? this.last + 1);
     const marked = this.firstMarker.read() ?? 0;
+    this.#unmarkedFirst = this.context.options.replicated && marked === 0 ? slices[0]?.first ?? 0 : 0;
     this.evictBefore(marked);
     // A power loss dropped the last messages, so their sequences are reused. The new messages must not count as
     // evicted.
@@ -340,7 +347,9 @@ export class FileMessageLog implements MessageLog {
     if (this.#compactor.isRunning) return this.#compactor.stop().then(() => this.empty(restartAt));
     this.context.writer.check();
     this.release();
-    removeSliceFiles(this.directory, this.context);
+    if (!this.mayLackBeginning) removeSliceFiles(this.directory, this.context);
+    else setFilesAside(this.directory, sliceFiles(this.directory, new Set(), this.context), this.context);
+    this.#unmarkedFirst = 0;
     this.firstMarker.forget();
     this.gapMarker.cut(0);
     this.#held.numbered = restartAt > 0 ? restartAt - 1 : 0;
