@@ -34,6 +34,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/force_members_test.ts",
   "tests/scenarios/go_cluster_test.ts",
   "tests/scenarios/jetstream_api/backup_transfers_test.ts",
+  "tests/scenarios/jetstream_api/purge_beyond_end_test.ts",
   "tests/scenarios/jetstream_cluster_test.ts",
   "tests/scenarios/leaf_streaming_test.ts",
   "tests/scenarios/local_cluster_test.ts",

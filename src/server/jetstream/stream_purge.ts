@@ -1,12 +1,6 @@
 /** Purging a stream. */
 import { Pauses } from "../../ports/clock.ts";
-import {
-  type ApiError,
-  ApiErrors,
-  FIRST_SEQUENCE_MAX,
-  isSubject,
-  streamNotPurged,
-} from "../../protocol/jetstream/mod.ts";
+import { ApiErrors, FIRST_SEQUENCE_MAX, isSubject, streamNotPurged } from "../../protocol/jetstream/mod.ts";
 import { EXTENDED_STREAMS_VERSION, type Operation } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
@@ -59,11 +53,8 @@ export async function purge(
   if (index === undefined && !matches(asked.filter, name)) return { success: true, purged: 0 };
   let operation: Operation = { kind: "purge", channel: name, incarnation, ...asked };
   let purged = 0;
-  if (advances(deps, channel, asked)) {
-    const refusal = refusalToAdvance(deps, channel, asked.before);
-    if (refusal !== undefined) return refusal;
-    operation = { ...operation, advances: true };
-  } else if (index === undefined) {
+  if (advances(deps, channel, asked)) operation = { ...operation, advances: true };
+  else if (index === undefined) {
     const { first, count } = purgedPrefix(channel, asked);
     operation = { kind: "expire", channel: name, incarnation, first, byOperator: true };
     purged = count;
@@ -75,9 +66,14 @@ export async function purge(
   return { success: true, purged: purged + (outcome!.kind === "purged" ? outcome!.count : 0) };
 }
 
-/** Whether the purge moves the stream's sequence forward. Until every node can do that, it only removes the messages. */
-function advances(deps: CommitDependencies, { last }: StreamChannel, { filter, before }: PurgeRequest): boolean {
-  return filter === ">" && before > last + 1 && canAdvance(deps);
+/**
+ * Whether the purge moves the stream's sequence forward. Where that is not safe, it only removes the messages: a mirror
+ * keeps the sequences of its origin, and programs pass the largest integer to mean "everything".
+ */
+function advances(deps: PurgeDependencies, { last, stream }: StreamChannel, { filter, before }: PurgeRequest): boolean {
+  if (filter !== ">" || before <= last + 1 || before > FIRST_SEQUENCE_MAX) return false;
+  if (stream.config.mirror !== undefined || !canAdvance(deps)) return false;
+  return before - last - 1 <= MIRRORED_SKIP_MAX || mirrorsOf(deps.machine.state, stream.config.name).length === 0;
 }
 
 function canAdvance({ journal }: CommitDependencies): boolean {
@@ -93,21 +89,6 @@ function markOfUnused(
   const isFull = asked.filter === ">" && asked.before === 0 && asked.keep === 0;
   if (last > 0 || !isFull || !canAdvance(deps)) return [];
   return [{ kind: "purge", channel: name, incarnation, ...asked, before: 1, advances: true }];
-}
-
-function refusalToAdvance(
-  { machine }: PurgeDependencies,
-  { last, stream: { config } }: StreamChannel,
-  next: Sequence,
-): ApiError | undefined {
-  const refuse = (reason: string) => streamNotPurged(`seq ${next} is beyond the last sequence ${last}, and ${reason}`);
-  if (next > FIRST_SEQUENCE_MAX) return refuse(`the maximum is ${FIRST_SEQUENCE_MAX}`);
-  if (config.mirror !== undefined) return refuse("a mirror keeps the sequences of its origin: purge without seq");
-  const [mirror] = next - last - 1 > MIRRORED_SKIP_MAX ? mirrorsOf(machine.state, config.name) : [];
-  return mirror &&
-    refuse(
-      `the mirror "${mirror.stream!.config.name}" can skip at most ${MIRRORED_SKIP_MAX} sequences: delete it first`,
-    );
 }
 
 /** Returns the first message that a purge leaves in a channel-backed stream, and how many messages precede it. */

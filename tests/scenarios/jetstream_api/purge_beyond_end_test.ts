@@ -78,19 +78,21 @@ Deno.test("a purge skips no sequences with a filter, beyond the maximum, or in a
   const server = await serverWith("S.a", 3);
   await server.set("CREATE", { name: "M", mirror: { name: "S" } });
   await server.servers.clock.advance(1_000);
-  const refusal = async (stream: string, seq: number) =>
-    (await server.api(`STREAM.PURGE.${stream}`, { seq })).error.description;
-  assert.match(await refusal("S", 2 ** 52 + 1), /the maximum is 4503599627370496/);
-  assert.match(await refusal("S", FAR), /the mirror "M" can skip at most/);
-  assert.match(await refusal("M", 10), /a mirror keeps the sequences of its origin/);
-  assert.deepEqual([await rangeOf(server), await rangeOf(server, "M")], [[1, 3, 3], [1, 3, 3]]);
-  await server.api("STREAM.PURGE.S", { seq: 50, filter: "S.a" });
-  assert.deepEqual(await rangeOf(server), [4, 3, 0]);
+  assert.equal((await server.api("STREAM.PURGE.M", { seq: 10 })).purged, 3);
+  assert.deepEqual([await rangeOf(server), await rangeOf(server, "M")], [[1, 3, 3], [4, 3, 0]]);
+  let last = 3;
+  // The mirror would have to store a placeholder for every sequence up to FAR.
+  for (const request of [{ seq: 2 ** 52 + 1 }, { seq: FAR }, { seq: 50, filter: "S.a" }]) {
+    assert.equal((await server.request("S.a", "x")).seq, ++last);
+    await server.servers.clock.advance(1_000);
+    assert.equal((await server.api("STREAM.PURGE.S", request)).success, true);
+    assert.deepEqual(await rangeOf(server), [last + 1, last, 0]);
+  }
 
   await server.api("STREAM.PURGE.S", { seq: 50 });
   await server.request("S.a", "x");
   await server.servers.clock.advance(1_000);
-  assert.deepEqual((await server.messages("M")).map(({ seq }) => seq), [1, 2, 3, 50]);
+  assert.deepEqual((await server.messages("M")).map(({ seq }) => seq), [4, 5, 6, 50]);
   await server.stop();
 });
 
