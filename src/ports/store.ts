@@ -130,6 +130,12 @@ export interface MessageLog {
    */
   compact?(request: CompactionRequest): Awaitable<boolean>;
 
+  /**
+   * The earlier form of {@link compact}, which is used if a plugin has only this one. With `keepPlaces`, an empty message
+   * must remain under each freed sequence.
+   */
+  squeeze?(isLive: (sequence: Sequence) => boolean, keepPlaces: boolean): void;
+
   /** Whether a sequence that {@link read} skips was removed, rather than lost. */
   wasCompacted?(sequence: Sequence): boolean;
 

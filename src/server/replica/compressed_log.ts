@@ -3,6 +3,7 @@
  * whether it is compressed, so the setting can change at any time and can differ between nodes. Readers, other nodes and
  * backups see only original messages. `bytes` and `footprint` count what is stored.
  */
+import { compactLog, footprintOf } from "../../ports/log_compaction.ts";
 import {
   type ChannelLimits,
   type ChannelStore,
@@ -48,7 +49,7 @@ export class CompressedLog implements MessageLog {
     this.#channel = channel;
     this.#inner = inner;
     if (inner.summary !== undefined) this.summary = inner.summary;
-    if (inner.compact !== undefined) this.compact = (request) => inner.compact!(request);
+    if ((inner.compact ?? inner.squeeze) !== undefined) this.compact = (request) => compactLog(inner, request);
     if (inner.wasCompacted !== undefined) this.wasCompacted = (sequence) => inner.wasCompacted!(sequence);
     if (inner.skipRemoved !== undefined) this.skipRemoved = (sequence) => inner.skipRemoved!(sequence);
   }
@@ -118,7 +119,7 @@ export class CompressedLog implements MessageLog {
     return this.#inner.mayLackBeginning;
   }
   get footprint(): number | undefined {
-    return this.#inner.footprint;
+    return footprintOf(this.#inner);
   }
   get lastTimestamp(): Nanos {
     return this.#inner.lastTimestamp;

@@ -10,7 +10,7 @@ import { compressFields, decompressMessage } from "../../protocol/compressed_mes
 import { withContent } from "../../protocol/message_headers.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { encrypted } from "../../store/mod.ts";
-import { type CompressedLog, recoveredWithCompression, withCompression } from "./compressed_log.ts";
+import { CompressedLog, recoveredWithCompression, withCompression } from "./compressed_log.ts";
 import { splitStored } from "./stored_message.ts";
 
 const CHANNEL = "$JS.S";
@@ -155,4 +155,17 @@ Deno.test("decompressing corrupt bytes throws nothing but Malformed", () => {
     }
   }
   assert.ok(refused > 100);
+});
+
+Deno.test("a plugin's log that has squeeze instead of compact is still compacted", async () => {
+  const calls: unknown[] = [];
+  const plugin: Partial<MessageLog> = {
+    bytes: 5_000,
+    squeeze: (isLive, keepPlaces) => void calls.push([isLive(1), isLive(2), keepPlaces]),
+  };
+  const log = new CompressedLog(CHANNEL, plugin as MessageLog);
+  assert.equal(log.footprint, 5_000);
+  assert.equal(await log.compact!({ isLive: (sequence) => sequence === 2, pause: () => Promise.resolve() }), true);
+  assert.deepEqual(calls, [[false, true, true]]);
+  assert.equal(new CompressedLog(CHANNEL, { bytes: 5_000 } as MessageLog).footprint, undefined);
 });

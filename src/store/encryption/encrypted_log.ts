@@ -1,4 +1,5 @@
 /** A channel's message log that encrypts on append and decrypts on read. */
+import { compactLog, footprintOf } from "../../ports/log_compaction.ts";
 import {
   type ChannelLimits,
   type CompactionRequest,
@@ -115,10 +116,10 @@ export class EncryptedLog implements MessageLog {
     return this.#inner.mayLackBeginning;
   }
   get footprint(): number | undefined {
-    return this.#inner.footprint;
+    return footprintOf(this.#inner);
   }
   compact(request: CompactionRequest): Awaitable<boolean> {
-    return this.#inner.compact?.(request) ?? true;
+    return compactLog(this.#inner, request);
   }
   wasCompacted(sequence: Sequence): boolean {
     return this.#inner.wasCompacted?.(sequence) ?? false;
