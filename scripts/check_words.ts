@@ -26,7 +26,8 @@ const unwanted: readonly [pattern: RegExp, remedy: string][] = [
   ...[
     ["agreed " + "upon", "committed"],
     ["stand" + "stills?", "disk stall"],
-    ["sque" + "ez\\w+", "compact"],
+    // A released port has a member of this name.
+    ["(?<!\\.)sque" + "ez\\w+\\b(?![?:])", "compact"],
     ["he" + "irs?", "preferred successor"],
     ["an" + "ew", "again"],
     ["recol" + "lect\\w*", "rebuild"],

@@ -157,7 +157,7 @@ Deno.test("decompressing corrupt bytes throws nothing but Malformed", () => {
   assert.ok(refused > 100);
 });
 
-Deno.test("a plugin's log that has squeeze instead of compact is still compacted", async () => {
+Deno.test("a plugin's log with only the earlier form of compaction is still compacted", async () => {
   const calls: unknown[] = [];
   const plugin: Partial<MessageLog> = {
     bytes: 5_000,
