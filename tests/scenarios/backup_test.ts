@@ -152,7 +152,7 @@ scenario("what cannot be restored is refused with the reason, and changes nothin
     [["restore", file, "--as", "c.*", "--channels", "z"], /there is no channel z/],
     [["restore", file, "--as", "c.*"], /too many channels; nothing was changed/],
     [["restore", written("torn", whole.subarray(0, whole.length - 5)), "--as", "c.*"], /it ends at byte/],
-    [["restore", written("flipped", flipped), "--as", "c.*"], /damaged between byte \d+ and \d+/],
+    [["restore", written("flipped", flipped), "--as", "c.*"], /corrupt between byte \d+ and \d+/],
     [["restore", written("future", future), "--as", "c.*"], /made by a later release/],
     [["restore", written("longer", new Uint8Array([...whole, 0])), "--as", "c.*"], /the file does not/],
     [["restore", written("other", new TextEncoder().encode("x".repeat(100)))], /not a backup made by this program/],

@@ -176,11 +176,13 @@ function create(deps: ConsumerDependencies, request: ApiRequest, durably: boolea
   });
 }
 
-function createOn(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
+function createOn(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Awaitable<ApiReply> {
   const { config: stream } = channel.stream;
   const config = sourcingConfig(asked.config, asked.name || asked.config.name || "", stream, () => deps.nuid.next());
   const { name } = config;
-  return deps.mutations.run(
+  // The request is checked, not the stored form: a `direct` consumer may start anywhere in a work queue.
+  const problem = isDurableSourcing(config) ? workQueueProblem(asked.config, stream) : undefined;
+  return problem ?? deps.mutations.run(
     keyOf(stream.name, name),
     () =>
       isDurableSourcing(config)
@@ -196,8 +198,6 @@ async function createOrReset(
   wanted: NamedConfig,
 ): Promise<ApiReply> {
   const { name } = wanted;
-  const problem = workQueueProblem(wanted, channel.stream.config);
-  if (problem !== undefined) return problem;
   const requested = await startOf(deps, channel, wanted);
   if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);

@@ -63,3 +63,15 @@ virtualTest("the consumer of an origin is validated", standalone, async ({ clien
     10216,
   );
 });
+
+virtualTest("a source resumes reading a work queue after a restart", standalone, async (servers) => {
+  const { client, clock } = servers;
+  await client.createStream({ name: "jobs", subjects: ["jobs.*"], retention: "workqueue" });
+  await client.createStream({ name: "copy", sources: [{ name: "jobs" }] });
+  for (const count of [1, 2]) {
+    await client.json("jobs.a");
+    await clock.advance(3_000);
+    assert.deepEqual([await client.countIn("copy"), await client.countIn("jobs")], [count, 0]);
+    await servers.restart();
+  }
+});

@@ -75,6 +75,7 @@ export class MirrorWorkload implements Workload {
     await Promise.all(this.#publishers);
     for (const copy of COPIES) {
       const problem = await converge(this.#environment, () => this.#unfinished(copy));
+      if (problem !== undefined) this.#environment.note(problem);
       this.#compare(copy, copy.isQueue ? this.#worked() : await this.#admins[copy.site].read(copy.name));
       if (problem !== undefined) throw new Violation("copies are complete", problem);
     }
