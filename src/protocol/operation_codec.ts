@@ -114,6 +114,7 @@ const StreamBody = message({
   first: uint64(4),
   size: uint64(5),
   version: uint64(6),
+  sizes: packed(7),
 });
 const ConsumerBody = message({
   channel: string(1),
@@ -379,11 +380,12 @@ function operationOf(kind: Exclude<Operation["kind"], "publish">, body: Record<s
     return { kind, maxChannels, channels: channels.map(limitsFrom) };
   }
   if (kind === "set stream") {
-    const { first, size, version, ...rest } = body as Message<typeof StreamBody>;
+    const { first, size, sizes, version, ...rest } = body as Message<typeof StreamBody>;
     return {
       kind,
       ...rest,
       ...(first === 0 && size === 0 ? {} : { first, size }),
+      ...(sizes.length === 0 ? {} : { sizes }),
       ...(version === 0 ? {} : { version }),
     };
   }

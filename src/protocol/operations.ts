@@ -203,6 +203,8 @@ export interface SetStream {
    */
   readonly first?: Sequence;
   readonly size?: number;
+  /** From {@link EXTENDED_STREAMS_VERSION} on: the exact sizes from `first` on. `size` applies where one is 0 or absent. */
+  readonly sizes?: readonly number[];
   /**
    * The operations version that all members have announced: from now on its rules apply to the stream. Absent from entries of
    * releases that know only {@link JETSTREAM_VERSION}.

@@ -14,6 +14,7 @@ import {
   streamNotDeleted,
 } from "../../protocol/jetstream/mod.ts";
 import {
+  EXTENDED_STREAMS_VERSION,
   type Operation,
   OPERATIONS_VERSION,
   type SetStream,
@@ -63,6 +64,8 @@ const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
 /** The attempts to delete a stream while messages are published to it. */
 const REMOVAL_TRIES = 5;
+/** When a stream becomes indexed in a cluster, further messages count at the average size. */
+const EXACT_SIZES_MAX = 100_000;
 /** A key of `mutations` that no stream or consumer has. */
 const ALL_STREAMS = "";
 
@@ -281,12 +284,19 @@ async function proposeStream(
 }
 
 /** Describes the messages of a channel-backed stream that becomes an indexed one, so that all nodes build the same index. */
-function contentsFor(deps: StreamDependencies, name: string, config: StreamConfig): Pick<SetStream, "first" | "size"> {
+function contentsFor(
+  deps: StreamDependencies,
+  name: string,
+  config: StreamConfig,
+): Pick<SetStream, "first" | "size" | "sizes"> {
   const channel = deps.machine.state.channels.get(name);
   if (channel?.stream === undefined) return {};
   if (!needsIndex(channel, config, Math.max(versionOf(deps), channel.stream.version))) return {};
-  const { first, size, bytes } = channel.stream.contents;
-  return { first: first || channel.last + 1, size: size === 0 ? 0 : Math.ceil(bytes / size) };
+  const { contents } = channel.stream;
+  const first = contents.first || channel.last + 1;
+  const length = versionOf(deps) < EXTENDED_STREAMS_VERSION ? 0 : Math.min(channel.last + 1 - first, EXACT_SIZES_MAX);
+  const sizes = Array.from({ length }, (_, i) => contents.sizeAt(first + i));
+  return { first, size: contents.size === 0 ? 0 : Math.ceil(contents.bytes / contents.size), sizes };
 }
 
 function replyWithInfo(deps: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {

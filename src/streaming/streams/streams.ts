@@ -79,8 +79,8 @@ export function needsIndex({ name, stream }: Channel, config: StreamConfig, vers
   return channelOf(isSealed ? { ...config, discard: "old" } : config) !== name;
 }
 
-/** Nodes of a cluster take the first sequence and an average size from the operation, because their own may differ. */
-function addIndex(context: Context, channel: Channel, { first = 0, size = 0 }: SetStream): void {
+/** Nodes of a cluster take the first sequence and the sizes from the operation, because their own may differ. */
+function addIndex(context: Context, channel: Channel, { first = 0, size = 0, sizes = [] }: SetStream): void {
   const { name, last } = channel;
   const stream = channel.stream!;
   const { contents, deletions } = stream;
@@ -93,7 +93,9 @@ function addIndex(context: Context, channel: Channel, { first = 0, size = 0 }: S
     each <= last;
     each++
   ) {
-    if (!deletions.has(each)) index.add(each, subject, isStandalone ? contents.sizeAt(each) : size);
+    if (!deletions.has(each)) {
+      index.add(each, subject, isStandalone ? contents.sizeAt(each) : sizes[each - first] || size);
+    }
   }
   channel.stream = { ...stream, index, contents: index };
   for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer changed", consumer });
