@@ -248,7 +248,8 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     const database = await connect(kind, source);
     await database.query({ text: "SELECT 1" });
     const server = await started!;
-    const [place, silent] = kind === "postgres" ? ["$1::text", "pg_sleep(60)"] : ["?", "1"];
+    // MySQL's threads stop a moment after the signal, so its statement is slow too.
+    const [place, silent] = kind === "postgres" ? ["$1::text", "pg_sleep(60)"] : ["?", "sleep(5)"];
     // PostgreSQL has a process for each connection, which no signal to the server reaches.
     if (kind === "mysql") server.signal("SIGSTOP");
     try {

@@ -64,9 +64,9 @@ interface Ways {
   readonly fill: string;
   readonly empty: string;
   readonly full: RegExp;
-  /** Statements that lock the messages table, and the one that unlocks it. */
-  readonly lock: readonly string[];
-  readonly unlock: string;
+  /** Locks the messages table within a transaction. `unlock` is absent if the commit unlocks it. */
+  readonly lock: string;
+  readonly unlock?: string;
 }
 
 const ways: Readonly<Record<DatabaseKind, Ways>> = {
@@ -78,8 +78,7 @@ const ways: Readonly<Record<DatabaseKind, Ways>> = {
       "create trigger no_room before insert on Messages for each row execute function no_room()",
     empty: "drop trigger no_room on Messages",
     full: /^sql: pq: could not extend file: No space left on device$/,
-    lock: ["begin", "lock table Messages"],
-    unlock: "commit",
+    lock: "lock table Messages",
   },
   mysql: {
     guest: (database) =>
@@ -90,7 +89,7 @@ const ways: Readonly<Record<DatabaseKind, Ways>> = {
       "signal sqlstate 'HY000' set mysql_errno = 1114, message_text = 'The table is full'",
     empty: "drop trigger no_room",
     full: /^sql: Error 1114 \(HY000\): The table is full$/,
-    lock: ["lock tables Messages write"],
+    lock: "lock tables Messages write",
     unlock: "unlock tables",
   },
 };
@@ -232,9 +231,12 @@ for (const kind of kinds) {
     await publishing.once();
     const session = await connect(kind, args.at(-1)!, 1);
     fixture.finally(() => session.close());
-    for (const text of way.lock) await session.query({ text });
-    assert.match(await publishing.untilRefused(), /^sql: cannot reach the database at .*: no answer in time$/);
-    await session.query({ text: way.unlock });
+    // The transaction keeps the connection out of the pool, which would close it, and so unlock, after ten idle seconds.
+    await session.transaction(async (query) => {
+      await query({ text: way.lock });
+      assert.match(await publishing.untilRefused(), /^sql: cannot reach the database at .*: no answer in time$/);
+      if (way.unlock !== undefined) await query({ text: way.unlock });
+    });
     await publishing.untilTaken();
     // A write that timed out may have completed later, but must not appear among the messages.
     await publishing.check();
