@@ -173,6 +173,13 @@ export const ORACLE_FAULTS: readonly KnownDifference[] = [
       Number(expected) <= Number(at(oracle, "stream.state.last_seq")),
   },
   {
+    name: "nats-server's first_seq becomes 1 in an unused interest stream when a consumer is deleted",
+    matches: (sighting) =>
+      sighting.path.endsWith("state.first_seq") && sighting.expected === 1 && sighting.actual === 0 &&
+      at(sighting.oracle, "stream.config.retention") === "interest" &&
+      happened(sighting, ({ kind }) => kind === "delete consumer"),
+  },
+  {
     name: "with last_per_subject, nats-server skips a message that max_bytes refused, and stalls at an evicted one",
     diverges: true,
     matches: ({ step, path, oracle, before }) =>
