@@ -1,11 +1,14 @@
 /**
- * Runs a suite of tests: `deno run -A scripts/test.ts <quick|all|long|ci> [options of deno test]`. The unit tests of a
- * folder are imported into one module, because starting a runtime for each file takes longer than most of the tests.
+ * Runs a suite of tests: `deno run -A scripts/test.ts <quick|all|long|ci> [options of deno test]`. The short tests of a
+ * folder that need no process are imported into one module, because starting a runtime for each file takes longer than
+ * most of the tests.
  */
 const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
 
 const UNIT_FOLDERS = ["src", "scripts", "tests/support", "tests/differential"];
 const INTEGRATION_FOLDERS = ["tests/simulation", "tests/scenarios"];
+/** The integration tests that run their servers in virtual time. */
+const VIRTUAL_FOLDERS = ["tests/simulation", "tests/scenarios/jetstream_api"];
 
 /**
  * The files that only `test:long` and CI run. To keep `deno task test` under
@@ -19,42 +22,64 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/accounts/operator_test.ts",
   "tests/scenarios/administration_test.ts",
   "tests/scenarios/backup_test.ts",
+  "tests/scenarios/bad_input_test.ts",
   "tests/scenarios/buckets_cluster_test.ts",
   "tests/scenarios/buckets_test.ts",
   "tests/scenarios/cluster_start_test.ts",
   "tests/scenarios/cluster_test.ts",
+  "tests/scenarios/config_files_test.ts",
   "tests/scenarios/corrupt_cluster_test.ts",
+  "tests/scenarios/corrupt_files_test.ts",
   "tests/scenarios/dead_letters_test.ts",
   "tests/scenarios/declared_streams_test.ts",
   "tests/scenarios/deployment_test.ts",
   "tests/scenarios/docs_test.ts",
   "tests/scenarios/emergency_test.ts",
+  "tests/scenarios/encrypted_streams_test.ts",
   "tests/scenarios/external_server_test.ts",
   "tests/scenarios/fault_tolerance_test.ts",
+  "tests/scenarios/follower_reads_test.ts",
   "tests/scenarios/force_members_test.ts",
   "tests/scenarios/go_cluster_test.ts",
   "tests/scenarios/jetstream_api/backup_transfers_test.ts",
-  "tests/scenarios/jetstream_api/purge_beyond_end_test.ts",
+  "tests/scenarios/jetstream_api/permissions_test.ts",
+  "tests/scenarios/jetstream_backup_test.ts",
   "tests/scenarios/jetstream_cluster_test.ts",
+  "tests/scenarios/jetstream_restart_test.ts",
   "tests/scenarios/leaf_streaming_test.ts",
   "tests/scenarios/local_cluster_test.ts",
   "tests/scenarios/lost_log_test.ts",
   "tests/scenarios/lost_majority_test.ts",
   "tests/scenarios/mesh_test.ts",
+  "tests/scenarios/monitoring_rules_test.ts",
+  "tests/scenarios/monitoring_test.ts",
   "tests/scenarios/nats_client_load_test.ts",
   "tests/scenarios/nats_import_cluster_test.ts",
+  "tests/scenarios/nats_import_test.ts",
+  "tests/scenarios/odd_names_test.ts",
   "tests/scenarios/operators_test.ts",
   "tests/scenarios/page_login_test.ts",
   "tests/scenarios/partitioning_test.ts",
+  "tests/scenarios/released_stores_test.ts",
+  "tests/scenarios/restart_test.ts",
   "tests/scenarios/rolling_upgrade_test.ts",
+  "tests/scenarios/shared_folder_test.ts",
   "tests/scenarios/signals_and_logs_test.ts",
+  "tests/scenarios/status_page_test.ts",
+  "tests/scenarios/store_kill_test.ts",
+  "tests/scenarios/store_type_test.ts",
+  "tests/scenarios/stream_recovery_test.ts",
   "tests/scenarios/streams_without_cluster_test.ts",
   "tests/scenarios/three_hosts_test.ts",
   "tests/scenarios/whole_numbers_test.ts",
+  "tests/simulation/hosts/cut_off_test.ts",
   "tests/simulation/hosts/hosts_test.ts",
+  "tests/simulation/hosts/hung_disk_test.ts",
+  "tests/simulation/hosts/leader_cut_off_test.ts",
   "tests/simulation/raft_simulation_test.ts",
   "tests/simulation/servers/inheritance_test.ts",
   "tests/simulation/servers/jetstream_simulation_test.ts",
+  "tests/simulation/servers/replay_test.ts",
   "tests/simulation/servers/server_mutants_test.ts",
   "tests/simulation/servers/server_simulation_test.ts",
   "tests/simulation/streams/planted_bugs_test.ts",
@@ -83,6 +108,11 @@ export function filesOf(suite: Suite, files: readonly string[], scales: (file: s
 
 function isUnitTest(file: string): boolean {
   return UNIT_FOLDERS.some((folder) => file.startsWith(`${folder}/`));
+}
+
+function sharesModule(file: string): boolean {
+  return isUnitTest(file) ||
+    (!LONG_FILES.includes(file) && VIRTUAL_FOLDERS.some((each) => file.startsWith(`${each}/`)));
 }
 
 /** Returns one module per folder that imports the folder's test files, by a file name derived from the folder. */
@@ -115,7 +145,7 @@ async function main(): Promise<number> {
   Deno.mkdirSync(`${root}dist`, { recursive: true });
   const folder = Deno.makeTempDirSync({ dir: `${root}dist`, prefix: "tests-" });
   try {
-    const modules = modulesOf(files.filter(isUnitTest), (file) => new URL(`../${file}`, import.meta.url).href);
+    const modules = modulesOf(files.filter(sharesModule), (file) => new URL(`../${file}`, import.meta.url).href);
     for (const [name, text] of modules) Deno.writeTextFileSync(`${folder}/${name}`, text);
     const { code } = await new Deno.Command(Deno.execPath(), {
       args: [
@@ -124,8 +154,9 @@ async function main(): Promise<number> {
         "--no-check",
         "--parallel",
         ...options,
-        ...files.filter((file) => !isUnitTest(file)),
+        ...files.filter((file) => LONG_FILES.includes(file) && !sharesModule(file)),
         folder,
+        ...files.filter((file) => !LONG_FILES.includes(file) && !sharesModule(file)),
       ],
       env: {
         // Many tests spend part of their time waiting for processes.
