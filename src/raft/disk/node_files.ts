@@ -4,7 +4,7 @@
  */
 import { FileFailed, type Files } from "../../ports/files.ts";
 import { Malformed } from "../../protocol/varint.ts";
-import { HardStateFile, Wal } from "../log/mod.ts";
+import { HardStateFile, identityInLog, Wal } from "../log/mod.ts";
 import type { CheckedOptions } from "../raft_options.ts";
 import { type Snapshot, Snapshots } from "../snapshots/mod.ts";
 
@@ -61,6 +61,15 @@ export function openNodeFiles(
     wal?.close();
     throw error;
   }
+}
+
+/** Returns the cluster identity that the newest valid snapshot or else the log records, or "" if there is none. */
+export function recordedIdentity(files: Files, directory: string, options: CheckedOptions): string {
+  const { clusterId, logSnapshots: keep, seal } = options;
+  const [newest] = holdsSnapshot(files, directory)
+    ? new Snapshots(files, `${directory}/snapshots`, { clusterId, keep, seal }).sound(() => {})
+    : [];
+  return newest?.mark.identity || identityInLog(files, `${directory}/log`, seal);
 }
 
 /** Whether the directory holds a log segment. */

@@ -16,7 +16,7 @@ import { type MemberRecord, newMember, readMember, writeMember } from "../member
 import type { CheckedOptions } from "../raft_options.ts";
 import { chooseSnapshot, type Snapshot, type Snapshots } from "../snapshots/mod.ts";
 import { summarize } from "./log_summary.ts";
-import { CorruptState, holdsLog, type NodeFiles, openNodeFiles } from "./node_files.ts";
+import { CorruptState, holdsLog, type NodeFiles, openNodeFiles, recordedIdentity } from "./node_files.ts";
 import { copyMemberFile, emptyQuarantine, quarantinePath, quarantineState, STATE_FILES } from "./quarantine.ts";
 import { StartReport } from "./start_report.ts";
 
@@ -251,7 +251,8 @@ export class RaftDirectory {
     const files = this.#files;
     const recordLoss = (text: string, remedy: string): undefined => {
       if (this.#options.nodeId === "") throw new StartFailed(`${text}. ${remedy}`);
-      this.#stateLoss = { text, remedy, identity: store.identity };
+      const identity = store.identity || recordedIdentity(files, this.path, this.#options);
+      this.#stateLoss = { text, remedy, identity };
       return undefined;
     };
     try {

@@ -6,4 +6,5 @@ export { makeDurableDirectory } from "./durable_directory.ts";
 export { HardStateFile } from "./hard_state.ts";
 export { Reserve, RESERVE_BYTES } from "./reserve.ts";
 export { LogWriter } from "./log_writer.ts";
+export { identityInLog } from "./wal_identity.ts";
 export { SEGMENT_BYTES, Wal, type WalEntry } from "./wal.ts";

@@ -55,6 +55,25 @@ export function segmentPath(directory: string, number: number): string {
   return `${directory}/${String(number).padStart(8, "0")}.wal`;
 }
 
+/** Returns the numbers of the segments in `directory`, in ascending order. */
+export function segmentNumbers(files: Files, directory: string): number[] {
+  return files.list(directory)
+    .flatMap((entry) => entry.isFile && NAME.test(entry.name) ? [Number(entry.name.slice(0, 8))] : [])
+    .sort((a, b) => a - b);
+}
+
+/** Reads at most `limit` bytes from the start of a segment. */
+export function readSegment(files: Files, path: string, limit = Infinity): Uint8Array {
+  const file = files.open(path, { mode: "read" });
+  try {
+    const bytes = new Uint8Array(Math.min(limit, file.size()));
+    const got = file.readAt(bytes, 0);
+    return got === bytes.length ? bytes : bytes.subarray(0, got);
+  } finally {
+    file.close();
+  }
+}
+
 /** Reads all segments of `directory` and truncates a torn write. */
 export function recoverWal(files: Files, directory: string): RecoveredWal {
   return new Recovery(files, directory).run();
@@ -87,9 +106,7 @@ class Recovery {
   constructor(readonly files: Files, readonly directory: string) {}
 
   run(): RecoveredWal {
-    const numbers = this.files.list(this.directory)
-      .flatMap((entry) => entry.isFile && NAME.test(entry.name) ? [Number(entry.name.slice(0, 8))] : [])
-      .sort((a, b) => a - b);
+    const numbers = segmentNumbers(this.files, this.directory);
     if (numbers.length > 0 && this.#isUnfinished(numbers[numbers.length - 1]!)) numbers.pop();
     this.#pruned = (numbers[0] ?? 1) > 1;
     for (let i = 0; i < numbers.length && this.#corruption === undefined; i++) {
@@ -115,7 +132,7 @@ class Recovery {
 
   #readSegment(number: number, gap: boolean, isLast: boolean): void {
     const path = segmentPath(this.directory, number);
-    const bytes = this.#read(path);
+    const bytes = readSegment(this.files, path);
     if (gap) return this.#fail(path, 0, "the segment before this one is missing");
     const header = decodeSegmentHeader(bytes);
     if (typeof header === "string") return this.#fail(path, 0, header);
@@ -139,9 +156,9 @@ class Recovery {
    */
   #isUnfinished(number: number): boolean {
     const path = segmentPath(this.directory, number);
-    const header = decodeSegmentHeader(this.#read(path, SEGMENT_HEADER));
+    const header = decodeSegmentHeader(readSegment(this.files, path, SEGMENT_HEADER));
     if (typeof header !== "string" || header.startsWith("log format")) return false;
-    const bytes = this.#read(path);
+    const bytes = readSegment(this.files, path);
     if (!isZero(bytes, SEGMENT_HEADER)) return false;
     this.#torn += bytes.length;
     this.files.remove(path);
@@ -214,17 +231,6 @@ class Recovery {
 
   #fail(path: string, offset: number, reason: string): void {
     this.#corruption ??= { path, offset, reason };
-  }
-
-  #read(path: string, most = Infinity): Uint8Array {
-    const file = this.files.open(path, { mode: "read" });
-    try {
-      const bytes = new Uint8Array(Math.min(most, file.size()));
-      const got = file.readAt(bytes, 0);
-      return got === bytes.length ? bytes : bytes.subarray(0, got);
-    } finally {
-      file.close();
-    }
   }
 }
 

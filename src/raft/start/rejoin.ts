@@ -35,22 +35,34 @@ const RETRY_INTERVAL: Millis = 100;
  * why no cluster helped, and the remedy.
  */
 export async function rejoin(directory: RaftDirectory, deps: RejoinDependencies): Promise<void> {
-  const { text, remedy, identity } = directory.stateLoss!;
+  const { text, remedy, identity: recorded } = directory.stateLoss!;
   const { nodeId, removedAt } = directory.member;
   directory.report.disagreed(text);
   if (removedAt > 0) throw new StartFailed(`${text}; this node was removed from the cluster. ${remedy}`);
   deps.log.warn(`${text}: looking for the other nodes of this cluster`);
+  const identity = recorded || await identityOfClusterWith(nodeId, deps);
   const incarnation = new Nuid(deps.random).next();
   const reason = await findCluster(deps, { nodeId, boot: deps.boot, incarnation, identity });
   if (reason !== undefined) throw new StartFailed(`${text}; ${reason}. ${remedy}`);
   directory.renew(incarnation, identity);
 }
 
+/**
+ * A node that has lost every record of its cluster's identity belongs to the running cluster that lists it as a member.
+ * Returns "" if no node lists it, or if nodes of several clusters do.
+ */
+async function identityOfClusterWith(nodeId: string, { discovery }: RejoinDependencies): Promise<string> {
+  const found = await discovery.survey(SEARCH_DURATION, () => false);
+  const listing = [...found.values()].filter(({ members }) => listedIncarnation(members, nodeId) !== undefined);
+  const identities = new Set(listing.map(({ identity }) => identity).filter((identity) => identity !== ""));
+  return identities.size === 1 ? [...identities][0]! : "";
+}
+
 /** Returns `undefined` once the cluster has accepted the applicant, or the reason why it has not. */
 async function findCluster(deps: RejoinDependencies, applicant: Applicant): Promise<string | undefined> {
   const { discovery, clock } = deps;
   const { identity } = applicant;
-  if (identity === "") return "it is not known of which cluster the state is: no other node can help";
+  if (identity === "") return "no file names its cluster, and no running cluster lists this node as a member";
   const end = clock.now() + LEADER_TIMEOUT;
   const hasLeader = (found: ReadonlyMap<string, Presence>) => leaderIn(found, identity) !== undefined;
   let found: ReadonlyMap<string, Presence> = await discovery.survey(SEARCH_DURATION, hasLeader);

@@ -122,6 +122,49 @@ for (const [what, damage, text] of DAMAGES) {
   });
 }
 
+const STORE_WITHOUT_RECORD = { recovered: true, nodeId: "", identity: "", unknown: true };
+const LOSSES_WITH_STORE_RECORD: [what: string, paths: string[]][] = [
+  ["the member file", ["member"]],
+  ["the member file and the log", ["member", "log/00000001.wal"]],
+];
+
+for (const [what, paths] of LOSSES_WITH_STORE_RECORD) {
+  Deno.test(`a node rejoins after it has lost the store's record and ${what}`, async () => {
+    const [cluster, leader, victim] = await trio(609);
+    victim.kill();
+    const files = victim.files.afterKill();
+    for (const path of paths) files.remove(`/raft/test/${path}`);
+    const back = cluster.restart(victim, { store: STORE_WITHOUT_RECORD }, files);
+    await cluster.clock.until(() => back.replica.applied.length === 10, 10_000, "the node's entries");
+    await cluster.clock.until(() => member(back, leader).voter === true, 10_000, "its vote");
+    assert.equal(back.journal.status().identity, leader.journal.status().identity);
+  });
+}
+
+Deno.test("without the member file and the store's record, the log keeps a node out of another cluster", async () => {
+  const [, formerLeader, victim] = await trio(610);
+  victim.kill();
+  const files = victim.files.afterKill();
+  files.remove("/raft/test/member");
+  const [other] = await trio(611);
+  const namesake = other.nodes.get(victim.name)!;
+  namesake.kill();
+  other.restart(namesake, { store: STORE_WITHOUT_RECORD }, files);
+  await other.clock.until(() => other.failed.size > 0, 20_000, "a refusal");
+  const expected = `belongs to another cluster .*this node was of ${formerLeader.journal.status().identity}`;
+  assert.match(other.failed.get(victim.name)!.message, new RegExp(expected));
+});
+
+Deno.test("a node without any record of its cluster is refused if no running cluster lists it", async () => {
+  const [cluster, , victim] = await trio(612);
+  for (const node of cluster.alive) node.kill();
+  const files = victim.files.afterKill();
+  for (const path of ["member", "log/00000001.wal"]) files.remove(`/raft/test/${path}`);
+  cluster.restart(victim, { store: STORE_WITHOUT_RECORD }, files);
+  await cluster.clock.until(() => cluster.failed.size > 0, 20_000, "a refusal");
+  assert.match(cluster.failed.get(victim.name)!.message, /no file names its cluster, and no running cluster lists/);
+});
+
 /** Returns the names and sizes of the files below the Raft directory. */
 function tree(files: MemoryFiles, path = "/raft"): string[] {
   if (!files.exists(path)) return [];
