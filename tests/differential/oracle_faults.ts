@@ -1,5 +1,6 @@
 /** Where nats-server contradicts its own documentation or its own state. This server keeps the correct behaviour. */
 import { overlap } from "../../src/protocol/subjects.ts";
+import type { Fields, Step } from "./history.ts";
 import type { KnownDifference } from "./known_differences.ts";
 import {
   at,
@@ -7,6 +8,7 @@ import {
   consumerField,
   firstMessage,
   happened,
+  isAheadInGap,
   isGreater,
   isLastDeleted,
   isPendingCount,
@@ -209,6 +211,55 @@ export const ORACLE_FAULTS: readonly KnownDifference[] = [
       at(sighting.oracle, "stream.config.retention") === "interest" &&
       (happened(sighting, switchesToInterest) ||
         happened(sighting, (step) => "fields" in step && String(step.fields.opt_start_seq).startsWith("@last+"))),
+  },
+  {
+    name: "after a backward reset, nats-server keeps messages in an interest stream that every consumer has passed",
+    diverges: true,
+    matches: ({ step, path, oracle, expected, actual }) =>
+      step.kind === "reset" && path === "stream.state.first_seq" && Number(expected) < Number(actual) &&
+      at(oracle, "stream.config.retention") === "interest" &&
+      Object.values(at(oracle, "consumers") as Fields).every((info) =>
+        Number(at(info, "ack_floor.stream_seq") ?? Infinity) >= Number(actual) - 1
+      ),
+  },
+  {
+    name: "on nats-server, a purge of a subject that the stream does not capture moves the consumers' positions",
+    matches: (sighting) => {
+      const subjects = at(sighting.oracle, "stream.config.subjects") as string[];
+      const isForeign = (step: Step) =>
+        step.kind === "purge" && !subjects.some((each) => overlap(each, String(step.fields.filter ?? ">")));
+      return isAheadInGap(sighting) && happened(sighting, isForeign);
+    },
+  },
+  // Its info shows the stored cursor. A purge stores the one in memory, which depends on when the consumer last woke.
+  {
+    name: "after a purge, nats-server reports messages as delivered that an idle consumer has only scanned",
+    matches: (sighting) =>
+      isAheadInGap(sighting) && happened(sighting, purges) &&
+      sighting.before.some(({ kind }) => kind === "pull" || kind === "subscribe"),
+  },
+  // Each removal is acknowledged by a goroutine of its own, concurrently with the next delivery.
+  {
+    name: "nats-server's ack floor depends on a race when an update evicts several pending messages",
+    matches: (sighting) =>
+      isAheadInGap(sighting) && sighting.path.endsWith("ack_floor.stream_seq") &&
+      happened(sighting, ({ kind }) => kind === "update stream"),
+  },
+  {
+    name: "only after an update to interest retention, nats-server reports ack activity for a consumer without acks",
+    matches: (sighting) =>
+      consumerField(sighting)?.field === "ack_floor.last_active" && sighting.before.some(switchesToInterest) &&
+      at(consumerField(sighting)?.oracle, "config.ack_policy") === "none",
+  },
+  // After an ack timeout, nats-server does end the message without waiting for a pull.
+  {
+    name: "after a NAK of the last permitted delivery, nats-server withholds the advisory until somebody pulls",
+    diverges: true,
+    matches: (sighting) => {
+      const consumer = consumerField(sighting);
+      return consumer?.field === "num_ack_pending" && isGreater(sighting) && naks(sighting.step) &&
+        Number(at(consumer.oracle, "config.max_deliver")) > 0;
+    },
   },
   {
     name: "nats-server does not acknowledge the refused messages of a fast batch with gaps, so its publisher can stall",

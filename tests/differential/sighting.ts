@@ -54,7 +54,7 @@ export function consumerField({ path, oracle, ours }: Sighting): ConsumerField |
 }
 
 /** Whether the stream now has a message that matches the consumer's filters after one sequence and up to the other. */
-export function hasMessageBetween({ oracle, published }: Sighting, info: Fields, a: number, b: number): boolean {
+function hasMessageBetween({ oracle, published }: Sighting, info: Fields, a: number, b: number): boolean {
   const first = at(oracle, "stream.state.first_seq") as number;
   const deleted = (at(oracle, "stream.state.deleted") ?? []) as number[];
   const filters = (at(info, "config.filter_subjects") ?? [at(info, "config.filter_subject") ?? ">"]) as string[];
@@ -62,6 +62,13 @@ export function hasMessageBetween({ oracle, published }: Sighting, info: Fields,
     sequence > Math.min(a, b) && sequence <= Math.max(a, b) && sequence >= first && !deleted.includes(sequence) &&
     filters.some((filter) => matches(filter, subject))
   );
+}
+
+/** Whether nats-server's cursor or ack floor is further, with no message for the consumer in between. */
+export function isAheadInGap(sighting: Sighting): boolean {
+  const consumer = consumerField(sighting);
+  return consumer?.field.endsWith(".stream_seq") === true && isGreater(sighting) &&
+    !hasMessageBetween(sighting, consumer.oracle, Number(sighting.expected), Number(sighting.actual));
 }
 
 /** Whether nats-server's number is the greater one. */

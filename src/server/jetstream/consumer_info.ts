@@ -33,15 +33,16 @@ export function consumerInfo(
   const cursor = cursorOf(consumer);
   const floor = ackFloorOf(consumer);
   const own = channel.consumers.get(name);
+  const { purgedUpTo = 0, undeliverable } = own?.dispatch ?? {};
   return {
     stream_name: channel.stream.config.name,
     name,
     created: apiTime(created),
     config: shownConsumerConfig(config),
-    delivered: { consumer_seq: delivered, stream_seq: cursor, ...activeAt(sentAt) },
-    ack_floor: { consumer_seq: floor.number, stream_seq: floor.sequence, ...activeAt(ackedAt) },
+    delivered: { consumer_seq: delivered, stream_seq: Math.max(cursor, purgedUpTo), ...activeAt(sentAt) },
+    ack_floor: { consumer_seq: floor.number, stream_seq: Math.max(floor.sequence, purgedUpTo), ...activeAt(ackedAt) },
     num_ack_pending: countPending(consumer),
-    num_redelivered: config.max_deliver === 1 ? 0 : group.redeliveries.size,
+    num_redelivered: config.max_deliver === 1 ? 0 : group.redeliveries.size + (undeliverable?.size ?? 0),
     num_waiting: waiting,
     num_pending: own === undefined ? messagesAfter(channel, messages, cursor) : pendingAfter(own, messages, cursor),
     ...(isBound === true ? { push_bound: true } : {}),

@@ -146,7 +146,7 @@ export class ConsumerServices {
     if (consumer.delivered === 0) service.sentAt = undefined;
   }
 
-  /** A pending message has left the stream. That moves the ack floor, but is no activity of a client. */
+  /** An unacknowledged message has left the stream. That counts as an ack, but is no activity of a client. */
   terminated(consumer: Consumer): void {
     this.#serviceOf(consumer).ackedAt = this.#deps.clock.now();
   }

@@ -21,7 +21,14 @@ import type { Nuid } from "../../protocol/nuid.ts";
 import { EXTENDED_STREAMS_VERSION, type Operation, type Start } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
-import { ackFloorOf, type Consumer, consumerGroup, consumerInUse } from "../../streaming/mod.ts";
+import {
+  ackFloorOf,
+  type Consumer,
+  consumerGroup,
+  consumerInUse,
+  excludesAll,
+  filtersOf,
+} from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { withinAckLimit, withinConsumerLimit } from "./account_quota.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
@@ -314,12 +321,27 @@ async function startOf(deps: ConsumerDependencies, channel: StreamChannel, confi
     case "by_start_time": {
       const time = parseApiTime(config.opt_start_time!)!;
       const first = await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall());
-      return from(first);
+      return from(firstMatching(channel, config, first));
     }
     case "last":
-    case "last_per_subject":
-      return { kind: "last" };
+    case "last_per_subject": {
+      const { contents } = channel.stream;
+      // A channel's last sequence need not hold a message for the consumer.
+      const lacksLast = contents.fixedSubject !== undefined &&
+        (contents.size === 0 || excludesAll(channel.stream, config));
+      return lacksLast ? from(1) : { kind: "last" };
+    }
   }
+}
+
+/** As on nats-server, a start time before all of the consumer's messages moves to the first, unless that is the last. */
+function firstMatching(
+  { stream: { contents }, last }: StreamChannel,
+  config: ConsumerConfig,
+  from: Sequence,
+): Sequence {
+  const first = filtersOf(config).reduce((least, filter) => Math.min(least, contents.firstOf(filter, 0) || last), last);
+  return first > from && first < last ? first : from;
 }
 
 /** Pauses deliveries until `pause_until`. A time in the past resumes them. */

@@ -251,6 +251,8 @@ export class AccountJetStream {
         return this.#services.end(effect.consumer);
       case "dispatch":
         return this.#services.dispatch(effect.consumer);
+      case "removed undeliverable":
+        return this.#services.terminated(effect.consumer);
       case "removed unacknowledged":
         this.#services.terminated(effect.consumer);
         return this.#advisories.message("ended", effect.consumer, { ...effect, reason: REMOVED_BY_LIMITS });

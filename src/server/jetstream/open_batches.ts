@@ -36,8 +36,8 @@ export interface OpenBatch {
   readonly id: string;
   readonly messages: PlainPublish[];
   bytes: number;
-  /** The first reason to refuse one of the messages. Clients expect it in the reply to the commit. */
-  problem: ApiError | undefined;
+  /** The first message that admission has refused, and why. Clients expect the error in the reply to the commit. */
+  problem: { readonly index: number; readonly error: ApiError } | undefined;
   deadline: Millis;
 }
 
@@ -92,7 +92,7 @@ export class OpenBatches {
     batch.messages.push(publish);
     batch.bytes += bytes;
     this.#bytes += bytes;
-    if (commit !== END_OF_BATCH) batch.problem ??= problem;
+    if (commit !== END_OF_BATCH && problem !== undefined) batch.problem ??= { index: sequence - 1, error: problem };
     if (commit === undefined) return void this.#extend(batch);
     this.#remove(batch);
     return batch;

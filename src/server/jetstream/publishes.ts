@@ -18,9 +18,10 @@ import type { AckDetails, Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts";
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
-import type { Channel, Machine, Stream } from "../../streaming/mod.ts";
+import { millisFromNanos } from "../../protocol/units.ts";
+import { type Channel, firstRefusalOfBatch, type Machine, type Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
-import { copyOf, type PlainReplies, type PublishBatch, type Publisher } from "../requests/mod.ts";
+import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../requests/mod.ts";
 import type { Advisories } from "./advisories.ts";
 import { refusalOfFastBatch } from "./fast_batch_limits.ts";
 import { type AbandonReason, type OpenBatch, OpenBatches } from "./open_batches.ts";
@@ -202,12 +203,13 @@ export class StreamPublishes implements PlainReplies {
   }
 
   #admitAtomic(
-    { name, stream }: Channel,
+    channel: Channel,
     endpoint: Endpoint,
     received: Inbound,
     headers: PublishConditions,
     admitted: Inbound | ApiError,
   ): void {
+    const { name, stream } = channel;
     const { allow_atomic: isAllowed, no_ack: noAck } = stream!.config;
     if (isAllowed !== true) return this.#refuse(stream!, endpoint, received, ApiErrors.atomicPublishDisabled);
     const problem = "err_code" in admitted ? admitted : undefined;
@@ -219,11 +221,20 @@ export class StreamPublishes implements PlainReplies {
       return;
     }
     if ("err_code" in batch) return this.#refuse(stream!, endpoint, received, batch);
-    const refusal = batch.problem ??
+    const refusal = this.#problemOf(channel, batch) ??
       refusalToGrow(this.#deps, stream!, batch.bytes + batch.messages.length * RECORD_OVERHEAD_BYTES);
     if (refusal === undefined && this.#deps.publisher.handleAtomic(name, batch.messages)) return;
     if (batch.messages.length > 1) this.#abandoned(batch, undefined);
     this.#refuse(stream!, endpoint, received, refusal ?? TOO_MANY_WAITING);
+  }
+
+  /** An earlier message may fail a condition, but that is certain only while no other publish is in flight. */
+  #problemOf(channel: Channel, { messages, problem }: OpenBatch): ApiError | undefined {
+    const { publisher, clock } = this.#deps;
+    if (problem === undefined || publisher.unstoredByChannel().has(channel.name)) return problem?.error;
+    const prefix = new PublishBatch(0);
+    prefix.addAtomic(channel.name, messages.slice(0, problem.index + 1));
+    return firstRefusalOfBatch(channel, prefix.packed(), problem.error, millisFromNanos(clock.wall()));
   }
 
   /** Records the batch's first message as decided, so that the next leader cannot complete the batch. */

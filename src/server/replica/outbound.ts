@@ -281,6 +281,7 @@ export class Outbound {
       case "consumer deleted":
       case "dispatch":
       case "removed unacknowledged":
+      case "removed undeliverable":
       case "done with":
       case "exhausted":
         performers.onStreams(effect);

@@ -11,7 +11,7 @@ export { EarlyRequests } from "./early_requests.ts";
 export { copyOf, replyTo } from "./inbound.ts";
 export { commit, commitBarrier, type CommitDependencies } from "./ordered_commit.ts";
 export { type PlainReplies } from "./publish_replies.ts";
-export type { PublishBatch } from "./publish_batch.ts";
+export { PublishBatch } from "./publish_batch.ts";
 export { Publisher } from "./publisher.ts";
 export type { RefusalCounts, RefusedPublishes } from "./refused_publishes.ts";
 export { ReplyLog } from "./reply_log.ts";

@@ -7,6 +7,7 @@ import {
   type Context,
   DELIVERY_BATCH,
   ordersByKey,
+  pinAckFloor,
   selectionOf,
   setDeadline,
 } from "../core/mod.ts";
@@ -84,7 +85,7 @@ export function acknowledgeUpTo(context: Context, consumer: Consumer, last: Sequ
   if (to < from) return;
   dispatch.pendingFloor = to + 1;
   // The ack also covers the messages that retention has kept after `max_deliver`.
-  const exhausted = [dispatch.exhausted, sub.channel.stream!.exhausted];
+  const exhausted = [dispatch.undeliverable, dispatch.exhausted, sub.channel.stream!.exhausted];
   for (const messages of [...group.members.map(({ pending }) => pending), ...exhausted]) {
     const candidates = to - from < messages.size
       ? Array.from({ length: to - from + 1 }, (_, i) => from + i)
@@ -93,10 +94,7 @@ export function acknowledgeUpTo(context: Context, consumer: Consumer, last: Sequ
       if (sequence <= to && messages.has(sequence)) acknowledge(context, sub, sequence);
     }
   }
-  const [lowestPending] = sub.pending.keys();
-  if (lowestPending === undefined || number === undefined) return;
-  consumer.ackFloor = { number, sequence: to, lowestPending };
-  dispatch.ackState = "changed";
+  if (number !== undefined) pinAckFloor(consumer, { number, sequence: to });
 }
 
 /** Redelivers a pending message after `wait`, unless it is acknowledged first. `undefined`: after another ack wait. */

@@ -24,6 +24,7 @@ import {
   DispatchState,
   dropSelection,
   filtersOf,
+  firstUndelivered,
   forgetCounts,
   isIndexed,
   ordersByKey,
@@ -92,11 +93,16 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
 function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfig): void {
   const { sub, dispatch } = consumer;
   const waitBefore = ackWait(sub);
-  if (filtersOf(config).join(" ") !== filtersOf(consumer.config).join(" ")) {
+  const changesFilters = filtersOf(config).join(" ") !== filtersOf(consumer.config).join(" ");
+  if (changesFilters) {
     releaseInterest(context, consumer);
     dropSelection(consumer);
   }
   consumer.config = config;
+  if (changesFilters && dispatch.purgedUpTo > consumer.group.lastSent) {
+    const next = firstUndelivered(sub.channel, consumer.group.lastSent, sub.channel.expiredBefore, consumer);
+    dispatch.purgedUpTo = Math.min(dispatch.purgedUpTo, (next ?? Infinity) - 1);
+  }
   configureSub(sub, config);
   storeConsumer(context, consumer);
   const shift = ackWait(sub) - waitBefore;

@@ -3,17 +3,21 @@
  * the leader releases such messages; followers learn of that like of any ack.
  */
 import type { Operation } from "../../protocol/operations.ts";
-import { covers, overlap } from "../../protocol/subjects.ts";
+import { covers } from "../../protocol/subjects.ts";
+import { decodeText } from "../../protocol/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
   awaitsKeys,
   type Channel,
   type Consumer,
   consumerIndexOf,
+  consumersMatching,
   type Context,
   filtersOf,
   isShared,
   keepDelivered,
+  pinAckFloor,
+  type Rollup,
 } from "../core/mod.ts";
 import { isLeft } from "../streams/mod.ts";
 import { forgetRedeliveries, release, storeRecord } from "../stan/mod.ts";
@@ -29,6 +33,9 @@ export function releaseRemoved(context: Context, operation: Operation): void {
   const deleted = operation.kind === "delete message" ? operation.sequence : undefined;
   if (operation.kind === "purge") skipPurged(context, channel, operation.filter);
   else if (operation.kind === "expire" && operation.byOperator === true) skipPurged(context, channel, ">");
+  for (const rollup of context.appliedRollups.length > 0 ? context.appliedRollups.splice(0) : []) {
+    reportRollup(channel, rollup);
+  }
   if (stream.index !== undefined) {
     for (const [consumer, sequence] of consumerIndexOf(channel)?.takeRemovals() ?? []) {
       if (consumers.get(consumer.name) === consumer && !isLeft(stream, sequence)) evict(context, consumer, sequence);
@@ -52,14 +59,31 @@ function skipPurged(context: Context, channel: Channel, filter: string): void {
     const { group, sub } = consumer;
     // The filters make no difference if the purge has covered all subjects.
     const own = filter === ">" ? [] : filtersOf(consumer.config);
-    if (isShared(consumer) || (own.length > 0 && !own.some((each) => overlap(each, filter)))) continue;
+    const isConcerned = own.length === 0 || own.some((each) => covers(filter, each) || covers(each, filter));
+    if (isShared(consumer) || !isConcerned) continue;
     const isCovered = index !== undefined && own.length > 0 && own.every((each) => covers(filter, each));
     const next = isCovered ? firstOfFilter ??= index.firstOf(filter, 0) || channel.last + 1 : first;
+    reportPurged(consumer, next);
     if (next - 1 <= group.lastSent) continue;
     group.lastSent = sub.lastSent = next - 1;
     if (context.settings.clustered === false && ++moved > CURSORS_AT_ONCE) context.unrecordedCursors.push(consumer);
     else recordCursor(context, consumer);
   }
+}
+
+/** A rollup changes only the reported positions, which saves a record per consumer. Dispatch skips what is removed. */
+function reportRollup(channel: Channel, { subject, sequence, first }: Rollup): void {
+  const name = subject && decodeText(subject.bytes, subject.start, subject.end);
+  for (const consumer of subject ? consumersMatching(channel, subject) : channel.consumers.values()) {
+    const own = filtersOf(consumer.config);
+    const isCovered = own.length > 0 && own.every((each) => each === name);
+    reportPurged(consumer, isCovered ? sequence : first);
+  }
+}
+
+/** `next`: the first sequence that may still hold a message for the consumer. */
+function reportPurged({ dispatch }: Consumer, next: Sequence): void {
+  dispatch.purgedUpTo = Math.max(dispatch.purgedUpTo, next - 1);
 }
 
 /**
@@ -87,9 +111,9 @@ export function releaseBefore(context: Context, consumer: Consumer, first: Seque
   const from = dispatch.pendingFloor;
   if (first <= from || !context.leading) return;
   dispatch.pendingFloor = first;
-  for (const { pending } of group.members) {
-    if (first - from > pending.size) {
-      for (const sequence of pending.keys()) if (sequence < first) evict(context, consumer, sequence);
+  for (const tracked of [...group.members.map(({ pending }) => pending), dispatch.undeliverable]) {
+    if (first - from > tracked.size) {
+      for (const sequence of tracked.keys()) if (sequence < first) evict(context, consumer, sequence);
     } else for (let sequence = from; sequence < first; sequence++) evict(context, consumer, sequence);
   }
 }
@@ -100,17 +124,22 @@ export function releaseBefore(context: Context, consumer: Consumer, first: Seque
 export function releaseAllRemoved(context: Context, consumer: Consumer): void {
   const { stream } = consumer.sub.channel;
   if (!stream!.contents.knowsSequences) return;
-  for (const { pending } of consumer.group.members) {
-    for (const sequence of pending.keys()) if (!isLeft(stream!, sequence)) evict(context, consumer, sequence);
+  for (const tracked of [...consumer.group.members.map(({ pending }) => pending), consumer.dispatch.undeliverable]) {
+    for (const sequence of tracked.keys()) if (!isLeft(stream!, sequence)) evict(context, consumer, sequence);
   }
 }
 
 function evict(context: Context, consumer: Consumer, sequence: Sequence): void {
   if (!context.leading || awaitsKeys(consumer)) return;
+  if (consumer.dispatch.undeliverable.delete(sequence)) context.emit({ kind: "removed undeliverable", consumer });
   if (consumer.dispatch.keys?.unsent.has(sequence) === true) return void releaseMessage(context, consumer, sequence);
   const number = consumer.numbers.get(sequence) ?? 0;
   const deliveries = (consumer.group.redeliveries.get(sequence) ?? 0) + 1;
   if (!releaseMessage(context, consumer, sequence)) return;
+  if (consumer.config.ack_policy === "all") {
+    const [next = 0] = consumer.sub.pending.keys();
+    if (consumer.numbers.get(next) === number + 1) pinAckFloor(consumer, { number, sequence });
+  }
   context.emit({ kind: "removed unacknowledged", consumer, sequence, number, deliveries });
 }
 

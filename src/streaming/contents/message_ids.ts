@@ -61,10 +61,12 @@ export class MessageIds {
     return this.#size;
   }
 
-  /** Returns the sequence of the message with this id, or `undefined` if the id is unknown. */
-  find(id: string): Sequence | undefined {
+  /** Returns the sequence of the message with this id, or `undefined` if the id is unknown or older than `oldest`. */
+  find(id: string, oldest: Millis = -Infinity): Sequence | undefined {
     const position = this.#positionOf(id);
-    return position === 0 ? undefined : this.#pageAt(position).sequenceAt(this.#rowAt(position));
+    if (position === 0) return undefined;
+    const [page, row] = [this.#pageAt(position), this.#rowAt(position)];
+    return page.timeAt(row) < oldest ? undefined : page.sequenceAt(row);
   }
 
   /** Returns the id of the stream's last message, whose sequence is `last`; empty if it has none. */

@@ -3,23 +3,28 @@
  * `max_deliver`, so the leader tracks which one did, and which ones have acknowledged the message since.
  */
 import type { Sequence } from "../../protocol/units.ts";
-import type { Consumer } from "./state.ts";
+import { type Consumer, removesAcked } from "./state.ts";
 
 /** An ack is `late` if the message was no longer pending. */
 export type Exhaustion = "exhausted" | "acked" | "acked late";
 
 /** Entries of removed messages that are tolerated beyond the number of retained ones. */
 const STALE_MAX = 1_024;
+/** A consumer counts at most this many exhausted messages in its info. */
+const UNDELIVERABLE_MAX = 100_000;
 
 /** Records that the message reached the consumer's `max_deliver`. */
 export function markExhausted(consumer: Consumer, sequence: Sequence): void {
-  const { stream } = consumer.sub.channel;
-  if (stream!.index !== undefined && stream!.config.retention !== "limits") record(consumer, sequence, "exhausted");
+  const { undeliverable } = consumer.dispatch;
+  if (undeliverable.size < UNDELIVERABLE_MAX) undeliverable.add(sequence);
+  if (removesAcked(consumer.sub.channel)) record(consumer, sequence, "exhausted");
 }
 
 /** Records an ack. Returns whether the message has reached the `max_deliver` of any consumer. */
 export function markAckOfExhausted(consumer: Consumer, sequence: Sequence): boolean {
-  const known = consumer.dispatch.exhausted.get(sequence);
+  const { exhausted, undeliverable } = consumer.dispatch;
+  if (undeliverable.size > 0) undeliverable.delete(sequence);
+  const known = exhausted.get(sequence);
   if (known === undefined && !consumer.sub.channel.stream!.exhausted.has(sequence)) return false;
   if (known === undefined || known === "exhausted") {
     record(consumer, sequence, consumer.sub.pending.has(sequence) ? "acked" : "acked late");
@@ -35,9 +40,9 @@ export function mayHaveExhausted({ dispatch, sub }: Consumer, sequence: Sequence
 }
 
 function record({ dispatch: { exhausted }, sub }: Consumer, sequence: Sequence, state: Exhaustion): void {
-  const { index } = sub.channel.stream!;
-  if (exhausted.size > 2 * index!.size + STALE_MAX) {
-    for (const each of exhausted.keys()) if (!index!.has(each)) exhausted.delete(each);
+  const { contents } = sub.channel.stream!;
+  if (exhausted.size > 2 * contents.size + STALE_MAX) {
+    for (const each of exhausted.keys()) if (!contents.has(each)) exhausted.delete(each);
   }
   exhausted.set(sequence, state);
 }

@@ -23,7 +23,7 @@ export class ConsumerIndex implements IndexWatcher {
   readonly #tree = new FilterTree<Entry>();
   /** Consumers with new messages, and the newest of these messages. */
   readonly #arrivals = new Map<Consumer, Sequence>();
-  /** Pending messages that left the index. A removal may still be rolled back. */
+  /** Pending or undeliverable messages that left the index. A removal may still be rolled back. */
   #removals: [Consumer, Sequence][] = [];
 
   /** The consumer index that watches `index`; `undefined` until a consumer has been added. */
@@ -84,7 +84,8 @@ export class ConsumerIndex implements IndexWatcher {
       count++;
       selection.removing(sequence, subject);
       consumer.dispatch.keys?.removing(sequence, name);
-      if (consumer.sub.pending.has(sequence)) this.#removals.push([consumer, sequence]);
+      const isTracked = consumer.sub.pending.has(sequence) || consumer.dispatch.undeliverable.has(sequence);
+      if (isTracked) this.#removals.push([consumer, sequence]);
     }
     return count;
   }
@@ -94,7 +95,9 @@ export class ConsumerIndex implements IndexWatcher {
       selection.recount();
       consumer.dispatch.keys?.invalidate();
       this.#arrivals.set(consumer, this.#arrivals.get(consumer) ?? 0);
-      for (const sequence of consumer.sub.pending.keys()) this.#removals.push([consumer, sequence]);
+      for (const tracked of [consumer.sub.pending, consumer.dispatch.undeliverable]) {
+        for (const sequence of tracked.keys()) this.#removals.push([consumer, sequence]);
+      }
     }
   }
 

@@ -45,6 +45,14 @@ export function countPending({ group: { members, placeholder }, dispatch }: Cons
   return members.reduce((sum, { pending }) => sum + pending.size, placeholder?.pending.size ?? 0) - unsent;
 }
 
+/** Ack policy `all`: sets the ack floor to a message that is no longer pending, unless an earlier one still is. */
+export function pinAckFloor(consumer: Consumer, floor: AckFloor): void {
+  const [lowestPending = 0] = consumer.sub.pending.keys();
+  if (lowestPending < floor.sequence) return;
+  consumer.ackFloor = { ...floor, lowestPending };
+  consumer.dispatch.ackState = "changed";
+}
+
 export function ackFloorOf(consumer: ConsumerPosition): AckFloor {
   const { group: { members, placeholder }, delivered, numbers, ackFloor } = consumer;
   let lowest = Infinity;

@@ -2,7 +2,7 @@
 import type { Publish } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Effect } from "./effects.ts";
-import type { StagedPublish } from "./staged_publish.ts";
+import type { Rollup, StagedPublish } from "./staged_publish.ts";
 import { RecentPublishes } from "./recent_publishes.ts";
 import type { Channel, Consumer, State, Subscription } from "./state.ts";
 
@@ -43,6 +43,8 @@ export class Context {
   readonly recentPublishes: RecentPublishes;
   /** The results of the precondition checks of staged publishes. */
   readonly stagedPublishes = new Map<Publish, StagedPublish>();
+  /** Leader only: the rollups of the publish that is being applied. */
+  readonly appliedRollups: Rollup[] = [];
   /** Members of groups that have fresh acks. */
   readonly withFreshAcks: Subscription[] = [];
   /** Standalone: consumers whose cursors a purge has moved, and whose records are yet to be written. */

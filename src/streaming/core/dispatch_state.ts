@@ -22,6 +22,13 @@ export class DispatchState {
   keys: KeyOrder | undefined;
   /** See `consumer_exhaustion.ts`. */
   readonly exhausted = new Map<Sequence, Exhaustion>();
+  /**
+   * The messages that reached `max_deliver`, are not acknowledged and are still in the stream. They count in
+   * `num_redelivered`. Invariant: none of them is pending.
+   */
+  readonly undeliverable = new Set<Sequence>();
+  /** A purge or a rollup has left no message for the consumer up to here. Its info reports no lower position. */
+  purgedUpTo: Sequence = 0;
   /** With ack policy `none`: the cursor has moved since it was last recorded. */
   hasUnrecordedCursor = false;
   /** Whether the stored ack state is current, has changed since the last checkpoint tick, or had changed before it. */

@@ -111,6 +111,8 @@ export type StreamEffect =
     readonly number: number;
     readonly deliveries: number;
   }
+  /** A message that had reached the consumer's `max_deliver` has left the stream. */
+  | { readonly kind: "removed undeliverable"; readonly consumer: Consumer }
   /** The consumer was deleted, so its waiting requests will get no messages. */
   | { readonly kind: "consumer deleted"; readonly consumer: Consumer }
   /** A consumer no longer needs the message, so retention may be able to remove it. */

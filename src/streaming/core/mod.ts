@@ -24,7 +24,7 @@ export {
   restateAll,
 } from "./checkpoints.ts";
 export { markAckOfExhausted, markExhausted, mayHaveExhausted } from "./consumer_exhaustion.ts";
-export { ackFloorOf, countPending, cursorOf, startOf } from "./consumer_position.ts";
+export { ackFloorOf, countPending, cursorOf, pinAckFloor, startOf } from "./consumer_position.ts";
 export {
   consumerKey,
   deliveredKey,
@@ -54,12 +54,13 @@ export {
   consumersMatching,
   countUndelivered,
   dropSelection,
+  excludesAll,
   filtersOf,
   firstUndelivered,
   isForNone,
   selectionOf,
 } from "./selection.ts";
-export type { StagedPublish } from "./staged_publish.ts";
+export type { Rollup, StagedPublish } from "./staged_publish.ts";
 export {
   type Channel,
   type Client,
@@ -67,6 +68,7 @@ export {
   emptyState,
   isIndexed,
   type QueueGroup,
+  removesAcked,
   type State,
   type Stream,
   type StreamLimits,

@@ -4,7 +4,7 @@ import type { ByteRun } from "../../protocol/bytes.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { ConsumerIndex } from "./consumer_index.ts";
-import type { Channel, Consumer } from "./state.ts";
+import type { Channel, Consumer, Stream } from "./state.ts";
 import { type Subject, SubjectIndex, SubjectPatterns } from "../contents/mod.ts";
 
 export function filtersOf({ filter_subject: one, filter_subjects: several = [] }: ConsumerConfig): readonly string[] {
@@ -45,9 +45,13 @@ export function consumersMatching(channel: Channel, subject: ByteRun): Consumer[
 }
 
 /** Whether the consumer's filters exclude the only subject of a channel-backed stream. */
-export function isForNone({ config, sub: { channel } }: Consumer): boolean {
+export function isForNone({ config, sub }: Consumer): boolean {
+  return excludesAll(sub.channel.stream!, config);
+}
+
+export function excludesAll({ contents }: Stream, config: ConsumerConfig): boolean {
   if (config.filter_subject === undefined && config.filter_subjects === undefined) return false;
-  const subject = channel.stream!.contents.fixedSubject;
+  const subject = contents.fixedSubject;
   return subject !== undefined && !filtersOf(config).some((filter) => matches(filter, subject));
 }
 

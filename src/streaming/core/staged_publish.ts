@@ -1,8 +1,18 @@
 /** The result of staging a publish: what its conditions let through, and how to roll that back. */
+import type { ByteRun } from "../../protocol/bytes.ts";
 import type { PackedMessages } from "../../protocol/operations.ts";
 import type { AckDetails, Unstored } from "../../protocol/outcomes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Stream } from "./state.ts";
+
+/** A message that has replaced earlier ones. */
+export interface Rollup {
+  /** The subject that it has rolled up; `undefined` for the whole stream. */
+  readonly subject: ByteRun | undefined;
+  readonly sequence: Sequence;
+  /** The stream's first message after the rollup. */
+  readonly first: Sequence;
+}
 
 export interface StagedPublish {
   readonly stream: Stream;
@@ -15,6 +25,7 @@ export interface StagedPublish {
   readonly previous?: readonly Sequence[];
   /** In an indexed stream: its first message after this publish, or the next sequence. */
   readonly firstLeft?: Sequence;
+  readonly rollups?: readonly Rollup[];
   /** Rolls back the staged changes. */
   undo(): void;
 }

@@ -183,6 +183,11 @@ export function isIndexed(channel: Pick<Channel, "stream"> | undefined): boolean
   return channel?.stream?.index !== undefined;
 }
 
+/** Whether the stream has work-queue or interest retention. */
+export function removesAcked(channel: Channel): boolean {
+  return isIndexed(channel) && channel.stream!.config.retention !== "limits";
+}
+
 /** The streams of one account. */
 export interface AccountStreams {
   readonly streams: Map<string, Channel>;

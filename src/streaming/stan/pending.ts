@@ -1,7 +1,15 @@
 /** Takes messages out of a subscription's pending set, and asks for the deliveries that the freed room allows. */
 import type { Sequence } from "../../protocol/units.ts";
-import { type Context, isCounted, isFull, isShared, releaseKey, repeatsOf, type Subscription } from "../core/mod.ts";
-import { removesAcked } from "../streams/mod.ts";
+import {
+  type Context,
+  isCounted,
+  isFull,
+  isShared,
+  releaseKey,
+  removesAcked,
+  repeatsOf,
+  type Subscription,
+} from "../core/mod.ts";
 
 /** Drops the redelivery count of a message. */
 export function forgetRedeliveries(context: Context, subscription: Subscription, sequence: Sequence): void {

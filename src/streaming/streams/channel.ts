@@ -133,9 +133,10 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
   channel.lastTimestamp = timestampsOf(channel, channel.stream, operation.time, stored).last;
   if (channel.stream !== undefined && channel.stream.index === undefined) retain(context, channel, first, stored);
   channel.lastActivity = now;
-  const { unstored, previous, details, firstLeft, origins } = stagedPublish ?? {};
+  const { unstored, previous, details, firstLeft, origins, rollups } = stagedPublish ?? {};
   if (firstLeft !== undefined) trimTo(context, channel, firstLeft);
   if (origins !== undefined) recordOrigins(context, channel, origins);
+  if (rollups !== undefined && context.leading) context.appliedRollups.push(...rollups);
   const outcome: Outcome = {
     kind: "published",
     first,

@@ -15,7 +15,6 @@ import {
   consumersMatching,
   type Context,
   cursorOf,
-  isIndexed,
   mayBeHeld,
   mayHaveExhausted,
   ordersByKey,
@@ -27,11 +26,6 @@ import {
 import { type Arrival, isStrict, type Removed, take, trim } from "./retention.ts";
 import { addSchedule, updateSchedules } from "./schedules.ts";
 import type { Subject } from "../contents/mod.ts";
-
-/** Whether the stream has work-queue or interest retention. */
-export function removesAcked(channel: Channel): boolean {
-  return isIndexed(channel) && channel.stream!.config.retention !== "limits";
-}
 
 /** Whether the stream retains a new message on this subject. */
 export function isOfInterest(channel: Channel, subject: ByteRun): boolean {

@@ -20,16 +20,10 @@ export {
   stopIdling,
 } from "./channel.ts";
 export { removedRanges } from "./index_snapshot.ts";
-export {
-  findRemovable,
-  isOfInterest,
-  removeAcked,
-  removesAcked,
-  restoreExhausted,
-  retainArrival,
-} from "./interest_retention.ts";
+export { findRemovable, isOfInterest, removeAcked, restoreExhausted, retainArrival } from "./interest_retention.ts";
 export { deleteMessage, forgetDeleted, isLeft, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
 export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
+export { firstRefusalOfBatch } from "./batch_check.ts";
 export { mayEndInTornBatch } from "./batch_recovery.ts";
 export { counterBefore, loadCounter, restoreCounter } from "./counters.ts";
 export { stage, unstage } from "./publish_conditions.ts";

@@ -1,17 +1,9 @@
 /** Checks the messages of one publish against a stream, applies those that pass, and can roll all of them back. */
-import {
-  type ApiError,
-  type Counter,
-  MILLISECOND,
-  notStored,
-  refusalToStore,
-  type StreamEnd,
-} from "../../protocol/jetstream/mod.ts";
+import { type ApiError, type Counter, MILLISECOND, notStored, refusalToStore } from "../../protocol/jetstream/mod.ts";
 import type { PackedMessages } from "../../protocol/operations.ts";
 import type { AckDetails, Unstored } from "../../protocol/outcomes.ts";
-import { matches } from "../../protocol/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
-import type { Channel, StagedPublish, Stream } from "../core/mod.ts";
+import type { Channel, Rollup, StagedPublish, Stream } from "../core/mod.ts";
 import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
 import { isOfInterest, retainArrival } from "./interest_retention.ts";
@@ -19,6 +11,7 @@ import type { Copied } from "./mirror_positions.ts";
 import { type Arrival, isStrict, lackOfRoom, type Removed } from "./retention.ts";
 import { refusalToFire, refusalToSchedule } from "./schedules.ts";
 import { packKept, type StagedMessage, UNCONDITIONAL } from "./staged_message.ts";
+import { endFor } from "./stream_end.ts";
 
 export class Staging {
   readonly channel: Channel;
@@ -34,6 +27,7 @@ export class Staging {
   /** The messages added to the index, each with those that it removed, in order. */
   readonly #changes: { readonly added: Sequence; readonly removed: readonly Removed[] }[] = [];
   readonly #previous: Sequence[] = [];
+  readonly #rollups: Rollup[] = [];
   /** The keys of the mirror or sources whose position has changed. */
   readonly #origins = new Set<string>();
   /** The entries of the stream's maps before they were changed, in order. */
@@ -65,7 +59,7 @@ export class Staging {
     const refusal = refusalToSchedule(this.stream, arrival);
     const duplicateOf = conditions.id === undefined ? undefined : this.stream.ids.find(conditions.id);
     if (duplicateOf !== undefined) return { duplicateOf };
-    const unmet = conditions === UNCONDITIONAL ? undefined : refusalToStore(conditions, this.endFor(message));
+    const unmet = conditions === UNCONDITIONAL ? undefined : refusalToStore(conditions, endFor(this, message));
     return refusal ?? unmet ?? this.#lackOfRoom(arrival) ??
       this.#count(message);
   }
@@ -149,34 +143,9 @@ export class Staging {
     const removed: Removed[] = [];
     retainArrival(this.channel, this.#last, arrival, removed);
     this.#changes.push({ added: this.#last, removed });
-  }
-
-  /** Returns what the message's conditions are checked against. */
-  endFor({ arrival, conditions: { expectedSubject } }: StagedMessage): StreamEnd {
-    const last = this.#last;
-    const { contents, config, ids } = this.stream;
-    return {
-      stream: config.name,
-      last,
-      lastOfSubject: () => {
-        if (arrival === undefined) {
-          const isOther = expectedSubject !== undefined && !matches(expectedSubject, this.channel.name);
-          return isOther && isStrict(this.stream) ? 0 : this.#lastOfChannel();
-        }
-        if (expectedSubject !== undefined) return contents.lastOf(expectedSubject);
-        return contents.subject(arrival.subject)?.last ?? 0;
-      },
-      lastId: ids.lastId(last),
-      allowsRollup: config.allow_rollup_hdrs,
-      allowsTtl: config.allow_msg_ttl === true,
-    };
-  }
-
-  /** Uses only what is replicated of a channel-backed stream. */
-  #lastOfChannel(): Sequence {
-    let last = this.#last;
-    if (isStrict(this.stream)) { while (this.stream.deletions.has(last)) last--; }
-    return this.channel.expiredBefore > last ? 0 : last;
+    if (arrival.rollup === undefined) return;
+    const subject = arrival.rollup === "all" ? undefined : arrival.subject;
+    this.#rollups.push({ subject, sequence: this.#last, first: contents.first || this.#last + 1 });
   }
 
   end(): StagedPublish {
@@ -190,6 +159,7 @@ export class Staging {
       ...(this.#origins.size === 0 ? {} : { origins: [...this.#origins] }),
       ...(index === undefined ? {} : { firstLeft: index.first || this.#last + 1 }),
       ...(this.#previous.length === 0 ? {} : { previous: this.#previous }),
+      ...(this.#rollups.length === 0 ? {} : { rollups: this.#rollups }),
       undo: () => this.#undo(),
     };
   }

@@ -64,6 +64,19 @@ virtualTest("one refused message refuses its batch and leaves no trace", standal
   assert.equal((await sendBatch(client, "b", ["Nats-Msg-Id: free", "Nats-Expected-Last-Sequence: 1"], [])).seq, 3);
 });
 
+virtualTest("a batch with two errors gets the first one", standalone, async ({ client, clock }) => {
+  await client.createStream({ ...ORDERS, duplicate_window: 1e9 });
+  await client.json("orders.0", "kept", ["Nats-Msg-Id: taken"]);
+  const codeOf = async (...messages: string[][]) => (await sendBatch(client, "b", ...messages)).error.err_code;
+  assert.equal(await codeOf(["Nats-Msg-Id: taken"], ["Nats-Incr: 1"]), 10201);
+  assert.equal(await codeOf(["Nats-Incr: 1"], ["Nats-Msg-Id: taken"]), 10168);
+  assert.equal(await codeOf(["Nats-Incr: 1", "Nats-Expected-Last-Msg-Id: taken"], []), 10177);
+  assert.equal(await codeOf(["Nats-Msg-Id: taken", "Nats-TTL: 1s"], []), 10166);
+  await clock.advance(2_000);
+  assert.equal(await codeOf(["Nats-Msg-Id: taken"], ["Nats-Incr: 1"]), 10168);
+  assert.equal(await client.countIn("orders"), 1);
+});
+
 virtualTest("open batches are limited in number, size and time", standalone, async ({ client, clock }) => {
   await client.createStream(ORDERS);
   const advisories = client.collect("$JS.EVENT.ADVISORY.STREAM.BATCH_ABANDONED.orders");

@@ -75,3 +75,32 @@ virtualTest(
     assert.equal(await servers.client.countIn("S"), 1);
   },
 );
+
+for (const subjects of [["s.*"], ["s.x"]]) {
+  virtualTest(
+    `num_redelivered counts an exhausted message on ${subjects} until it is gone`,
+    standalone,
+    async (servers) => {
+      const { client } = servers;
+      await client.createStream({ name: "S", subjects, max_msgs: 4 });
+      const consumer = await TestConsumer.create(servers, "S", "a", { max_deliver: 2 });
+      await publishTo(servers, "s.x", "s.x", "s.x", "s.x");
+      for (const each of await consumer.fetch()) await consumer.ack(each, "-NAK");
+      const last = await consumer.fetch();
+      for (const each of last) await consumer.ack(each, "-NAK");
+      const counts = async () => {
+        const { num_redelivered, num_ack_pending } = await consumer.api("INFO");
+        return [num_redelivered, num_ack_pending];
+      };
+      assert.deepEqual(await counts(), [4, 0]);
+      await publishTo(servers, "s.x");
+      assert.deepEqual(await counts(), [3, 0], "evicted");
+      await client.api("STREAM.MSG.DELETE.S", { seq: 3 });
+      assert.deepEqual(await counts(), [2, 0], "deleted");
+      await consumer.ack(last[3]);
+      assert.deepEqual(await counts(), [1, 0], "acknowledged late");
+      await client.api("STREAM.PURGE.S");
+      assert.deepEqual(await counts(), [0, 0], "purged");
+    },
+  );
+}
