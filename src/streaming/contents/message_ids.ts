@@ -17,6 +17,8 @@ const PAGE_ROWS = 4_096;
 const SMALLEST = 16;
 /** The average length of a chain stays below this. */
 const LOAD_MAX = 2;
+/** Beyond this many ids the buckets get their final size, because rehashing more would stall the server. */
+const LAST_REHASH = 2 ** 17;
 const NO_BUCKETS = new Float64Array(0);
 
 export interface StoredId {
@@ -163,7 +165,9 @@ export class MessageIds {
   }
 
   #rehash(): void {
-    this.#buckets = new Float64Array(Math.max(SMALLEST, 2 ** Math.floor(Math.log2(this.#end - this.#start))));
+    const count = this.#end - this.#start;
+    const wanted = count > LAST_REHASH ? Math.max(count, IDS_MAX) : count;
+    this.#buckets = new Float64Array(Math.max(SMALLEST, 2 ** Math.floor(Math.log2(wanted))));
     for (let position = this.#start; position < this.#end; position++) this.#link(position);
   }
 

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import assert from "node:assert/strict";
 import { rounds } from "../../../tests/support/series.ts";
 import type { ByteRun } from "../../protocol/bytes.ts";
+import { PieceReader } from "../../protocol/pieces.ts";
 import { decodeText } from "../../protocol/text.ts";
 import { SubjectTable } from "./subject_table.ts";
 
@@ -53,4 +54,42 @@ Deno.test("a table finds exactly its subjects under random additions and deletio
     }),
     { seed: 30, numRuns: rounds(30, 2_000) },
   );
+});
+
+Deno.test("a table of many pages and shards keeps its subjects through deletions, a view and a summary", () => {
+  const nameOf = (table: SubjectTable, id: number) => {
+    const { bytes, start, end } = table.name(id);
+    return decodeText(bytes, start, end);
+  };
+  const known = new Map<string, number>();
+  const add = (table: SubjectTable, prefix: string, count: number) => {
+    for (let i = 0; i < count; i++) {
+      known.set(`${prefix}.${i}`, table.take(runOf(`${prefix}.${i}`)));
+      table.setCount(known.get(`${prefix}.${i}`)!, 1);
+    }
+  };
+  const deleteEvery = (table: SubjectTable, step: number) => {
+    for (const [name, id] of known) {
+      if (id % step !== 0) continue;
+      table.delete(id);
+      known.delete(name);
+      assert.equal(table.find(runOf(name)), 0);
+    }
+  };
+  const check = (table: SubjectTable) => {
+    assert.equal(table.size, known.size);
+    assert.ok(known.entries().every(([name, id]) => table.find(runOf(name)) === id && nameOf(table, id) === name));
+  };
+  const table = new SubjectTable(7);
+  add(table, "first", 40_000);
+  const view = table.share();
+  deleteEvery(table, 2);
+  add(table, "a.longer.second.name", 15_000);
+  check(table);
+  for (let i = 0; i < 40_000; i++) assert.equal(nameOf(view, i + 1), `first.${i}`);
+  const restored = SubjectTable.fromPieces(new PieceReader(Array.from(table.pieces(), (piece) => piece.slice())));
+  check(restored);
+  deleteEvery(restored, 3);
+  add(restored, "third", 30_000);
+  check(restored);
 });

@@ -1,8 +1,8 @@
 /**
  * The ack deadlines of one consumer, earliest first. Delayed NAKs and backoff make deadlines arrive in any order.
  *
- * Entries are never removed singly. An entry is live while `pending` holds the same deadline for its sequence; the
- * others are dropped when they reach the top, or when they outnumber the live ones.
+ * An ack does not touch the heap. An entry is live while `pending` holds the same deadline for its sequence; the others
+ * are dropped when they reach the top, or gradually while they outnumber the live ones.
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 
@@ -10,12 +10,16 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 const STALE_MAX = 1_024;
 /** Dropping more stale entries in one call would stall the server. */
 const DROPPED_AT_ONCE = 2_048;
+/** Half of the entries are stale while they are checked, so on average this removes more than one per addition. */
+const CHECKED_PER_ADD = 4;
 
 export class DeadlineHeap {
   readonly #pending: ReadonlyMap<Sequence, Millis>;
   /** A binary min-heap over (deadline, sequence), in two parallel arrays. */
-  #deadlines: Millis[] = [];
-  #sequences: Sequence[] = [];
+  readonly #deadlines: Millis[] = [];
+  readonly #sequences: Sequence[] = [];
+  /** The index that is checked for a stale entry next. */
+  #checked = 0;
 
   constructor(pending: ReadonlyMap<Sequence, Millis>) {
     this.#pending = pending;
@@ -34,7 +38,7 @@ export class DeadlineHeap {
 
   /** The earliest live deadline; `Infinity` if there is none. Many stale entries give an earlier time instead. */
   get next(): Millis {
-    for (let left = DROPPED_AT_ONCE; left > 0 && this.size > 0 && !this.#isLive(0); left--) this.#pop();
+    for (let left = DROPPED_AT_ONCE; left > 0 && this.size > 0 && !this.#isLive(0); left--) this.#removeAt(0);
     return this.#deadlines[0] ?? Infinity;
   }
 
@@ -43,7 +47,7 @@ export class DeadlineHeap {
     const expired = new Set<Sequence>();
     while (expired.size < limit && this.next <= now && this.#isLive(0)) {
       expired.add(this.#sequences[0]!);
-      this.#pop();
+      this.#removeAt(0);
     }
     return [...expired].sort((a, b) => a - b);
   }
@@ -52,28 +56,33 @@ export class DeadlineHeap {
     return this.#pending.get(this.#sequences[i]!) === this.#deadlines[i];
   }
 
+  /** Checks a few entries per call, and resumes where it has stopped. Duplicates of a live entry stay. */
   #dropStale(): void {
-    const live = new Map<Sequence, Millis>();
-    for (let i = 0; i < this.size; i++) if (this.#isLive(i)) live.set(this.#sequences[i]!, this.#deadlines[i]!);
-    this.#deadlines = [];
-    this.#sequences = [];
-    for (const [sequence, deadline] of live) this.#push(sequence, deadline);
+    for (let left = CHECKED_PER_ADD; left > 0 && this.size > 0; left--) {
+      if (this.#checked >= this.size) this.#checked = 0;
+      if (this.#isLive(this.#checked)) this.#checked++;
+      else this.#removeAt(this.#checked);
+    }
   }
 
   #push(sequence: Sequence, deadline: Millis): void {
-    let i = this.size;
     this.#deadlines.push(deadline);
     this.#sequences.push(sequence);
+    this.#siftUp(this.size - 1);
+  }
+
+  #siftUp(i: number): void {
     for (let parent = (i - 1) >> 1; i > 0 && this.#precedes(i, parent); i = parent, parent = (i - 1) >> 1) {
       this.#swap(i, parent);
     }
   }
 
-  #pop(): void {
-    this.#swap(0, this.size - 1);
+  #removeAt(i: number): void {
+    this.#swap(i, this.size - 1);
     this.#deadlines.pop();
     this.#sequences.pop();
-    for (let i = 0, child = 1; child < this.size; i = child, child = 2 * i + 1) {
+    if (i < this.size) this.#siftUp(i);
+    for (let child = 2 * i + 1; child < this.size; i = child, child = 2 * i + 1) {
       if (child + 1 < this.size && this.#precedes(child + 1, child)) child++;
       if (!this.#precedes(child, i)) return;
       this.#swap(i, child);
