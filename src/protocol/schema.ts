@@ -189,6 +189,17 @@ export function bytes(number: number): Field<Uint8Array> {
   };
 }
 
+/** A large bytes field. Decoding returns a view of the encoded message. */
+export function bytesView(number: number): Field<Uint8Array> {
+  return {
+    ...bytes(number),
+    read(reader, from, end) {
+      const length = readLength(reader, end);
+      return from.subarray(reader.at, reader.at += length);
+    },
+  };
+}
+
 /** uint64 as a `number` below 2^53: larger ones are Malformed. */
 export function uint64(number: number): Field<number> {
   return {

@@ -1,7 +1,7 @@
 /** This server takes over copies of the directories of Go clusters, with the same command lines. */
 import assert from "node:assert/strict";
 import { decodeSnapshot as decodeState, type StateSnapshot } from "../../src/streaming/mod.ts";
-import { decodeSnapshot } from "../../src/raft/snapshots/snapshots.ts";
+import { decodeSnapshot } from "../../src/raft/snapshots/snapshot_format.ts";
 import { logSeal } from "../../src/store/mod.ts";
 import {
   copyGoClusterTo,

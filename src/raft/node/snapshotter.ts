@@ -53,6 +53,7 @@ export class Snapshotter {
   /** The time at which a failed snapshot is retried, however little has been applied since. */
   #retryAt: Millis = Infinity;
   #retryAfter: Millis = 0;
+  readonly #pause = (): Promise<void> => new Pauses(this.#deps.clock).pause();
 
   constructor(deps: SnapshotterDependencies) {
     this.#deps = deps;
@@ -180,8 +181,7 @@ export class Snapshotter {
       const state = await replica.snapshot();
       await replica.settle();
       if (this.#deps.stopped()) return;
-      const pauses = new Pauses(this.#deps.clock);
-      await directory.snapshots.write({ mark, state }, this.#deps.pinned, () => pauses.pause());
+      await directory.snapshots.write({ mark, state }, this.#deps.pinned, this.#pause);
       // Another node's snapshot may have been installed in the meantime.
       this.#lastIndex = Math.max(this.#lastIndex, index);
       this.#retryAfter = 0;
@@ -227,7 +227,7 @@ export class Snapshotter {
     const { log, transfer, backfill } = this.#deps;
     try {
       log.notice(`fetching snapshot ${mark.index} from node ${JSON.stringify(from)}`);
-      const snapshot = await transfer.fetch(mark, from);
+      const snapshot = await transfer.fetch(mark, from, this.#pause);
       if (snapshot === undefined || this.#deps.stopped()) return this.#giveUp();
       // The messages that this node's own snapshot lacks are no longer needed.
       if (!this.#isUsable) backfill.interrupt();
@@ -249,7 +249,7 @@ export class Snapshotter {
     if (!await this.#untilDone(() => replica.restore(snapshot.state, backfill))) return this.#giveUp();
     await replica.settle();
     transfer.finish();
-    await directory.snapshots.write(snapshot, this.#deps.pinned);
+    await directory.snapshots.write(snapshot, this.#deps.pinned, this.#pause);
     // A stopped node must not write its log. The next start resumes from the snapshot.
     if (this.#deps.stopped()) return;
     directory.updateMember({ doubtful: false });

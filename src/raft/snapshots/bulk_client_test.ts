@@ -31,7 +31,7 @@ async function asked(
   const snapshots = { files: new MemoryFiles(), directory: "/snapshots" };
   const transfer = new SnapshotTransfer({ client, snapshots, clusterId: "test", log: silentLog, stopped });
   const mark = { index: 10, term: 1, membership: told, identity: "x" };
-  assert.equal(await transfer.fetch(mark, from), undefined);
+  assert.equal(await transfer.fetch(mark, from, () => Promise.resolve()), undefined);
   return asked.join("");
 }
 

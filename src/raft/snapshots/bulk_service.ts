@@ -1,5 +1,5 @@
 /** Serves snapshots and messages to nodes that lack them. Every node does so, whatever its role. */
-import type { Clock } from "../../ports/clock.ts";
+import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { isLater } from "../../protocol/units.ts";
@@ -48,7 +48,7 @@ export class BulkService {
   readonly #pace: Pace;
   #closed = false;
   /** The encoded snapshot that is being served. */
-  #image: { readonly index: number; readonly term: number; readonly bytes: Uint8Array } | undefined;
+  #image: { readonly index: number; readonly term: number; readonly bytes: Promise<Uint8Array> } | undefined;
 
   constructor(deps: BulkServiceDependencies) {
     this.#deps = deps;
@@ -130,8 +130,8 @@ export class BulkService {
     }
   }
 
-  #snapshot(index: number, term: number, offset: number, max: number): Uint8Array {
-    const bytes = this.#imageOf(index, term);
+  async #snapshot(index: number, term: number, offset: number, max: number): Promise<Uint8Array> {
+    const bytes = await this.#imageOf(index, term);
     if (bytes === undefined || offset > bytes.length) return new BulkReply("gone").take();
     const response = new BulkReply("ok");
     response.writer.number(bytes.length);
@@ -140,12 +140,15 @@ export class BulkService {
     return response.take();
   }
 
-  #imageOf(index: number, term: number): Uint8Array | undefined {
-    const { snapshots } = this.#deps;
+  #imageOf(index: number, term: number): Promise<Uint8Array> | undefined {
+    const { snapshots, clock } = this.#deps;
     if (this.#image?.index === index && this.#image.term === term) return this.#image.bytes;
     if (!snapshots.has(index, term)) return undefined;
-    const bytes = snapshots.image(index, term);
+    const bytes = snapshots.image(index, term, () => new Pauses(clock).pause());
     this.#image = { index, term, bytes };
+    bytes.catch(() => {
+      if (this.#image?.bytes === bytes) this.#image = undefined;
+    });
     return bytes;
   }
 

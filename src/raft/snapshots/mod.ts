@@ -9,4 +9,5 @@ export { ChannelLifetimes } from "./channel_lifetimes.ts";
 export { chooseSnapshot } from "./snapshot_choice.ts";
 export { fetchFromPeers, type WantedMessages } from "./peer_fetch.ts";
 export { SnapshotTransfer } from "./snapshot_transfer.ts";
-export { type Snapshot, Snapshots } from "./snapshots.ts";
+export type { Snapshot } from "./snapshot_format.ts";
+export { Snapshots } from "./snapshots.ts";

@@ -3,7 +3,7 @@
  * still hold them; otherwise other nodes must. A single node reports the loss.
  */
 import type { Lack } from "../../ports/journal.ts";
-import type { Snapshot } from "./snapshots.ts";
+import type { Snapshot } from "./snapshot_format.ts";
 
 export interface SnapshotChoice {
   /** `undefined` means that the log is applied from its beginning. */

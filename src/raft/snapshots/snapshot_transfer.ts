@@ -3,7 +3,8 @@ import type { Log } from "../../ports/log.ts";
 import type { SnapshotMark } from "../core/mod.ts";
 import type { BulkClient } from "./bulk_client.ts";
 import { PartialSnapshot } from "./partial_snapshot.ts";
-import { decodeSnapshot, type Snapshot, type Snapshots } from "./snapshots.ts";
+import { decodeSnapshotInSteps, type Pause, type Snapshot } from "./snapshot_format.ts";
+import type { Snapshots } from "./snapshots.ts";
 
 export interface SnapshotTransferDependencies {
   readonly client: BulkClient;
@@ -26,7 +27,7 @@ export class SnapshotTransfer {
   }
 
   /** Returns the verified snapshot, or `undefined` if no node has it any more. Resumes an earlier attempt. */
-  async fetch(mark: SnapshotMark, from: string): Promise<Snapshot | undefined> {
+  async fetch(mark: SnapshotMark, from: string, pause: Pause): Promise<Snapshot | undefined> {
     const { index, term } = mark;
     const { client, clusterId, log } = this.#deps;
     client.announced = mark;
@@ -35,7 +36,7 @@ export class SnapshotTransfer {
     for (const id of partial.isWhole ? [from] : [from, ...client.others.filter((id) => id !== from)]) {
       if (!await this.#complete(id, partial)) continue;
       try {
-        const { mark: found, state } = decodeSnapshot(partial.bytes(), clusterId);
+        const { mark: found, state } = await decodeSnapshotInSteps(partial.bytes(), clusterId, pause);
         if (found.index === index && found.term === term && found.identity === mark.identity) {
           return { mark: found, state };
         }

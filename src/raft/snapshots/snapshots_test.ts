@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { payloadChecksum } from "../wire/mod.ts";
-import { encodeSnapshot, Snapshots } from "./snapshots.ts";
+import { encodeSnapshot } from "./snapshot_format.ts";
+import { Snapshots } from "./snapshots.ts";
 
 const state = new Uint8Array([1, 2, 3]);
 
@@ -41,11 +42,13 @@ Deno.test("a snapshot left by a killed process is made durable before it is used
   assert.deepEqual(indexes(left.afterCrash(() => 0)), [20, 10]);
 });
 
-Deno.test("a large snapshot is checksummed in steps, and is sent as it is stored", async () => {
+Deno.test("a large snapshot is written and read in steps, and is sent as it is stored", async () => {
   const snapshots = new Snapshots(new MemoryFiles(), "/snapshots", { clusterId: "test", keep: 1 });
   const large = { mark: markOf(7), state: new Uint8Array(5 * 1024 * 1024).fill(3, 1000) };
   let pauses = 0;
-  await snapshots.write(large, () => undefined, () => Promise.resolve(void pauses++));
-  assert.equal(pauses, 2);
-  assert.equal(payloadChecksum(snapshots.image(7, 1)), payloadChecksum(encodeSnapshot("test", large)));
+  const pause = () => Promise.resolve(void pauses++);
+  await snapshots.write(large, () => undefined, pause);
+  assert.equal(pauses, 3 * 4, "checksum, write and verification");
+  assert.equal(payloadChecksum(await snapshots.image(7, 1, pause)), payloadChecksum(encodeSnapshot("test", large)));
+  assert.equal(pauses, 3 * 4 + 5 + 4, "read and checksum");
 });

@@ -2,7 +2,7 @@
  * The replicated state and its messages. It applies committed operations, takes and restores snapshots, and tracks
  * which stored messages are unverified.
  */
-import type { Clock } from "../../ports/clock.ts";
+import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { Corruption, MessageVisitor } from "../../ports/store.ts";
@@ -236,7 +236,7 @@ export class Replica implements ReplicaPort {
       unverified: this.#unverified,
     };
     try {
-      await restoreMessages(channels, checker, source, this.#recorder);
+      await restoreMessages(channels, checker, source, this.#recorder, () => new Pauses(this.#clock).pause());
       const steps = this.#machine.restoreInSteps(decoded, this.#clock.now());
       const done = doInSlices(() => !steps.next().done, this.#clock);
       if (isLater(done)) await done;

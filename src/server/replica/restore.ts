@@ -34,6 +34,7 @@ export async function restoreMessages(
   status: StoredChannelStatus,
   source: MessageSource,
   recorder: Recorder,
+  pause: () => Promise<void> = () => Promise.resolve(),
 ): Promise<void> {
   const named = new Set(channels.map(({ name }) => name));
   const { outdated, certain, unverified } = status;
@@ -52,7 +53,7 @@ export async function restoreMessages(
       channel.streams.some(({ metadata }) => wantsCompression(JSON.parse(metadata), true)),
     );
     await checkBeginning(channel, source, recorder);
-    await fill(channel, source, recorder);
+    await fill(channel, source, recorder, pause);
     recorder.evictBefore(channel.name, beginning(channel));
   }
 }
@@ -92,15 +93,25 @@ async function checkBeginning(channel: ChannelSnapshot, source: MessageSource, r
  * Fetches the messages from the end of the store to the end of the snapshot. If the start of that range has expired on
  * all nodes, the stored messages are older still and are dropped. If messages are lost, earlier ones are kept.
  */
-async function fill(channel: ChannelSnapshot, source: MessageSource, recorder: Recorder): Promise<void> {
+async function fill(
+  channel: ChannelSnapshot,
+  source: MessageSource,
+  recorder: Recorder,
+  pause: () => Promise<void>,
+): Promise<void> {
   const { messages } = recorder.channels.get(channel.name)!;
   if (messages.last >= channel.last) return;
   const from = Math.max(messages.last + 1, beginning(channel), 1);
   if (from > messages.last + 1) await messages.empty(from);
   const sink = sinkInto(messages);
   let next = from;
-  for (const [gapStart, resumeAt] of removedRanges(channel, from, SKIPPED_MIN)) {
+  for (const range of removedRanges(channel, from, SKIPPED_MIN)) {
     if (messages.skipRemoved === undefined) break;
+    if (range === undefined) {
+      await pause();
+      continue;
+    }
+    const [gapStart, resumeAt] = range;
     if (next < gapStart) await source.fetch(channel.name, channel.incarnation, next, gapStart - 1, sink);
     next = Math.max(gapStart, messages.last + 1);
     if (next < resumeAt && messages.last === next - 1 && await messages.skipRemoved(resumeAt)) {

@@ -1,5 +1,6 @@
 /** The snapshot of an indexed stream's subject index. It is written in steps while the stream keeps changing. */
-import { bytes, type Message, message } from "../../protocol/schema.ts";
+import { assert } from "../../protocol/assert.ts";
+import { bytesView, type Message, message } from "../../protocol/schema.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
 import type { ExpiryPage, SubjectIndex } from "../contents/mod.ts";
@@ -7,15 +8,18 @@ import { FieldWriter, linesOf, type Steps, type Writing } from "./snapshot_piece
 
 export const IndexSnapshot = message({
   /** The subjects, separated by CRLF, which no subject contains. */
-  subjects: bytes(1),
+  subjects: bytesView(1),
   /** Three varints per message: the distance from the previous sequence, the index of its subject, and its size. */
-  messages: bytes(2),
+  messages: bytesView(2),
   /** Two varints, sequence and expiry time, for messages with a TTL. */
-  ending: bytes(3),
+  ending: bytesView(3),
 });
 
 /** Messages that one step writes or reads. */
-const STEP = 10_000;
+const STEP = 5_000;
+
+/** Messages that one step scans for removed ranges. */
+const SCAN_STEP = 100_000;
 
 /** Writes the index as it is now. Subjects are numbered in the order of their first messages, which all replicas share. */
 export function writeIndex(index: SubjectIndex): Writing {
@@ -60,15 +64,15 @@ export function* restoreIndex(
   index: SubjectIndex,
   { subjects, messages, ending }: Message<typeof IndexSnapshot>,
 ): Steps {
-  const ids: number[] = [];
+  assert(index.table.highest === 0, "ids are allocated in the order of the subjects");
   for (const name of messages.length === 0 ? [] : linesOf(subjects)) {
-    if (ids.push(index.table.take(name)) % STEP === 0) yield;
+    if (index.table.take(name) % STEP === 0) yield;
   }
   const reader = new VarintReader();
   reader.reset(messages, 0, messages.length);
   for (let sequence = 0, count = 1; !reader.done; count++) {
     sequence += reader.readNumber();
-    const id = ids[reader.readNumber()]!;
+    const id = reader.readNumber() + 1;
     index.addTo(id, sequence, reader.readNumber());
     if (count % STEP === 0) yield;
   }
@@ -81,18 +85,19 @@ export function* restoreIndex(
 
 /**
  * Returns the ranges of at least `least` removed messages from `from` on, in an indexed stream's snapshot: each by its
- * first sequence and the one after it. The stream's last sequence counts as live.
+ * first sequence and the one after it. The stream's last sequence counts as live. `undefined` marks the end of a step.
  */
 export function* removedRanges(
   { streams, last }: SnapshotOfChannel,
   from: Sequence,
   least: number,
-): Iterable<[Sequence, Sequence]> {
+): Iterable<[Sequence, Sequence] | undefined> {
   const messages = streams[0]?.indexes[0]?.messages;
   if (messages === undefined) return;
   const reader = new VarintReader();
   reader.reset(messages, 0, messages.length);
-  for (let live = 0; live < last;) {
+  for (let live = 0, count = 1; live < last; count++) {
+    if (count % SCAN_STEP === 0) yield;
     const start = Math.max(live + 1, from);
     if (reader.done) live = last;
     else {

@@ -1,5 +1,5 @@
 /** A channel's stream state in a snapshot. */
-import { bytes, type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
+import { bytes, bytesView, type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
 import { decodeText } from "../../protocol/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -15,10 +15,10 @@ const IDS_PER_STEP = 5_000;
 
 /** A stream's message ids with their sequences and times. The ids are separated by CRLF, which no id contains. */
 export const IdsSnapshot = message({
-  ids: bytes(1),
+  ids: bytesView(1),
   /** One varint per id. */
-  sequences: bytes(2),
-  times: bytes(3),
+  sequences: bytesView(2),
+  times: bytesView(3),
   newest: string(4),
   newestSequence: uint64(5),
 });
