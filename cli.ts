@@ -4,6 +4,7 @@ import { STORES } from "./src/compose/mod.ts";
 import { runProcess, signalServer, systemWith } from "./src/process/mod.ts";
 import { type Options, parseCommandLine, reloadOptions } from "./src/config/mod.ts";
 import {
+  applyRuntimeEnvironment,
   confirm,
   environment,
   exit,
@@ -38,6 +39,7 @@ async function main(): Promise<number> {
   };
   const command = runCommand(processArguments, commandIo);
   if (command !== undefined) return await command;
+  applyRuntimeEnvironment();
   const parsed = parseCommandLine(processArguments, io);
   if (parsed.kind === "exit") {
     print(parsed.stdout);

@@ -24,8 +24,7 @@ export function compileCommand(output: string, target?: string): string[] {
     "--no-check",
     "--no-prompt",
     "--unstable-net",
-    // The server collects garbage when idle, and older runtimes cannot enable that after start-up.
-    ...ENGINE_FLAGS.map((flags) => `${flags},--expose-gc`),
+    ...ENGINE_FLAGS,
     `--env-file=${ENVIRONMENT.file}`,
     // Narrower permissions deny devices, /proc and /dev/shm, which are used for logs, process names and stores.
     "--allow-all",

@@ -37,13 +37,13 @@ const args = [
   "--unstable-detect-cjs",
   "--unstable-net",
   // As in scripts/engine_flags.ts.
-  "--v8-flags=--min-semi-space-size=16",
+  "--v8-flags=--min-semi-space-size=16,--expose-gc",
   join(__dirname, "../../cli.ts"),
   ...process.argv.slice(2),
 ];
 
 // Use the system's certificate authorities and the container's memory limit, and poll for I/O often (see
-// scripts/engine_flags.ts). Deno reads these variables only at start-up.
+// src/system/runtime_environment.ts). Deno reads these variables only at start-up.
 process.env.DENO_TLS_CA_STORE ??= "system,mozilla";
 process.env.DENO_USE_CGROUPS ??= "1";
 process.env.DENO_TOKIO_EVENT_INTERVAL ??= "2";

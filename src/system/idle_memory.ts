@@ -97,12 +97,13 @@ type Collector = (
   options: { readonly type: "major" | "minor"; readonly flavor?: "regular" | "last-resort" },
 ) => void;
 
-/** V8's collector, if it is exposed. */
-let collector: Collector | undefined;
+/** What the runtime offers without `--expose-gc`. It ignores the options and always runs two full collections. */
+let substitute: Collector | undefined;
 
 async function collect(options: Parameters<Collector>[0]): Promise<void> {
-  collector ??= (globalThis as { gc?: Collector }).gc ?? await exposedCollector();
-  collector(options);
+  const { gc } = globalThis as { gc?: Collector };
+  if (gc !== undefined) return gc(options);
+  if (options.type === "major") (substitute ??= await exposedCollector())(options);
 }
 
 async function exposedCollector(): Promise<Collector> {

@@ -27,5 +27,6 @@ export { memoryLimit } from "./memory_limit.ts";
 export { keepWithin } from "./memory_pressure.ts";
 export * from "./process.ts";
 export { sourceCommit } from "./source_commit.ts";
+export { applyRuntimeEnvironment } from "./runtime_environment.ts";
 export { raiseFileLimit } from "./file_limit.ts";
 export { returnIdleMemory } from "./idle_memory.ts";

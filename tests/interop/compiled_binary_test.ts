@@ -39,6 +39,20 @@ scenario("the compiled binary serves a client with each store and keeps what it 
   await third.close();
 }, { ignore });
 
+scenario(
+  "the compiled binary sets the runtime's variables, and keeps its process ID and arguments",
+  async (fixture) => {
+    const launch = { command: [built], clearEnv: true, env: { DENO_TOKIO_EVENT_INTERVAL: "3" } };
+    const { server } = await fixture.server(["-store", "file", "-dir", "dä ta", "-user", ""], launch);
+    const partsOf = (name: string) => Deno.readTextFileSync(`/proc/${server.pid}/${name}`).split("\0");
+    const variables = partsOf("environ").filter((each) => each.startsWith("DENO_TOKIO_"));
+    assert.deepEqual(variables.sort(), ["DENO_TOKIO_EVENT_INTERVAL=3", "DENO_TOKIO_MAX_IO_EVENTS_PER_TICK=64"]);
+    assert.match(partsOf("cmdline").join("|"), /\|-dir\|dä ta\|-user\|\|/);
+    assert.equal(await server.terminate("SIGINT"), 0);
+  },
+  { ignore: ignore || Deno.build.os !== "linux" },
+);
+
 for (const kind of ["postgres", "mysql"] as const) {
   sqlScenarios(kind)("the compiled binary keeps messages in a database", async (fixture, args) => {
     const launch = { command: [built], clearEnv: true };
