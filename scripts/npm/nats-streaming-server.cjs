@@ -47,6 +47,7 @@ const args = [
 process.env.DENO_TLS_CA_STORE ??= "system,mozilla";
 process.env.DENO_USE_CGROUPS ??= "1";
 process.env.DENO_TOKIO_EVENT_INTERVAL ??= "2";
+process.env.DENO_TOKIO_GLOBAL_QUEUE_INTERVAL ??= "1";
 process.env.DENO_TOKIO_MAX_IO_EVENTS_PER_TICK ??= "64";
 
 // With execve the server replaces this process, so it keeps the process ID and receives every signal.

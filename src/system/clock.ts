@@ -7,7 +7,8 @@ import { wallTime } from "./wall_time.ts";
 
 /** The longest delay of `setTimeout`, in milliseconds. A longer wait takes several timers. */
 const longestTimer = 2 ** 31 - 1;
-const DEFAULT_EVENT_INTERVAL = 61;
+/** The runtime's defaults: see `runtime_environment.ts`. */
+const DEFAULT_INTERVALS = { DENO_TOKIO_EVENT_INTERVAL: 61, DENO_TOKIO_GLOBAL_QUEUE_INTERVAL: 31 };
 
 /** All clocks share one queue, because they share one event loop. */
 let endOfTurn: ((run: () => void) => void) | undefined;
@@ -20,15 +21,14 @@ export function systemClock(): Clock {
 function endOfTurnQueue(): (run: () => void) => void {
   // Deno before 2.9 takes over a millisecond for an immediate; a message port is faster there.
   const soon = isCurrentRuntime ? afterThisTurn : messagePortQueue();
-  const turnsPerPoll = eventInterval();
+  const turnsPerPoll = Math.max(...Object.entries(DEFAULT_INTERVALS).map(([name, usual]) => setting(name) || usual));
   return turnsPerPoll <= 2 ? soon : new PollingQueue({ soon, now: () => performance.now(), turnsPerPoll }).soon;
 }
 
-/** Returns the number of turns after which a busy runtime polls for I/O. */
-function eventInterval(): number {
-  const variable = "DENO_TOKIO_EVENT_INTERVAL";
+/** Returns 0 if the variable is not set or not readable. */
+function setting(variable: string): number {
   const isReadable = Deno.permissions.querySync({ name: "env", variable }).state === "granted";
-  return (isReadable && Number(Deno.env.get(variable))) || DEFAULT_EVENT_INTERVAL;
+  return isReadable ? Number(Deno.env.get(variable) ?? 0) : 0;
 }
 
 /** Exported for tests. `soon` runs a function at the end of the current turn. */

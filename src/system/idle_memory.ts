@@ -83,11 +83,12 @@ export class ReturnPlan {
 }
 
 /**
- * Collects all garbage and makes the C library release its free memory, as far as the system allows. With
+ * Collects garbage and makes the C library release its free memory, as far as the system allows. With
  * `last-resort`, V8 also releases the pages that it keeps in reserve, about 20 MB.
  */
-export async function returnMemory(flavor: "regular" | "last-resort" = "regular"): Promise<void> {
-  await collect({ type: "major", flavor });
+export async function returnMemory(flavor: "young" | "regular" | "last-resort" = "regular"): Promise<void> {
+  const isMinor = flavor === "young" && "gc" in globalThis;
+  await collect(isMinor ? { type: "minor" } : { type: "major", flavor: flavor === "young" ? "regular" : flavor });
   // V8 frees buffers on another thread.
   await new Promise((resolve) => setTimeout(resolve, FREEING));
   trim();

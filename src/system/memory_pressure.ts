@@ -8,6 +8,8 @@ import { ownMemory } from "./process.ts";
 const MB = 1024 * 1024;
 /** With this limit or more, nothing is done. */
 const ENOUGH = 512 * MB;
+/** With more memory left than this, the young generation is collected, because a full collection takes 20 to 40 ms. */
+const HEADROOM = 52 * MB;
 /** The interval of the checks in milliseconds. A busy server allocates a few megabytes in that time. */
 const INTERVAL = 100;
 /** With a fixed `M_MMAP_THRESHOLD` of <malloc.h>, the C library releases larger buffers at once. */
@@ -20,9 +22,10 @@ export function keepWithin(limit: number): () => void {
   const plan = new PressurePlan(limit);
   let isReturning = false;
   const timer = setInterval(async () => {
-    if (isReturning || !plan.isDue(ownMemory())) return;
+    const used = ownMemory();
+    if (isReturning || !plan.isDue(used)) return;
     isReturning = true;
-    await returnMemory();
+    await returnMemory(limit - used > HEADROOM ? "young" : "regular");
     plan.returned(ownMemory());
     isReturning = false;
   }, INTERVAL);

@@ -1,11 +1,15 @@
 /** The runtime reads its scheduler's settings from the environment, before any code of a binary runs. */
 
-/**
- * Makes Tokio poll for I/O between any two tasks. By default a busy runtime polls once in 61 tasks, which delays input
- * from clients and peers. It also takes up to 1,024 events per poll, of which a task handles only 128 before it starts
- * over, so thousands of sockets that become ready at once cost quadratic time.
- */
-export const RUNTIME_ENVIRONMENT = { DENO_TOKIO_EVENT_INTERVAL: "2", DENO_TOKIO_MAX_IO_EVENTS_PER_TICK: "64" } as const;
+/** Tokio's defaults assume short tasks, but one turn of a busy server's event loop takes milliseconds. */
+export const RUNTIME_ENVIRONMENT = {
+  // By default a busy runtime polls for I/O once in 61 turns.
+  DENO_TOKIO_EVENT_INTERVAL: "2",
+  // A background fsync completes on another thread, which moves the task that handles all I/O to the global queue. By
+  // default a busy runtime looks there once in 31 turns.
+  DENO_TOKIO_GLOBAL_QUEUE_INTERVAL: "1",
+  // That task handles 128 events before it starts over, so the default of 1,024 per poll costs quadratic time.
+  DENO_TOKIO_MAX_IO_EVENTS_PER_TICK: "64",
+} as const;
 
 const SYMBOLS = { execv: { parameters: ["buffer", "buffer"], result: "i32" } } as const;
 

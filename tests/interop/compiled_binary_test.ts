@@ -46,7 +46,11 @@ scenario(
     const { server } = await fixture.server(["-store", "file", "-dir", "dä ta", "-user", ""], launch);
     const partsOf = (name: string) => Deno.readTextFileSync(`/proc/${server.pid}/${name}`).split("\0");
     const variables = partsOf("environ").filter((each) => each.startsWith("DENO_TOKIO_"));
-    assert.deepEqual(variables.sort(), ["DENO_TOKIO_EVENT_INTERVAL=3", "DENO_TOKIO_MAX_IO_EVENTS_PER_TICK=64"]);
+    assert.deepEqual(variables.sort(), [
+      "DENO_TOKIO_EVENT_INTERVAL=3",
+      "DENO_TOKIO_GLOBAL_QUEUE_INTERVAL=1",
+      "DENO_TOKIO_MAX_IO_EVENTS_PER_TICK=64",
+    ]);
     assert.match(partsOf("cmdline").join("|"), /\|-dir\|dä ta\|-user\|\|/);
     assert.equal(await server.terminate("SIGINT"), 0);
   },

@@ -80,10 +80,11 @@ Deno.test("every deployment that may limit memory tells V8 to respect the limit"
 });
 
 Deno.test("every deployment that sets the environment makes a busy server poll for input equally often", () => {
-  const [[name, value]] = Object.entries(RUNTIME_ENVIRONMENT) as [[string, string]];
   const places = ["container/Dockerfile", "systemd/nats-streaming.service", "windows/nats-streaming.xml"];
   for (const path of [...places, "../npm/nats-streaming-server.cjs", "../../deno.json"]) {
-    assert.match(deployed(path), new RegExp(`${name}\\b\\W+(value=|= )?"?${value}\\b`), path);
+    for (const [name, value] of Object.entries(RUNTIME_ENVIRONMENT)) {
+      assert.match(deployed(path), new RegExp(`${name}\\b\\W+(value=|= )?"?${value}\\b`), path);
+    }
   }
 });
 

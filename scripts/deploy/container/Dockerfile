@@ -23,7 +23,7 @@ COPY --from=build /source/dist/nats-streaming-server /usr/local/bin/
 COPY scripts/deploy/container/entrypoint.sh /nats-streaming-server
 COPY scripts/deploy/container/healthcheck.sh /usr/local/bin/
 # V8 sizes its heap by the container's memory limit, and a busy server polls for I/O more often, in smaller batches.
-ENV DENO_USE_CGROUPS=1 DENO_TOKIO_EVENT_INTERVAL=2 DENO_TOKIO_MAX_IO_EVENTS_PER_TICK=64
+ENV DENO_USE_CGROUPS=1 DENO_TOKIO_EVENT_INTERVAL=2 DENO_TOKIO_GLOBAL_QUEUE_INTERVAL=1 DENO_TOKIO_MAX_IO_EVENTS_PER_TICK=64
 EXPOSE 4222 8222
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["healthcheck.sh"]
 # The entry point drops privileges to user 10001.

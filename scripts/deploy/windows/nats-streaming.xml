@@ -12,6 +12,7 @@
   <arguments>-c "%BASE%\server.conf"</arguments>
   <!-- A busy server polls for I/O more often, in smaller batches. -->
   <env name="DENO_TOKIO_EVENT_INTERVAL" value="2" />
+  <env name="DENO_TOKIO_GLOBAL_QUEUE_INTERVAL" value="1" />
   <env name="DENO_TOKIO_MAX_IO_EVENTS_PER_TICK" value="64" />
   <workingdirectory>%BASE%</workingdirectory>
   <!-- Ctrl+C stops the server. This allows time for a leadership transfer and the final flush. -->

@@ -39,6 +39,7 @@ const RETRY_INTERVAL: Millis = 500;
 /** Limits what is applied with one flush of the store. */
 const RUN_ENTRIES = 256;
 const RUN_BYTES = 1024 * 1024;
+const RUN_MESSAGES = 1024;
 /**
  * A follower applies entries after this delay, or sooner once it has this many entries or bytes. The next append waits while it
  * applies, so the size of a batch sets the tail latency of commits. A full batch is applied right after an acknowledgement,
@@ -224,8 +225,8 @@ export class EntryApplier {
   /** Returns the next entry, or several that hold only publishes and can share one flush. */
   #nextRun(): Applied[] {
     const run: Applied[] = [];
-    let bytes = 0;
-    for (let at = this.#next; at < this.#queue.length && run.length < RUN_ENTRIES && bytes < RUN_BYTES; at++) {
+    let [bytes, messages] = [0, 0];
+    for (let at = this.#next; at < this.#queue.length && run.length < RUN_ENTRIES; at++) {
       const entry = this.#queue[at]!;
       const operations = entry.kind === "operations"
         ? this.#proposals.operations(entry.index, entry.term) ?? decodeOperations(entry.payload)
@@ -234,6 +235,8 @@ export class EntryApplier {
       if (run.length > 0 && !onlyMessages) break;
       run.push({ entry, operations });
       bytes += entryBytes(entry);
+      for (const operation of operations) if (operation.kind === "publish") messages += operation.messages.count;
+      if (bytes >= RUN_BYTES || messages >= RUN_MESSAGES) break;
       // Nodes compare their digests at these indexes.
       if (!onlyMessages || entry.index % ROUND_ENTRIES === 0) break;
     }
