@@ -91,8 +91,8 @@ async function read(deps: AdminDependencies, request: AdminRequest): Promise<Res
   const begun = deps.clock.now();
   const reading = deps.reader.read(channel.name, from, to, PIECE_BYTES, (sequence, buffer, start, end) => {
     // A message that an indexed stream has removed is returned empty, so that it keeps its sequence.
-    const isLeft = channel.stream?.index === undefined || channel.stream.index.subjectAt(sequence) !== undefined;
-    return row.add(sequence, buffer, start, isLeft ? end : start);
+    const isNeeded = channel.stream?.contents.needsRecord(sequence) ?? true;
+    return row.add(sequence, buffer, start, isNeeded ? end : start);
   });
   const until = isLater(reading) ? await reading : reading;
   if (isLater(reading)) {

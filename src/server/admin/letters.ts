@@ -102,10 +102,12 @@ function returning(deps: AdminDependencies, from: Channel, sequence: Sequence, s
   if (!isReachable || accountOfChannel(to) !== accountOfChannel(from.name)) {
     return `is from ${JSON.stringify(to)}, which is gone, takes no publishes or belongs to another account`;
   }
-  const index = target?.stream?.index;
+  const contents = target?.stream?.contents;
   // Earlier releases did not record the subject.
-  const subject = index === undefined ? to : letter.subject ?? index.subjectAt(letter.sequence)?.name ?? "";
-  if (index !== undefined && !isLiteralSubject(subject)) return "does not name its original subject";
+  const subject = contents === undefined
+    ? to
+    : contents.fixedSubject ?? letter.subject ?? contents.subjectAt(letter.sequence)?.name ?? "";
+  if (contents !== undefined && !isLiteralSubject(subject)) return "does not name its original subject";
   const { fieldsStart, fieldsEnd, timestamp } = splitStored(stored, 0, stored.length);
   const fields = fieldsUnder(new TextEncoder().encode(subject), stored.slice(fieldsStart, fieldsEnd));
   const id = isTwoSteps ? `requeued ${from.name} ${sequence} ${timestamp}` : "";

@@ -1,16 +1,14 @@
 /** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { JsonFields, SUBJECTS_MAX } from "../../protocol/jetstream/mod.ts";
-import { subjectFilter } from "../../protocol/subject_filter.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { isLeft, type Machine, SubjectPatterns } from "../../streaming/mod.ts";
+import { type Machine, SubjectPatterns } from "../../streaming/mod.ts";
 import { sendWithAddedHeaders } from "./added_headers.ts";
 import { type ApiRequest, fieldsOf } from "./api.ts";
-import { messagesAfter } from "./contents.ts";
 import { sendStatus } from "./statuses.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
-import { findStream, messagesOf, type StreamDependencies } from "./streams.ts";
+import { findStream, type StreamDependencies } from "./streams.ts";
 import {
   findMessage,
   type GetRequest,
@@ -87,7 +85,8 @@ async function lastMessages(
   const { multiLast, upToSequence, upToTime, sequence: from, batch } = wanted;
   const upTo = upToTime === undefined ? upToSequence || channel.last : await sequenceAt(deps, channel, upToTime) - 1;
   const found = new Set<Sequence>();
-  for (const sequence of lastSequences(channel, multiLast, upTo)) {
+  for (const subject of channel.stream.contents.subjectsOf(multiLast)) {
+    const sequence = subject.lastUpTo(upTo);
     if (sequence > 0 && found.add(sequence).size > MULTI_LAST_MAX) return "413 Too Many Results";
   }
   const all = [...found].filter((sequence) => sequence >= from).sort((a, b) => a - b);
@@ -95,36 +94,15 @@ async function lastMessages(
   return { sequences, more: all.length - sequences.length, upTo };
 }
 
-/** Scans the stream's subjects at most once, however many patterns there are. */
-function* lastSequences(
-  { stream, last }: StreamChannel,
-  patterns: readonly string[],
-  upTo: Sequence,
-): Iterable<Sequence> {
-  const { index, config } = stream;
-  if (index === undefined) {
-    if (patterns.some((pattern) => subjectFilter(pattern)(config.subjects[0]!))) yield Math.min(upTo, last);
-  } else for (const subject of index.subjectsOf(patterns)) yield subject.lastUpTo(upTo);
-}
-
 async function nextMessages(deps: StreamDependencies, channel: StreamChannel, wanted: GetRequest): Promise<Batch> {
   const { sequence, startTime, nextBySubject, batch } = wanted;
   const from = startTime === undefined ? Math.max(1, sequence) : await sequenceAt(deps, channel, startTime);
-  const { stream, last } = channel;
+  const { contents } = channel.stream;
   const most = Math.min(batch, BATCH_MAX);
+  const patterns = new SubjectPatterns([nextBySubject || ">"]);
   const sequences: Sequence[] = [];
-  let more = 0;
-  if (stream.index !== undefined) {
-    const patterns = new SubjectPatterns([nextBySubject || ">"]);
-    stream.index.visitMatching(patterns, from, Infinity, (sequence) => sequences.push(sequence) < most);
-    if (sequences.length === most) more = stream.index.countMatching(patterns, sequences.at(-1)! + 1);
-  } else if (subjectFilter(nextBySubject || ">")(stream.config.subjects[0]!)) {
-    const messages = messagesOf(deps, channel);
-    let next = Math.max(messages.first, from);
-    for (; next <= last && sequences.length < most; next++) if (isLeft(stream, next)) sequences.push(next);
-    more = messagesAfter(channel, messages, next - 1);
-  }
-  return { sequences, more };
+  contents.visitMatching(patterns, from, Infinity, (sequence) => sequences.push(sequence) < most);
+  return { sequences, more: sequences.length === most ? contents.countMatching(patterns, sequences.at(-1)! + 1) : 0 };
 }
 
 async function sendBatch(

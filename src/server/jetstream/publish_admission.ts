@@ -29,7 +29,7 @@ export function admitPublish(
   message: Inbound,
 ): Inbound | ApiError | undefined {
   const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart } = message;
-  const { config, index } = stream!;
+  const { config, contents } = stream!;
   const allowsCounters = config.allow_msg_counter === true;
   const hasPayload = message.payloadEnd > payloadStart;
   if (headersStart === payloadStart) return allowsCounters && hasPayload ? PublishErrors.incrementMissing : message;
@@ -38,8 +38,7 @@ export function admitPublish(
     timesRepublishedBy(config.name, decoder.decode(block)) > 0 &&
     isInRepublishCycle(config, streams.values().map(({ stream }) => stream!.config));
   if (hasReturned) return undefined;
-  const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) =>
-    index?.lastOf(pattern) ?? last;
+  const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) => contents.lastOf(pattern);
   const context = { stream: config.name, last, lastOf, allowsCounters, hasPayload };
   const problem = headersProblem(decoder.decode(block), context) ??
     scheduleProblem(config, block, () => transformedSubject(config, buffer.subarray(subjectStart, subjectEnd)));

@@ -19,7 +19,7 @@ import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import { millisFromNanos } from "../../protocol/units.ts";
-import { type Channel, firstRefusalOfBatch, type Machine, type Stream } from "../../streaming/mod.ts";
+import { type Channel, firstRefusalOfBatch, isIndexed, type Machine, type Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../requests/mod.ts";
 import type { Advisories } from "./advisories.ts";
@@ -61,7 +61,7 @@ interface Endpoint {
   /** The settings that this endpoint was built from, in JSON. */
   readonly settings: string;
   readonly transformSetting: string | undefined;
-  /** The only subject of a stream without a subject index. */
+  /** The only subject of a channel-backed stream. */
   readonly literalSubject: Uint8Array | undefined;
   /** An ack up to its sequence number. */
   readonly ackPrefix: Uint8Array;
@@ -91,12 +91,13 @@ export class StreamPublishes implements PlainReplies {
   /** Updates the subscriptions for the channel's stream, which may have been created, updated or deleted. */
   follow(channel: string): void {
     const { machine, bus, publisher, clock } = this.#deps;
-    const { config, index } = machine.state.channels.get(channel)?.stream ?? {};
+    const { config, contents } = machine.state.channels.get(channel)?.stream ?? {};
     if (config?.allow_atomic !== true) this.#batches.drop(channel);
     if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
     const previous = this.#endpoints.get(channel);
     const { subjects, subject_transform: transform, republish } = config;
-    const settings = JSON.stringify([subjects, transform, republish, index === undefined]);
+    const { fixedSubject } = contents!;
+    const settings = JSON.stringify([subjects, transform, republish, fixedSubject]);
     if (previous?.settings === settings) return;
     const transformSetting = JSON.stringify(transform);
     // Request keys cover the stored subject, and the leader may have applied either transform to a buffered publish.
@@ -109,7 +110,7 @@ export class StreamPublishes implements PlainReplies {
       ),
       settings,
       transformSetting,
-      literalSubject: index === undefined ? encoder.encode(channel) : undefined,
+      literalSubject: fixedSubject === undefined ? undefined : encoder.encode(fixedSubject),
       ackPrefix: this.#ackPrefixOf(config.name),
       keySeed: streamSeed(channel),
       buffered: { keyOf: (message) => keyOf(endpoint, message), replay: (message) => this.#admit(channel, message) },
@@ -248,17 +249,17 @@ export class StreamPublishes implements PlainReplies {
   }
 
   #refusalOf(stream: Stream, message: Inbound): ApiError | undefined {
-    const { config, index } = stream;
+    const { config, contents } = stream;
     const { sealed, max_msg_size: maxSize } = config;
     const { headersStart, payloadStart, payloadEnd, subjectStart, subjectEnd } = message;
     const size = payloadEnd - headersStart;
     if (sealed) return ApiErrors.streamSealed;
-    if (index?.isComplete === false) {
+    if (!contents.knowsSequences) {
       return notStored("the stream's messages could not be read when the server started");
     }
     if (payloadStart - headersStart > MAX_HEADER_BYTES) return ApiErrors.headersTooLarge;
-    // STAN clients can subscribe to a stream without an index, so the message must fit into a STAN delivery.
-    const isDeliverable = index !== undefined ||
+    // STAN clients can subscribe to a channel-backed stream, so the message must fit into a STAN delivery.
+    const isDeliverable = isIndexed({ stream }) ||
       size + subjectEnd - subjectStart + STAN_ENVELOPE_BYTES <= this.#deps.bus.maxPayload;
     if ((maxSize > 0 && size > maxSize) || !isDeliverable) return ApiErrors.messageTooLarge;
     return refusalToGrow(this.#deps, stream, size + subjectEnd - subjectStart + RECORD_OVERHEAD_BYTES);

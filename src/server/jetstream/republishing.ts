@@ -73,7 +73,7 @@ export class Republishing {
     const parts = this.#parts;
     const bytes = details?.fields ?? packed.subarray(bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
     parts.find(bytes, 0, bytes.length);
-    const isDropped = channel?.stream?.index?.has(sequence) === false &&
+    const isDropped = channel?.stream?.contents.has(sequence) === false &&
       !isOfInterest(channel, { bytes, start: parts.subjectStart, end: parts.subjectEnd });
     if (isDropped) return;
     const subject = bytes.subarray(parts.subjectStart, parts.subjectEnd);

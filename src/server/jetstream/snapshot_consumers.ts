@@ -67,7 +67,7 @@ function stateOf(channel: StreamChannel, consumer: ShownConsumer, clock: Clock):
 /** Returns the messages that a work queue or an interest stream retains because they reached `max_deliver`. */
 function exhaustedBy({ stream, consumers }: StreamChannel, { name, config }: ShownConsumer): Sequence[] {
   const consumer = consumers.get(name);
-  if (consumer === undefined || config.max_deliver <= 0 || stream.index === undefined) return [];
+  if (consumer === undefined || config.max_deliver <= 0) return [];
   return [...stream.exhausted].filter((sequence) =>
     isLeft(stream, sequence) && selectionOf(consumer)!.takes(sequence, stream.index!.subjectAt(sequence)!)
   );

@@ -59,7 +59,9 @@ export async function streamInfo(
       ...(subjects === 0 ? {} : { num_subjects: subjects }),
       ...(list === undefined || list.paging.total === 0 ? {} : { subjects: Object.fromEntries(list.entries) }),
       ...(gone === 0 ? {} : { num_deleted: gone }),
-      ...(gone > 0 && details.deleted === true ? { deleted: deletedOf(channel, first) } : {}),
+      ...(gone > 0 && details.deleted === true
+        ? { deleted: channel.stream.contents.gaps(first, channel.last, DELETED_MAX) }
+        : {}),
       consumer_count: channel.consumers.size + sharedGroups(channel).size,
     },
     ...clusterInfo(cluster, stores.clusterName),
@@ -89,20 +91,6 @@ async function listSubjects(clock: Clock, { stream }: StreamChannel, details: In
 
 /** The maximum number of deleted sequences in one reply. */
 const DELETED_MAX = 100_000;
-
-function deletedOf({ stream: { index, deletions }, last }: StreamChannel, first: Sequence): Sequence[] {
-  if (index === undefined) return deletions.between(first, Infinity).slice(0, DELETED_MAX);
-  const deleted: Sequence[] = [];
-  let next = first;
-  const passTo = (sequence: Sequence) => {
-    for (; next < sequence && deleted.length < DELETED_MAX; next++) deleted.push(next);
-    next = sequence + 1;
-    return deleted.length < DELETED_MAX;
-  };
-  index.visitSequences(first, passTo);
-  passTo(last + 1);
-  return deleted;
-}
 
 function lastTime({ last, lastTimestamp }: Channel): Nanos {
   return last === 0 ? 0n : lastTimestamp;

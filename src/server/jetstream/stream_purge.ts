@@ -7,7 +7,7 @@ import { runsOf } from "../../protocol/sequence_runs.ts";
 import { byteFilter } from "../../protocol/subject_filter.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { Machine } from "../../streaming/mod.ts";
+import { isIndexed, type Machine } from "../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { type RemovalDependencies, whyNotDurable } from "./durable_removal.ts";
@@ -37,7 +37,7 @@ export async function purge(
   channel: StreamChannel,
   request: ApiRequest,
 ): Promise<ApiReply> {
-  const { name, incarnation, stream: { index, config } } = channel;
+  const { name, incarnation, stream: { contents, config } } = channel;
   if (config.sealed) return ApiErrors.streamSealed;
   if (config.deny_purge) return streamNotPurged("stream purge not permitted");
   const fields = fieldsOf(request);
@@ -47,14 +47,14 @@ export async function purge(
     keep: fields.sequence("keep") ?? 0,
   };
   if ((asked.before > 0 && asked.keep > 0) || !isSubject(asked.filter)) return ApiErrors.badRequest;
-  if (index?.isComplete === false) {
+  if (!contents.knowsSequences) {
     return streamNotPurged("the stream's messages could not be read when the server started");
   }
-  if (index === undefined && !matches(asked.filter, name)) return { success: true, purged: 0 };
   let operation: Operation = { kind: "purge", channel: name, incarnation, ...asked };
   let purged = 0;
   if (advances(deps, channel, asked)) operation = { ...operation, advances: true };
-  else if (index === undefined) {
+  else if (!isIndexed(channel)) {
+    if (!matches(asked.filter, name)) return { success: true, purged: 0 };
     const { first, count } = purgedPrefix(channel, asked);
     operation = { kind: "expire", channel: name, incarnation, first, byOperator: true };
     purged = count;

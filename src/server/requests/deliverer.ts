@@ -223,8 +223,6 @@ export class Deliverer {
   #sendRun(effect: Deliver, at: number, from: Sequence, to: Sequence): Awaitable<number> {
     const { name, stream } = effect.subscription.channel;
     if (!this.#recorder.channels.has(name)) return at;
-    // A stream may have removed messages that the store still holds.
-    const sparse = stream !== undefined && (stream.index ?? stream.deletions).size > 0 ? stream : undefined;
     const { tracing } = this.#log;
     let expected = from;
     let refused = false;
@@ -244,7 +242,8 @@ export class Deliverer {
     try {
       const next = this.#reader.read(name, from, to, this.#readBytes, (sequence, buffer, start, end) => {
         for (; expected < sequence; expected++) gone.push(expected);
-        if (sparse !== undefined && !isLeft(sparse, sequence)) return true;
+        // A stream may have removed messages that the store still holds.
+        if (stream !== undefined && !isLeft(stream, sequence)) return true;
         const count = effect.counts?.[at + (sequence - from)];
         // The message was acknowledged or reassigned to another member after it was selected.
         if (count !== undefined && !effect.subscription.pending.has(sequence)) {

@@ -51,8 +51,7 @@ export function releaseRemoved(context: Context, operation: Operation): void {
 
 /** A purge moves the cursors of the consumers that it concerns past the purged messages, as clients expect. */
 function skipPurged(context: Context, channel: Channel, filter: string): void {
-  const { index } = channel.stream!;
-  const first = index === undefined ? channel.expiredBefore : index.first || channel.last + 1;
+  const { contents } = channel.stream!;
   let firstOfFilter: Sequence | undefined;
   let moved = 0;
   for (const consumer of channel.consumers.values()) {
@@ -61,8 +60,8 @@ function skipPurged(context: Context, channel: Channel, filter: string): void {
     const own = filter === ">" ? [] : filtersOf(consumer.config);
     const isConcerned = own.length === 0 || own.some((each) => covers(filter, each) || covers(each, filter));
     if (isShared(consumer) || !isConcerned) continue;
-    const isCovered = index !== undefined && own.length > 0 && own.every((each) => covers(filter, each));
-    const next = isCovered ? firstOfFilter ??= index.firstOf(filter, 0) || channel.last + 1 : first;
+    const isCovered = own.length > 0 && own.every((each) => covers(filter, each));
+    const next = isCovered ? firstOfFilter ??= contents.firstOf(filter, 0) || channel.last + 1 : channel.expiredBefore;
     reportPurged(consumer, next);
     if (next - 1 <= group.lastSent) continue;
     group.lastSent = sub.lastSent = next - 1;

@@ -12,6 +12,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import type { DeletedSequences } from "./deleted_sequences.ts";
 import { MessageSizes } from "./message_sizes.ts";
 import type { RemovedMessage, StoredRange, StreamContents, SubjectMessages } from "./stream_contents.ts";
+import type { SubjectPatterns } from "./subject_patterns.ts";
 
 export class ChannelContents implements StreamContents, SubjectMessages {
   readonly name: string;
@@ -91,6 +92,18 @@ export class ChannelContents implements StreamContents, SubjectMessages {
     return { has: () => true };
   }
 
+  needsRecord(): boolean {
+    return true;
+  }
+
+  gaps(from: Sequence, to: Sequence, most: number): Sequence[] {
+    return this.#deleted.between(from, to + 1).slice(0, most);
+  }
+
+  subjectAt(sequence: Sequence): SubjectMessages | undefined {
+    return this.has(sequence) ? this : undefined;
+  }
+
   sizeAt(sequence: Sequence): number {
     return this.has(sequence) ? this.#sizes.get(sequence) : 0;
   }
@@ -102,6 +115,10 @@ export class ChannelContents implements StreamContents, SubjectMessages {
 
   subjects(pattern = ">"): Iterable<SubjectMessages> {
     return this.size > 0 && matches(pattern, this.name) ? [this] : [];
+  }
+
+  subjectsOf(patterns: readonly string[]): Iterable<SubjectMessages> {
+    return patterns.length === 0 || patterns.some((pattern) => matches(pattern, this.name)) ? this.subjects() : [];
   }
 
   lastOf(pattern: string): Sequence {
@@ -126,6 +143,22 @@ export class ChannelContents implements StreamContents, SubjectMessages {
 
   visitSequences(from: Sequence, visitor: (sequence: Sequence) => boolean): void {
     for (let each = this.firstFrom(from); each > 0 && visitor(each);) each = this.firstFrom(each + 1);
+  }
+
+  visitMatching(
+    patterns: SubjectPatterns,
+    from: Sequence,
+    to: Sequence,
+    visitor: (sequence: Sequence) => boolean,
+  ): void {
+    if (patterns.matches(this.#nameBytes)) this.visitSequences(from, (sequence) => sequence <= to && visitor(sequence));
+  }
+
+  countMatching(patterns: SubjectPatterns, from: Sequence): number {
+    const start = Math.max(from, this.#start);
+    return start < this.#end && patterns.matches(this.#nameBytes)
+      ? this.#end - start - this.#deleted.countFrom(start)
+      : 0;
   }
 
   add(sequence: Sequence, _name: string | ByteRun, size: number): SubjectMessages {

@@ -7,6 +7,7 @@
  */
 import type { ByteRun } from "../../protocol/bytes.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import type { SubjectPatterns } from "./subject_patterns.ts";
 
 /** The messages of one subject. Valid while the subject has at least one. */
 export interface SubjectMessages {
@@ -63,18 +64,35 @@ export interface StreamContents {
   countReadable(stored: StoredRange): number;
   /** Returns the records that compaction must keep in the store. Later changes do not affect the result. */
   liveRecords(): Pick<StreamContents, "has">;
+  /** Whether a copy of the store needs the record of this message: see {@link liveRecords}. */
+  needsRecord(sequence: Sequence): boolean;
+  /** Returns the first `most` sequences in `[from, to]` that have no message. `from` is not before {@link first}. */
+  gaps(from: Sequence, to: Sequence, most: number): Sequence[];
+  /** Returns `undefined` when there is no such message. */
+  subjectAt(sequence: Sequence): SubjectMessages | undefined;
   /** Returns 0 when there is no such message. */
   sizeAt(sequence: Sequence): number;
   /** Returns `undefined` when the subject has no messages. */
   subject(name: string | ByteRun): SubjectMessages | undefined;
   /** Returns the subjects that match `pattern` and have messages. */
   subjects(pattern?: string): Iterable<SubjectMessages>;
+  /** Returns each subject that matches one of the patterns once. Without patterns, all match. */
+  subjectsOf(patterns: readonly string[]): Iterable<SubjectMessages>;
   /** Returns the last message whose subject matches, or 0. */
   lastOf(pattern: string): Sequence;
   /** Returns the first message at or after `from` whose subject matches, or 0. */
   firstOf(pattern: string, from: Sequence): Sequence;
   /** Visits the messages at or after `from` in order, until `visitor` returns `false`. It must not change them. */
   visitSequences(from: Sequence, visitor: (sequence: Sequence) => boolean): void;
+  /** As {@link visitSequences}, for the matching messages in `[from, to]`. */
+  visitMatching(
+    patterns: SubjectPatterns,
+    from: Sequence,
+    to: Sequence,
+    visitor: (sequence: Sequence) => boolean,
+  ): void;
+  /** Counts the matching messages at or after `from`. */
+  countMatching(patterns: SubjectPatterns, from: Sequence): number;
 
   /** Adds a message under the stream's next sequence. */
   add(sequence: Sequence, name: string | ByteRun, size: number): SubjectMessages;

@@ -8,6 +8,7 @@ import { limit, take } from "../streams/retention.ts";
 import type { StreamLimits } from "../core/state.ts";
 import type { StreamContents } from "./stream_contents.ts";
 import { SubjectIndex } from "./subject_index.ts";
+import { SubjectPatterns } from "./subject_patterns.ts";
 
 const SUBJECT = { bytes: new TextEncoder().encode("a.x"), start: 0, end: 3 };
 const UNLIMITED: StreamLimits = { max_msgs: -1, max_bytes: -1, max_msgs_per_subject: -1, discard: "old" };
@@ -42,6 +43,24 @@ function assertHolds(contents: StreamContents, sizes: ReadonlyMap<number, number
   if (probe >= first && probe <= last && first > 0) assert.equal(contents.retains(probe), sizes.has(probe));
   assert.deepEqual([contents.lastOf("a.*"), contents.firstOf("a.x", probe)], [last, next]);
   assert.deepEqual([contents.lastOf("b"), contents.firstOf("b.>", 0), [...contents.subjects("b")]], [0, 0, []]);
+  const [matching, other] = [new SubjectPatterns(["b", "a.*"]), new SubjectPatterns(["b"])];
+  const visited: number[] = [];
+  for (const patterns of [matching, other]) {
+    contents.visitMatching(patterns, probe, probe + 9, (each) => visited.push(each) > 0);
+  }
+  assert.deepEqual(visited, sequences.filter((each) => each >= probe && each <= probe + 9));
+  assert.deepEqual(
+    [contents.countMatching(matching, probe), contents.countMatching(other, probe)],
+    [sequences.filter((each) => each >= probe).length, 0],
+  );
+  assert.equal(contents.subjectAt(probe)?.name, sizes.has(probe) ? "a.x" : undefined);
+  assert.ok(contents.needsRecord(probe) || !sizes.has(probe));
+  assert.deepEqual([[...contents.subjectsOf(["a.x", ">"])].length, [...contents.subjectsOf(["b"])]], [
+    contents.subjectCount,
+    [],
+  ]);
+  const gaps = Array.from({ length: last - first }, (_, i) => first + i).filter((each) => !sizes.has(each));
+  if (first > 0) assert.deepEqual(contents.gaps(first, last, 3), gaps.slice(0, 3));
   const described = Array.from(contents.subjects("*.x"), (subject) => {
     return [
       subject.name,

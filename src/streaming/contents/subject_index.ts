@@ -155,6 +155,23 @@ export class SubjectIndex implements StreamContents {
     return this.#rows.find(sequence);
   }
 
+  needsRecord(sequence: Sequence): boolean {
+    return this.#rows.find(sequence);
+  }
+
+  gaps(from: Sequence, to: Sequence, most: number): Sequence[] {
+    const gaps: Sequence[] = [];
+    let next = from;
+    const passTo = (sequence: Sequence) => {
+      for (; next < sequence && next <= to && gaps.length < most; next++) gaps.push(next);
+      next = sequence + 1;
+      return next <= to && gaps.length < most;
+    };
+    this.#rows.visit(from, passTo);
+    passTo(to + 1);
+    return gaps;
+  }
+
   /** Recovery indexes only the messages that the store has. */
   countReadable(): number {
     return this.size;
