@@ -81,7 +81,7 @@ async function checkDatabase(options: Options, system: System): Promise<string> 
 /** Without -clustered the export would omit the node's clients and subscriptions. */
 function refuseNode(files: Files, directory: string): void {
   if (!files.exists(`${directory}/server.dat`)) throw new CommandFailed(`${directory} is no server's store`);
-  const { nodeId = "" } = inspectServer({ files, directory, damage: () => {} }) ?? {};
+  const { nodeId = "" } = inspectServer({ files, directory, onCorruption: () => {} }) ?? {};
   if (nodeId === "") return;
   throw nodeWithoutCluster(directory, nodeId);
 }

@@ -99,7 +99,7 @@ function storeBelow(files: Files, directory: string): string {
 function hasStore(files: Files, directory: string): boolean {
   if (!files.exists(`${directory}/server.dat`)) return false;
   let isCorrupt = false;
-  return inspectServer({ files, directory, damage: () => void (isCorrupt = true) }) !== undefined || isCorrupt;
+  return inspectServer({ files, directory, onCorruption: () => void (isCorrupt = true) }) !== undefined || isCorrupt;
 }
 
 /** The directory may be a `store_dir`, or its subdirectory `streaming` or `jetstream`. */
@@ -117,9 +117,9 @@ function parentOf(directory: string, name: string): string | undefined {
 function findServer(files: Files, directory: string, logPath: string | undefined): Place {
   if (!files.exists(directory)) throw new CommandFailed(`${directory} does not exist`);
   const problems: string[] = [];
-  const damage = ({ file, offset, problem }: { file: string; offset: number; problem: string }) =>
+  const onCorruption = ({ file, offset, problem }: { file: string; offset: number; problem: string }) =>
     void problems.push(`${file}, offset ${offset}: ${problem}`);
-  const inspection = { files, directory, damage };
+  const inspection = { files, directory, onCorruption };
   const info = files.exists(`${directory}/server.dat`) ? inspectServer(inspection) : undefined;
   if (info !== undefined) {
     // The Raft log does not cover messages that were stored while the node ran standalone.

@@ -193,7 +193,7 @@ export class Monitoring {
       streaming: server?.machine.state ?? emptyState(),
       stores: server?.recorder.channels ?? new Map(),
       losses: server?.losses ?? [],
-      troubles: server?.health.present ?? { failure: "", warnings: [] },
+      problems: server?.health.present ?? { failure: "", warnings: [] },
       places: server?.health.places ?? [],
       startupProblems: this.startupProblems.all,
       jetstream: server?.jetstream?.inspector,

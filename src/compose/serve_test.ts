@@ -195,6 +195,6 @@ Deno.test("every page reports an unwritable store, although no client publishes"
   fixture.free = 1e9;
   assert.deepEqual(await told(), [200, "1", "953.67 MB of 931.32 GB are left on the disk of data"]);
   fixture.free = 0;
-  assert.deepEqual(await told(), [503, "0", "Publishes are refused: no room is left on the disk of data"]);
+  assert.deepEqual(await told(), [503, "0", "Publishes are refused: no space is left on the disk of data"]);
   await fixture.server!.stop();
 });

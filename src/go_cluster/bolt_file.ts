@@ -49,7 +49,7 @@ export class BoltFile {
   readonly #size: Offset;
   readonly #meta: Meta;
 
-  /** Throws GoFileDamaged. */
+  /** Throws GoFileCorrupt. */
   constructor(file: OpenFile) {
     this.#file = file;
     this.#size = file.size();
@@ -64,7 +64,7 @@ export class BoltFile {
     if (!isWhole) this.fallback = `${file.path}: one of its two meta pages is corrupt, the other one is used`;
   }
 
-  /** All buckets, by name. Throws GoFileDamaged. */
+  /** All buckets, by name. Throws GoFileCorrupt. */
   buckets(): Map<string, Bucket> {
     const found = new Map<string, Bucket>();
     this.#walk(this.#page(this.#meta.root), undefined, 0, (key, value, at, flags) => {
@@ -79,7 +79,7 @@ export class BoltFile {
     return found;
   }
 
-  /** Visits the entries of a bucket from key `from` on. Throws GoFileDamaged. */
+  /** Visits the entries of a bucket from key `from` on. Throws GoFileCorrupt. */
   read(bucket: Bucket, visit: EntryVisitor, from?: Uint8Array): void {
     this.#walk(bucket.inline ?? this.#page(bucket.root), from, 0, (key, value, at) => visit(key, value, at));
   }

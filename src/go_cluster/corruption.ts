@@ -3,7 +3,7 @@ import type { Offset } from "../protocol/units.ts";
 
 /** A file of a Go node is unusable. The message names the file, the position and the remedy. */
 export class GoFileCorrupt extends Error {
-  override readonly name = "GoFileDamaged";
+  override readonly name = "GoFileCorrupt";
   constructor(readonly path: string, readonly at: Offset, readonly problem: string, remedy = REFILL) {
     super(`${path} cannot be read at offset ${at}: ${problem}. ${remedy}`);
   }

@@ -40,7 +40,7 @@ Deno.test("a truncated log is refused with file and position", () => {
   );
 });
 
-Deno.test("whatever is in the file, reading ends with a state or with GoFileDamaged", () => {
+Deno.test("whatever is in the file, reading ends with a state or with GoFileCorrupt", () => {
   const random = new SeededRandom(7);
   const whole = readFile(goClusterInMemory("single"), LOG);
   const files = goClusterInMemory("single");

@@ -45,7 +45,7 @@ export function holdsGoNode(files: Files, directory: string): boolean {
 }
 
 /**
- * Reads `<cluster log path>/<cluster id>`. Throws GoFileDamaged, FileFailed, or SealedWithAnotherKey if the log is
+ * Reads `<cluster log path>/<cluster id>`. Throws GoFileCorrupt, FileFailed, or SealedWithAnotherKey if the log is
  * encrypted and the key is missing or wrong.
  */
 export function readNodePast(files: Files, directory: string, options: ReadingOptions = {}): NodePast {

@@ -21,7 +21,7 @@ export class RaftLog {
   readonly #bolt: BoltFile;
   readonly #logs: Bucket | undefined;
 
-  /** Throws GoFileDamaged. */
+  /** Throws GoFileCorrupt. */
   constructor(file: OpenFile) {
     this.file = file;
     this.#bolt = new BoltFile(file);
@@ -38,7 +38,7 @@ export class RaftLog {
 
   /**
    * Visits the entries from `index` on, in order. An entry is valid only during the call. Return `false` to stop.
-   * Throws GoFileDamaged, also if `visit` throws Malformed.
+   * Throws GoFileCorrupt, also if `visit` throws Malformed.
    */
   read(index: number, visit: (entry: LogEntry) => boolean | void): void {
     if (this.#logs === undefined) return;

@@ -201,7 +201,7 @@ export class ChannelCopier {
     const now = clock.now();
     const wait = pace.waitAt(now);
     pace.count(now + wait);
-    if (wait > 0) return sleep(clock, wait).then(() => publishing.room());
-    return publishing.hasCapacity ? undefined : publishing.room();
+    if (wait > 0) return sleep(clock, wait).then(() => publishing.capacity());
+    return publishing.hasCapacity ? undefined : publishing.capacity();
   }
 }

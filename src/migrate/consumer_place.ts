@@ -31,8 +31,8 @@ export function startOf({ lastSent, pending }: Place, first: Sequence): Sequence
   return pending.find((sequence) => sequence >= first) ?? lastSent + 1;
 }
 
-export function settingsMeanwhile(room: number): Settings {
-  const limits = { ack_wait: WAIT_MEANWHILE * NANOS_PER_MILLI, max_ack_pending: room };
+export function settingsMeanwhile(maxAckPending: number): Settings {
+  const limits = { ack_wait: WAIT_MEANWHILE * NANOS_PER_MILLI, max_ack_pending: maxAckPending };
   return { description: UNREADY, ...limits, headers_only: true };
 }
 

@@ -14,7 +14,7 @@ import type { Target } from "./target.ts";
 const CONSUMER_NOT_FOUND = 10014;
 const TOO_MANY_UNACKNOWLEDGED = 10121;
 const AT_ONCE = 5_000;
-const ROOM_MEANWHILE = 20_000;
+const EXTRA_ACK_PENDING = 20_000;
 const FETCH_TIMEOUT: Millis = 10_000;
 const PAUSE: Millis = 50;
 /** The interval at which the consumer is polled for outstanding acks. */
@@ -101,7 +101,7 @@ export class Handover {
   async #addMeanwhile(start: Sequence, unacknowledged: number): Promise<void> {
     const { maxPending } = this.#plan;
     try {
-      await this.#add(start, settingsMeanwhile(unacknowledged + ROOM_MEANWHILE));
+      await this.#add(start, settingsMeanwhile(unacknowledged + EXTRA_ACK_PENDING));
     } catch (error) {
       if ((error as CopyFailed).code === "again") throw error;
       await this.#add(start, settingsMeanwhile(Math.max(unacknowledged + 1, maxPending)));

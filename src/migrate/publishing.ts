@@ -56,7 +56,7 @@ export class Publishing {
   }
 
   /** Resolves when the window allows another message; rejects with CopyFailed. */
-  room(): Promise<void> {
+  capacity(): Promise<void> {
     return this.#until(() => this.#window.hasCapacity);
   }
 

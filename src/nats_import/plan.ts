@@ -132,12 +132,12 @@ class Planner {
 
   #checkReplicas(label: string, config: StreamConfig, best: Replica, replicas: readonly Replica[]): void {
     for (const { replica, text } of remainingCorruption(best, replicas)) {
-      const damage = `${label} is corrupt: ${placeOf(replica)}/${text}`;
+      const corruption = `${label} is corrupt: ${placeOf(replica)}/${text}`;
       if (this.#mayHaveOtherCopies && config.num_replicas > 1) {
-        this.#warnings.push(`${damage}; another copy must serve`);
-      } else this.#reportLoss(damage, `Restore the file, or import the rest with ${PARTIAL}`);
+        this.#warnings.push(`${corruption}; another copy must serve`);
+      } else this.#reportLoss(corruption, `Restore the file, or import the rest with ${PARTIAL}`);
     }
-    for (const note of best.content.notes) this.#warnings.push(`${label}: ${placeOf(best)}/${note}`);
+    for (const note of best.content.warnings) this.#warnings.push(`${label}: ${placeOf(best)}/${note}`);
     const other = divergentReplica(best, replicas);
     if (other !== undefined) {
       this.#problems.push(

@@ -9,7 +9,7 @@ const EMPTY: ExistingData = { account: "$G", channels: [], streams: [], storageL
 function copy(name: string, changes: Partial<NonNullable<StreamCopy["content"]>> = {}, account = "$G"): StreamCopy {
   const config = { name, subjects: [`${name}.*`], ...changes.config };
   const state = { first: 1, last: 10, lastTimestamp: MINUTE, count: 10, bytes: 1_000 };
-  const content = { name, created: 1n, consumers: [], damage: [], notes: [], ...state, ...changes, config };
+  const content = { name, created: 1n, consumers: [], corruption: [], warnings: [], ...state, ...changes, config };
   return { account, name, path: name, content };
 }
 
@@ -27,12 +27,12 @@ Deno.test("the highest sequence wins, then the intact copy, then the one with th
   const chosen = (...copies: StreamCopy[]) =>
     planImport(copies.map((each, i) => node(`n${i}`, [each])), EMPTY).streams[0]!.node;
   assert.equal(chosen(copy("A", { last: 9, count: 1 }), copy("A")), "n1");
-  assert.equal(chosen(copy("A", { count: 9, damage: ["msgs/1.blk: corrupt"] }), copy("A")), "n1");
+  assert.equal(chosen(copy("A", { count: 9, corruption: ["msgs/1.blk: corrupt"] }), copy("A")), "n1");
   assert.equal(chosen(copy("A"), copy("A", { count: 9 })), "n1");
 });
 
 Deno.test("a corrupt copy is a problem if no other has the newest messages", () => {
-  const corrupt = copy("A", { damage: ["msgs/1.blk: corrupt"] });
+  const corrupt = copy("A", { corruption: ["msgs/1.blk: corrupt"] });
   const { problems } = planImport([node("a", [copy("A", { last: 9 })]), node("b", [corrupt])], EMPTY);
   assert.match(problems.join(), /corrupt: node b: A\/msgs\/1.blk/);
 });

@@ -51,18 +51,18 @@ function byProgress({ state: a }: StoredConsumer, { state: b }: StoredConsumer):
 export function remainingCorruption(best: Replica, replicas: readonly Replica[]): { replica: Replica; text: string }[] {
   const readable = new Set(replicas.flatMap(({ content }) => content.consumers.map(({ name }) => name)));
   return replicas.flatMap((replica) =>
-    replica.content.damage.filter((text) => {
+    replica.content.corruption.filter((text) => {
       const consumer = consumerOf(text);
       return consumer === undefined ? replica === best : !readable.has(consumer);
     }).map((text) => ({ replica, text }))
   );
 }
 
-function messageCorruptionOf({ damage }: Replica["content"]): string[] {
-  return damage.filter((text) => consumerOf(text) === undefined);
+function messageCorruptionOf({ corruption }: Replica["content"]): string[] {
+  return corruption.filter((text) => consumerOf(text) === undefined);
 }
 
 /** A report of corruption begins with the path of its file. */
-function consumerOf(damage: string): string | undefined {
-  return /^obs\/([^/]+)\//.exec(damage)?.[1];
+function consumerOf(corruption: string): string | undefined {
+  return /^obs\/([^/]+)\//.exec(corruption)?.[1];
 }

@@ -29,9 +29,9 @@ export interface StoredStream extends Meta {
   readonly bytes: number;
   readonly consumers: readonly StoredConsumer[];
   /** The messages and consumers that cannot be read, and are left out. Each text begins with a path in the folder. */
-  readonly damage: readonly string[];
+  readonly corruption: readonly string[];
   /** Irregularities that lose nothing. */
-  readonly notes: readonly string[];
+  readonly warnings: readonly string[];
   /**
    * Yields the live messages above `after`, in order. A message's bytes are valid only until the next one is requested.
    * Throws CorruptFile if a block has changed since the stream was opened.
@@ -59,28 +59,28 @@ export function* openStream(
     throw new CorruptFile(`meta.inf: it is the configuration of the stream ${JSON.stringify(meta.config.name)}`);
   }
   const files = new BlockFiles(folder, name, secret);
-  const notes: string[] = [];
+  const warnings: string[] = [];
   let index: StreamIndex | undefined;
   try {
     index = files.streamIndex(key);
   } catch (error) {
     if (!(error instanceof CorruptFile)) throw error;
-    notes.push(`msgs/index.db: ${error.message}; the blocks are read without it`);
+    warnings.push(`msgs/index.db: ${error.message}; the blocks are read without it`);
   }
   const survey = new Survey(files, index);
   const buffers = new BlockBuffers();
   for (const number of files.numbers.toReversed()) yield survey.add(number, buffers);
   const { max_age: maxAge, allow_msg_ttl: allowsTtl, first_seq: firstSequence } = meta.config;
   survey.finish({ expires: Number(maxAge) > 0 || allowsTtl === true, isSnapshot });
-  const { damage, lastTimestamp, messages: count, bytes } = survey;
+  const { corruption, lastTimestamp, messages: count, bytes } = survey;
   const blocks = survey.blocks.toReversed();
   const last = Math.max(survey.last, Number.isSafeInteger(firstSequence) ? Number(firstSequence) - 1 : 0);
   const messages = messageReader(files, blocks);
-  if (folder.list("batches").length > 0) damage.push(...unfinishedBatch(messages(last - 1)));
-  const consumers = readConsumers(folder, name, secret, damage);
+  if (folder.list("batches").length > 0) corruption.push(...unfinishedBatch(messages(last - 1)));
+  const consumers = readConsumers(folder, name, secret, corruption);
   return {
     ...{ ...meta, name, first: Math.min(survey.first, last + 1), last, lastTimestamp, count, bytes },
-    ...{ consumers, damage, notes: [...notes, ...survey.notes], messages },
+    ...{ consumers, corruption, warnings: [...warnings, ...survey.warnings], messages },
   };
 }
 
@@ -120,7 +120,7 @@ function readConsumers(
   folder: StreamFolder,
   stream: string,
   secret: Secret | undefined,
-  damage: string[],
+  corruption: string[],
 ): StoredConsumer[] {
   const consumers: StoredConsumer[] = [];
   // No consumer's name has a dot, and the files that tools leave behind do.
@@ -137,7 +137,7 @@ function readConsumers(
       consumers.push({ ...meta, name, state });
     } catch (error) {
       if (!(error instanceof CorruptFile)) throw error;
-      damage.push(error.message);
+      corruption.push(error.message);
     }
   }
   return consumers;

@@ -56,7 +56,7 @@ for (const store of ["2.9", "2.10", "2.14", "2.15", "2.9-aes", "2.10-aes", "2.15
     for (const [account, { streams }] of Object.entries(goldenStore(store).accounts)) {
       for (const [name, { state, created, consumers }] of Object.entries(streams)) {
         const stream = open(streamFiles(store, name, account), name, STORE_KEY, account);
-        assert.deepEqual([...stream.damage, ...stream.notes], []);
+        assert.deepEqual([...stream.corruption, ...stream.warnings], []);
         assert.deepEqual(linesOf(stream), expectedLines(store, name, account));
         const { count: messages, bytes, first, last } = stream;
         assert.deepEqual({ messages, bytes, first_seq: last === 0 ? 0 : first, last_seq: last }, state, name);
@@ -81,7 +81,7 @@ Deno.test("deleted messages stay deleted in the store of a killed server", () =>
   for (const store of ["2.9-killed", "2.14-killed"]) {
     for (const name of ["ORDERS", "JOBS", "PURGED", "OBJ_files"]) {
       const stream = open(streamFiles(store, name), name);
-      assert.deepEqual([stream.damage, linesOf(stream)], [[], expectedLines(store, name)], `${store} ${name}`);
+      assert.deepEqual([stream.corruption, linesOf(stream)], [[], expectedLines(store, name)], `${store} ${name}`);
       assert.equal(stream.last, goldenStore(store).accounts.$G!.streams[name]!.state.last_seq);
     }
   }
@@ -107,29 +107,32 @@ Deno.test("a corrupt record is named, and costs only its own message", () => {
   const offset = offsetOf(files, 1, 10);
   files.get("msgs/1.blk")![offset + 100]! ^= 1;
   const stream = open(files, "ORDERS");
-  assert.match(stream.damage.join(), new RegExp(`^msgs/1.blk: the \\d+ bytes at offset ${offset}, after message 9,`));
+  assert.match(
+    stream.corruption.join(),
+    new RegExp(`^msgs/1.blk: the \\d+ bytes at offset ${offset}, after message 9,`),
+  );
   assert.deepEqual(linesOf(stream), expectedLines("2.9", "ORDERS").filter((line) => !line.startsWith("10 ")));
 });
 
 Deno.test("a corrupt record of a deleted message is not reported", () => {
   const files = streamFiles("2.9", "ORDERS");
   files.get("msgs/1.blk")![offsetOf(files, 1, 7) + 100]! ^= 1;
-  const { damage, notes } = open(files, "ORDERS");
-  assert.deepEqual(damage, []);
-  assert.match(notes.join(), /held no live message/);
+  const { corruption, warnings } = open(files, "ORDERS");
+  assert.deepEqual(corruption, []);
+  assert.match(warnings.join(), /held no live message/);
 });
 
 Deno.test("a missing block is corruption, whether it is the oldest, an inner or the newest one", () => {
   for (const block of [1, 2, 3]) {
     const files = streamFiles("2.14", "ORDERS");
     files.delete(`msgs/${block}.blk`);
-    const { damage, last } = open(files, "ORDERS");
-    assert.match(damage.join(), new RegExp(`msgs/${block}.blk is missing`));
+    const { corruption, last } = open(files, "ORDERS");
+    assert.match(corruption.join(), new RegExp(`msgs/${block}.blk is missing`));
     assert.equal(last, 72);
   }
   const files = streamFiles("2.9", "ORDERS");
   files.delete("msgs/2.blk");
-  assert.match(open(files, "ORDERS").damage.join(), /msgs\/2.blk is missing/);
+  assert.match(open(files, "ORDERS").corruption.join(), /msgs\/2.blk is missing/);
 });
 
 Deno.test("an incomplete last write is dropped with a warning, but a truncated block is corruption", () => {
@@ -137,11 +140,11 @@ Deno.test("an incomplete last write is dropped with a warning, but a truncated b
   const block = files.get("msgs/1.blk")!;
   files.set("msgs/1.blk", joined([block, block.subarray(0, 25)]));
   const torn = open(files, "JOBS");
-  assert.deepEqual([torn.damage, linesOf(torn)], [[], expectedLines("2.14-killed", "JOBS")]);
-  assert.match(torn.notes.join(), /the 25 bytes at offset \d+, after message 12, are an incomplete write/);
+  assert.deepEqual([torn.corruption, linesOf(torn)], [[], expectedLines("2.14-killed", "JOBS")]);
+  assert.match(torn.warnings.join(), /the 25 bytes at offset \d+, after message 12, are an incomplete write/);
   const stopped = streamFiles("2.14", "EVENTS");
   stopped.set("msgs/1.blk", stopped.get("msgs/1.blk")!.subarray(0, -60));
-  assert.match(open(stopped, "EVENTS").damage.join(), /msgs\/1.blk ends before the messages 8 to 9/);
+  assert.match(open(stopped, "EVENTS").corruption.join(), /msgs\/1.blk ends before the messages 8 to 9/);
 });
 
 Deno.test("an interrupted purge counts as done once its new block exists", () => {
@@ -151,8 +154,8 @@ Deno.test("an interrupted purge counts as done once its new block exists", () =>
     files.set(path.replace("msgs", "__new_msgs__"), content);
   }
   files.set("msgs/1.blk", streamFiles("2.14", "JOBS").get("msgs/1.blk")!);
-  const { count, last, damage } = open(files, "PURGED");
-  assert.deepEqual({ count, last, damage }, { count: 0, last: 7, damage: [] });
+  const { count, last, corruption } = open(files, "PURGED");
+  assert.deepEqual({ count, last, corruption }, { count: 0, last: 7, corruption: [] });
 });
 
 Deno.test("a block that changes after it was verified is not read", () => {
@@ -180,8 +183,8 @@ Deno.test("no changed or cut file silently loses or revives a message", () => {
         return assert.ok(error instanceof CorruptFile && path.startsWith("meta."), String(error));
       }
       const lines = identities(linesOf(stream));
-      if (stream.damage.length === 0) assert.deepEqual(expected.filter((line) => !lines.includes(line)), []);
-      if (stream.damage.length + stream.notes.length === 0) assert.deepEqual(lines, expected);
+      if (stream.corruption.length === 0) assert.deepEqual(expected.filter((line) => !lines.includes(line)), []);
+      if (stream.corruption.length + stream.warnings.length === 0) assert.deepEqual(lines, expected);
     });
     fc.assert(holds, { numRuns: rounds(40, 500), seed: 1 });
   }

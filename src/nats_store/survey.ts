@@ -42,9 +42,9 @@ export class Survey {
   last: Sequence = 0;
   lastTimestamp: Nanos = 0n;
   /** What cannot be read, although it may have held live messages. */
-  readonly damage: string[] = [];
+  readonly corruption: string[] = [];
   /** Irregularities that lose no message. */
-  readonly notes: string[] = [];
+  readonly warnings: string[] = [];
   readonly #files: BlockFiles;
   readonly #index: StreamIndex | undefined;
   readonly #tombstones = new SequenceSet();
@@ -63,7 +63,7 @@ export class Survey {
       bytes = this.#files.block(number, buffers);
     } catch (error) {
       if (!(error instanceof CorruptFile)) throw error;
-      this.damage.push(`${path}: ${error.message}`);
+      this.corruption.push(`${path}: ${error.message}`);
       return 0;
     }
     const tail = tailOf(bytes);
@@ -87,7 +87,7 @@ export class Survey {
     const missing = isCurrent ? indexed!.messages - (this.messages - before) : undefined;
     this.#report(path, flaws, missing, isNewest);
     if (live.length === 0) return bytes.length;
-    if (live.at(-1)! >= this.first) this.damage.push(`${path}: its sequences overlap those of a later block`);
+    if (live.at(-1)! >= this.first) this.corruption.push(`${path}: its sequences overlap those of a later block`);
     this.first = Math.min(this.first, live[0]!);
     this.blocks.push({ number, live: Float64Array.from(live), isCorrupt: flaws.length > 0, size: bytes.length, tail });
     return bytes.length;
@@ -107,9 +107,9 @@ export class Survey {
       const path = this.#files.pathOf(number);
       if (messages === 0 || (expires && number < oldest)) continue;
       if (!present.has(number) && (this.#isIndexCurrent || last > found)) {
-        this.damage.push(missingBlock(path, { messages, first, last }));
+        this.corruption.push(missingBlock(path, { messages, first, last }));
       } else if (last > found) {
-        this.damage.push(`${path} ends before the messages ${Math.max(first, found + 1)} to ${last}`);
+        this.corruption.push(`${path} ends before the messages ${Math.max(first, found + 1)} to ${last}`);
       }
     }
     this.#raiseLast(index.last, index.lastTimestamp);
@@ -120,7 +120,7 @@ export class Survey {
     for (const number of this.#files.orphans) {
       const { messages, first, last } = this.#indexOf(number, new Uint8Array(0)).indexed ?? EMPTY_BLOCK;
       if (messages === 0) continue;
-      this.damage.push(missingBlock(this.#files.pathOf(number), { messages, first, last }));
+      this.corruption.push(missingBlock(this.#files.pathOf(number), { messages, first, last }));
       this.#raiseLast(last, 0n);
     }
   }
@@ -132,7 +132,7 @@ export class Survey {
       return { indexed, isCurrent: indexed !== undefined && areEqual(indexed.tail, tail) };
     } catch (error) {
       if (!(error instanceof CorruptFile)) throw error;
-      this.notes.push(`${this.#files.pathOf(number, "idx")}: ${error.message}; deleted messages may reappear`);
+      this.warnings.push(`${this.#files.pathOf(number, "idx")}: ${error.message}; deleted messages may reappear`);
       return { indexed: undefined, isCurrent: false };
     }
   }
@@ -167,13 +167,13 @@ export class Survey {
       const place = `${path}: the ${end - start} bytes at offset ${start}${
         after > 0 ? `, after message ${after},` : ""
       }`;
-      if (missing === 0) this.notes.push(`${place} are corrupt, but held no live message`);
+      if (missing === 0) this.warnings.push(`${place} are corrupt, but held no live message`);
       else if (kind === "torn" && isNewest && missing === undefined) {
-        this.notes.push(`${place} are an incomplete write, which nats-server would discard too`);
-      } else this.damage.push(`${place} are corrupt`);
+        this.warnings.push(`${place} are an incomplete write, which nats-server would discard too`);
+      } else this.corruption.push(`${place} are corrupt`);
     }
     if (flaws.length === 0 && missing !== undefined && missing > 0) {
-      this.damage.push(`${path} lacks ${missing} of the messages that its index lists`);
+      this.corruption.push(`${path} lacks ${missing} of the messages that its index lists`);
     }
   }
 

@@ -8,7 +8,7 @@ const FULL_SIZE_MEMORY = 1024 * MB;
 
 /** In bytes. */
 export interface BufferSizes {
-  readonly publishes: PublishRoom;
+  readonly publishes: PublishBudget;
   /** Publishes that a follower buffers so that it can propose them after a failover. */
   readonly keptPublishes: number;
   /** The Raft log: the in-flight window per follower, the entry cache, and the entries being applied. */
@@ -22,7 +22,7 @@ export interface BufferSizes {
 }
 
 /** Backpressure thresholds for publishes, in bytes. */
-export interface PublishRoom {
+export interface PublishBudget {
   /** The most that is being committed and stored at once. Further full batches are queued. */
   readonly inFlight: number;
   /** Above this queue size, publishers are paused until half of the queue has drained. */

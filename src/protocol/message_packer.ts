@@ -46,10 +46,10 @@ export class MessagePacker {
     replyEnd: Offset,
     client: Uint8Array,
   ): number {
-    const room = (message.subjectEnd - message.subjectStart) + (message.replyEnd - message.replyStart) +
+    const needed = (message.subjectEnd - message.subjectStart) + (message.replyEnd - message.replyStart) +
       (message.dataEnd - message.dataStart) + (message.guidEnd - message.guidStart) + (replyEnd - replyStart) +
       client.length + 3 * FIELD_OVERHEAD;
-    if (this.#used + room > this.#bytes.length) this.#growBytes(this.#used + room);
+    if (this.#used + needed > this.#bytes.length) this.#growBytes(this.#used + needed);
     const mark = this.#count * MARKS;
     if (mark + MARKS > this.#bounds.length) this.#growBounds();
     const bytes = this.#bytes;
@@ -88,9 +88,9 @@ export class MessagePacker {
     end: Offset,
     mark: Uint8Array = NONE,
   ): number {
-    const room = channel.length + FIELD_OVERHEAD + HEADERS_OVERHEAD + (end - headers) + (replyEnd - replyStart) +
+    const needed = channel.length + FIELD_OVERHEAD + HEADERS_OVERHEAD + (end - headers) + (replyEnd - replyStart) +
       mark.length;
-    if (this.#used + room > this.#bytes.length) this.#growBytes(this.#used + room);
+    if (this.#used + needed > this.#bytes.length) this.#growBytes(this.#used + needed);
     const place = this.#count * MARKS;
     if (place + MARKS > this.#bounds.length) this.#growBounds();
     const bytes = this.#bytes;

@@ -217,15 +217,15 @@ function tooLarge(bytes: number): NotCommitted {
 /** Splits the operations so that each entry fits into one append. A single operation is never split. */
 function inBatches(operations: readonly Operation[]): (readonly Operation[])[] {
   const batches: Operation[][] = [];
-  let room = 0;
+  let bytesLeft = 0;
   for (const operation of operations) {
     const size = operation.kind === "publish" ? packedBytes(operation) : 256;
-    if (batches.length === 0 || size > room) {
+    if (batches.length === 0 || size > bytesLeft) {
       batches.push([]);
-      room = DEFAULT_LIMITS.appendBytes;
+      bytesLeft = DEFAULT_LIMITS.appendBytes;
     }
     batches[batches.length - 1]!.push(operation);
-    room -= size;
+    bytesLeft -= size;
   }
   return batches;
 }

@@ -127,7 +127,7 @@ export class Leadership {
     const { running, replica, failed } = this.#deps;
     try {
       running()!.membershipService.serve(true);
-      if (!await this.#settleInheritance()) return;
+      if (!await this.#completeInheritance()) return;
       const term = this.#servedTerm;
       if (running()!.node.update((raft) => raft.yield())) await this.#changeWithin(YIELD_TIMEOUT);
       if (this.#servedTerm !== term) return;
@@ -138,11 +138,11 @@ export class Leadership {
   }
 
   /** Imports a Go cluster's state if one is pending. Returns whether this node still leads and has that state. */
-  async #settleInheritance(): Promise<boolean> {
+  async #completeInheritance(): Promise<boolean> {
     const { inheritance, network, running, replica, stopped } = this.#deps;
     if (!inheritance.isOpen) return true;
     const term = this.#servedTerm;
-    return await inheritance.settle({
+    return await inheritance.complete({
       discovery: network.discovery,
       replica: replica()!,
       propose: (payload) => running()!.node.propose("inheritance", [payload]).kind === "accepted",

@@ -84,7 +84,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const publisher = new Publisher({
     ...common,
     batchMessages: settings.batchMessages,
-    room: settings.buffers?.publishes,
+    budget: settings.buffers?.publishes,
   });
   const deliverer = new Deliverer({ ...common, readBytes: settings.buffers?.deliveries });
   const sessions = new Sessions({ ...common, publisher, heartbeatTimeout: settings.heartbeatTimeout });

@@ -73,7 +73,7 @@ export class HealthMonitor {
     const found = this.places;
     const full = found.find(({ free }) => free < FULL_BYTES);
     const reason = refused.storeFailure(clock.now()) ?? this.#storeError;
-    const cause = reason === "" && full !== undefined ? `no room is left on the disk of ${full.path}` : reason;
+    const cause = reason === "" && full !== undefined ? `no space is left on the disk of ${full.path}` : reason;
     const low = found.filter((place) => place !== full && isLow(place)).map(lowSpaceText);
     const { problem } = this.#deps.deadLetters;
     const letters = machine.leading && problem !== "" ? [problem] : [];

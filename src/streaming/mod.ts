@@ -84,7 +84,7 @@ export {
   timestampsOf,
   type WakeKey,
 } from "./core/mod.ts";
-export { ackRoom, consumerGroup, consumerInUse, hasDeliveries, priorDeliveries } from "./consumers/mod.ts";
+export { ackCapacity, consumerGroup, consumerInUse, hasDeliveries, priorDeliveries } from "./consumers/mod.ts";
 export {
   type Arrival,
   conditionsOfCopy,
@@ -93,8 +93,8 @@ export {
   firingMark,
   firstRefusalOfBatch,
   goneAt,
-  isLeft,
   isOfInterest,
+  isRetained,
   isStrict,
   needsIndex,
   readSummary,

@@ -27,7 +27,7 @@ type Entry = { readonly operation: Operation; readonly index: number } | { reado
 class Simulation {
   readonly driver: MachineDriver;
   readonly ledger = new Ledger();
-  /** Clients that do not answer heartbeats. */
+  /** Clients that do not respond to heartbeats. */
   readonly deaf = new Set<string>();
   /** Clients that left their last heartbeat unanswered. */
   readonly silent = new Set<string>();

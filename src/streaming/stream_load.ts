@@ -41,7 +41,7 @@ import {
   enableSchedules,
   encodeStreamRecord,
   goneAt,
-  isLeft,
+  isRetained,
   loadCounter,
   loadSchedule,
   recordOrigins,
@@ -171,7 +171,7 @@ function addConsumer(context: Context, channel: Channel, record: ConsumerRecord,
 
 function restoreDeliveries(context: Context, consumer: Consumer, record: ConsumerRecord, now: Millis): void {
   const { sub, sub: { channel }, group } = consumer;
-  const isHeld = (sequence: number) => sequence <= group.lastSent && isLeft(channel.stream!, sequence);
+  const isHeld = (sequence: number) => sequence <= group.lastSent && isRetained(channel.stream!, sequence);
   const pending = record.pending.filter(([sequence]) => isHeld(sequence));
   const counts: number[] = [];
   for (const [sequence, number, redeliveries, wait] of pending) {

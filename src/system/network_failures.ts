@@ -30,7 +30,7 @@ export async function withTimeLimit<T>(promise: Promise<T>, timeout: Millis, act
   let timer: ReturnType<typeof setTimeout> | undefined;
   const limit = new Promise<never>((_resolve, reject) => {
     timer = setTimeout(
-      () => reject(new NetworkFailed("ETIMEDOUT", `${action}: no answer in ${Math.max(0, Math.round(timeout))} ms`)),
+      () => reject(new NetworkFailed("ETIMEDOUT", `${action}: no reply in ${Math.max(0, Math.round(timeout))} ms`)),
       timeout,
     );
   });

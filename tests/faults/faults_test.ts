@@ -172,7 +172,7 @@ async function longestReply(site: Site, host: string, end: Promise<unknown>): Pr
   let longest = 0;
   while (!isOver) {
     const began = performance.now();
-    assert.ok(await Promise.race([responds(site, host), pause(REPLY_MAX)]), "no answer");
+    assert.ok(await Promise.race([responds(site, host), pause(REPLY_MAX)]), "no reply");
     longest = Math.max(longest, performance.now() - began);
     await pause(100);
   }

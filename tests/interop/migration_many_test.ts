@@ -64,12 +64,12 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
       const client = await fixture.client(url, "publisher");
       await fill(client);
       const worker = await fixture.client(url, "worker");
-      const isLeft = (sequence: number) => sequence % LEFT_EVERY === 0;
+      const isRetained = (sequence: number) => sequence % LEFT_EVERY === 0;
       for (const { name, channel } of DURABLES) {
         const start = { sequence: EACH - READ + 1 };
         const subscribeOptions = { durable: name, start, manualAcks: true, maxInFlight: READ, ackWaitMillis: 600_000 };
         const subscription = await worker.subscribe(channel, subscribeOptions);
-        for (const message of await subscription.take(READ)) if (!isLeft(message.sequence)) message.ack();
+        for (const message of await subscription.take(READ)) if (!isRetained(message.sequence)) message.ack();
       }
       await worker.close();
 
@@ -97,7 +97,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
       console.log(`the slowest of the live messages took ${Math.round(publisher.longest)} ms`);
 
       for (const { name } of DURABLES) {
-        const expected = Array.from({ length: READ }, (_, i) => EACH - READ + 1 + i).filter(isLeft);
+        const expected = Array.from({ length: READ }, (_, i) => EACH - READ + 1 + i).filter(isRetained);
         assert.deepEqual(delivered.get(name), [...expected, EACH + 1, EACH + 2], name);
       }
       const live = publisher.counts.get(CHANNELS[0]!)!;

@@ -216,11 +216,11 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     const worker = await fixture.client(url, "worker");
     const options = { durable: "bills", start: "first", manualAcks: true, maxInFlight: 4_000 } as const;
     const subscription = await worker.subscribe("orders", options);
-    const isLeft = (sequence: number) => sequence % 1_000 === 7;
-    for (const message of await subscription.take(4_000)) if (!isLeft(message.sequence)) message.ack();
+    const isRetained = (sequence: number) => sequence % 1_000 === 7;
+    for (const message of await subscription.take(4_000)) if (!isRetained(message.sequence)) message.ack();
     await subscription.take(1_000);
     await worker.close();
-    const pending = Array.from({ length: 5_000 }, (_, i) => i + 1).filter((each) => each > 4_000 || isLeft(each));
+    const pending = Array.from({ length: 5_000 }, (_, i) => i + 1).filter((each) => each > 4_000 || isRetained(each));
 
     const hasMoved = async () => {
       const { json } = await order(["sub", "info", "orders", "bills", "--json", "-nats_server", url]);

@@ -46,12 +46,12 @@ class Faulty implements Database {
   #check(statements: readonly Statement[], timeout: number | undefined): Promise<void> | void {
     if (this.fault === undefined || !statements.some(({ text }) => this.fault!.text.test(text))) return;
     if (this.fault.silent === true && timeout === undefined) return new Promise(() => {});
-    throw new DatabaseFailed("away", "no answer");
+    throw new DatabaseFailed("away", "no reply");
   }
 }
 
 function isAway(error: unknown): boolean {
-  return error instanceof StoreFailed && error.code === "full" && error.message === "sql: no answer";
+  return error instanceof StoreFailed && error.code === "full" && error.message === "sql: no reply";
 }
 
 for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
@@ -257,7 +257,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
       await assert.rejects(
         async () => await database.query(question, 200),
         (error) =>
-          error instanceof DatabaseFailed && error.code === "away" && error.message.endsWith("no answer in time"),
+          error instanceof DatabaseFailed && error.code === "away" && error.message.endsWith("no reply in time"),
       );
     } finally {
       if (kind === "mysql") server.signal("SIGCONT");

@@ -234,7 +234,7 @@ for (const kind of kinds) {
     // The transaction keeps the connection out of the pool, which would close it, and so unlock, after ten idle seconds.
     await session.transaction(async (query) => {
       await query({ text: way.lock });
-      assert.match(await publishing.untilRefused(), /^sql: cannot reach the database at .*: no answer in time$/);
+      assert.match(await publishing.untilRefused(), /^sql: cannot reach the database at .*: no reply in time$/);
       if (way.unlock !== undefined) await query({ text: way.unlock });
     });
     await publishing.untilTaken();

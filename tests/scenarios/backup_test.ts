@@ -187,5 +187,5 @@ scenario("data that NATS cannot carry is reported, with the remedy", async (fixt
     return done.code === 0 ? undefined : done;
   }, "a durable with many gaps");
   assert.equal(code, 1);
-  assert.match(errors, /an entry of the answer has \d+ bytes, NATS takes \d+: raise its max_payload/);
+  assert.match(errors, /an entry of the reply has \d+ bytes, NATS takes \d+: raise its max_payload/);
 });

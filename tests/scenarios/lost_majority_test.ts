@@ -28,7 +28,7 @@ scenario(
       cluster.start(id);
     }
     const said =
-      /a and c answer, but came with empty disks\. What is left is on node b \(term \d+, log up to entry \d+, 20 messages\)/;
+      /a and c respond, but came with empty disks\. What is left is on node b \(term \d+, log up to entry \d+, 20 messages\)/;
     for (const id of ["a", "b", "c"]) {
       const [line] = await cluster.nodes.get(id)!.process.line(new RegExp(`^.*${said.source}`));
       assert.match(line, /\[WRN\] STREAM: no leader: waiting for a majority/);

@@ -215,7 +215,7 @@ scenario("a backup waits for a late server, and a listing reports what is missin
   const copying = order(["backup", `${fixture.folder}/backup`, "-nats_server", url, "--wait", "60s"]);
   const listed = await order(["channel", "ls", "--json", "-nats_server", url]);
   assert.deepEqual(listed.json.map(({ name }: { name: string }) => name), ["baz", "foo"]);
-  assert.match(listed.errors, /^incomplete: server \w{22} with the channels bar does not answer\n$/);
+  assert.match(listed.errors, /^incomplete: server \w{22} with the channels bar does not respond\n$/);
   late!.signal("SIGCONT");
   assert.match((await copying).output, /^copied: 3 channels, 3 messages/);
 });
@@ -247,7 +247,7 @@ scenario(
     const third = await start("bar", "old.bar");
     assert.match((await waiting).output, /^copied: 2 channels, 2 messages/);
     await third.kill();
-    assert.match((await backup("--wait", "1s")).errors, /with the channels bar, old\.bar does not answer/);
+    assert.match((await backup("--wait", "1s")).errors, /with the channels bar, old\.bar does not respond/);
     await start("bar", "old.bar");
     assert.match((await backup()).output, /^copied: 2 channels, 2 messages/);
   },

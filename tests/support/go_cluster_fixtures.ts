@@ -190,10 +190,10 @@ export function messagesIn(store: string, channel: string, from: number, key: st
   let first = 0;
   let last = 0;
   let count = 0;
-  const damage = ({ file, problem }: { file: string; problem: string }) => {
+  const onCorruption = ({ file, problem }: { file: string; problem: string }) => {
     throw new Error(`${file}: ${problem}`);
   };
-  inspectMessages({ files, directory: store, damage }, channel, ({ sequence, timestamp, data }) => {
+  inspectMessages({ files, directory: store, onCorruption }, channel, ({ sequence, timestamp, data }) => {
     if (sequence < from) return true;
     const payload = opener === undefined || data.length === 0 ? data : opener.open(data, 0, data.length);
     const head = new DataView(new ArrayBuffer(20));

@@ -24,7 +24,7 @@ export function monitoredServer(change: Partial<Monitored> = {}): Monitored {
     streaming: emptyState(),
     stores: new Map(),
     losses: [],
-    troubles: { failure: "", warnings: [] },
+    problems: { failure: "", warnings: [] },
     places: [],
     ...change,
   };

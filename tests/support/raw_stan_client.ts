@@ -29,7 +29,7 @@ export function bytesOf(text: string): Uint8Array {
 export class RawStan {
   readonly #carrier: StanCarrier;
   readonly #clusterId: string;
-  /** Heartbeat inboxes that do not answer at the moment. */
+  /** Heartbeat inboxes that do not respond at the moment. */
   readonly deaf = new Set<string>();
   #inboxes = 0;
   readonly #prefix = `raw.${crypto.randomUUID().slice(0, 8)}`;
@@ -94,7 +94,7 @@ export class RawStan {
     }
     const request = { clientId, heartbeatInbox, protocol: 1, connId: bytesOf(`conn-${clientId}`), ...fields };
     const response = await this.request(`_STAN.discover.${this.#clusterId}`, ConnectRequest.encode(request), timeout);
-    if (response === undefined) throw new Error(`no answer to the connect request of ${clientId}`);
+    if (response === undefined) throw new Error(`no reply to the connect request of ${clientId}`);
     return ConnectResponse.decode(response);
   }
 
@@ -102,7 +102,7 @@ export class RawStan {
   async publish(clientId: string, channel: string, text = "x", fields: Partial<PubMsg> = {}): Promise<string> {
     const message = { clientId, guid: crypto.randomUUID(), subject: channel, data: bytesOf(text), ...fields };
     const response = await this.request(`_STAN.pub.${this.#clusterId}.${channel}`, PubMsg.encode(message));
-    if (response === undefined) return "no answer";
+    if (response === undefined) return "no reply";
     return PubAck.decode(response).error;
   }
 
@@ -121,7 +121,7 @@ export class RawStan {
     this.#carrier.subscribe(inbox, (payload) => subscription.arrived(MsgProto.decode(payload)));
     const request = { clientId, subject: channel, inbox, maxInFlight: 1024, ackWaitInSecs: 30, ...fields };
     const response = await this.request(`_STAN.sub.${this.#clusterId}`, SubscriptionRequest.encode(request));
-    if (response === undefined) return "no answer";
+    if (response === undefined) return "no reply";
     const { error, ackInbox } = SubscriptionResponse.decode(response);
     subscription.ackInbox = ackInbox;
     return error === "" ? subscription : error;
@@ -141,12 +141,12 @@ export class RawStan {
   /** Sends an unsubscribe or a subscription close request, and returns its error text. */
   async leave(how: "unsub" | "subclose", request: Partial<UnsubscribeRequest>): Promise<string> {
     const response = await this.request(`_STAN.${how}.${this.#clusterId}`, UnsubscribeRequest.encode(request));
-    return response === undefined ? "no answer" : SubscriptionResponse.decode(response).error;
+    return response === undefined ? "no reply" : SubscriptionResponse.decode(response).error;
   }
 
   async close(clientId: string): Promise<string> {
     const response = await this.request(`_STAN.close.${this.#clusterId}`, CloseRequest.encode({ clientId }));
-    return response === undefined ? "no answer" : CloseResponse.decode(response).error;
+    return response === undefined ? "no reply" : CloseResponse.decode(response).error;
   }
 }
 

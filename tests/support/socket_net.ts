@@ -90,7 +90,7 @@ export class SocketProcess implements Network {
     const other = way()?.owner.name ?? "";
     if (net.backsOff && !(net.reaches(this.name, other) && net.reaches(other, this.name))) {
       await this.#sleep(timeout);
-      throw new NetworkFailed("ETIMEDOUT", `no answer from ${hostPort(to.host, to.port)}`);
+      throw new NetworkFailed("ETIMEDOUT", `no reply from ${hostPort(to.host, to.port)}`);
     }
     await this.#sleep(net.delay(this.name, way()?.owner.name ?? ""));
     const listener = way();

@@ -118,7 +118,7 @@ export class StanClient {
       ? this.raw.subscribe(subject, settings)
       : this.raw.subscribe(subject, options.queue, settings);
     const subscription = new StanSubscription(subject, raw);
-    return deadline(subscription.accepted, () => new Error(`no answer to the subscription to ${subject}`));
+    return deadline(subscription.accepted, () => new Error(`no reply to the subscription to ${subject}`));
   }
 
   /** Sends a close request and waits for the reply. */

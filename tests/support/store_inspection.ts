@@ -71,7 +71,7 @@ export function inspectMessages(
   for (const name of names.filter((each) => each.startsWith("msgs.") && each.endsWith(".dat"))) {
     const middle = name.slice("msgs.".length, -".dat".length);
     if (/^\d{1,15}$/.test(middle)) numbers.push(Number(middle));
-    else {inspection.damage({
+    else {inspection.onCorruption({
         file: join(directory, name),
         offset: 0,
         problem: `message log has an invalid name: ${name}`,
@@ -151,12 +151,12 @@ class SliceReader {
       const read = index.readAt(bytes, at);
       if (read === 0 || (read === ENTRY_SIZE && isZeroEntry(words, 0))) break;
       if (read < ENTRY_SIZE) {
-        this.#inspection.damage({ file: index.path, offset: at, problem: "unexpected EOF" });
+        this.#inspection.onCorruption({ file: index.path, offset: at, problem: "unexpected EOF" });
         break;
       }
       const computed = this.#checksum.ofEntry(words, 0);
       if (computed === words[CRC]) this.#readEntry(data, index, at, words);
-      else this.#inspection.damage({ file: index.path, offset: at, problem: crcProblem(words[CRC]!, computed) });
+      else this.#inspection.onCorruption({ file: index.path, offset: at, problem: crcProblem(words[CRC]!, computed) });
     }
     return this.#messages > 0;
   }
@@ -166,10 +166,10 @@ class SliceReader {
     const offset = entryOffset(words, 0);
     const scanner = new RecordScanner(data, false, this.#checksum, offset);
     const problem = this.#problemOf(scanner, scanner.next());
-    if (problem !== undefined) return this.#inspection.damage({ file: data.path, offset, problem });
+    if (problem !== undefined) return this.#inspection.onCorruption({ file: data.path, offset, problem });
     if (scanner.size !== words[SIZE]) {
       const text = `expected size to be ${words[SIZE]}, got ${scanner.size}`;
-      return this.#inspection.damage({ file: index.path, offset: at, problem: text });
+      return this.#inspection.onCorruption({ file: index.path, offset: at, problem: text });
     }
     this.#decode(data, scanner, (message) => message.sequence === entrySequence(words, 0));
   }
@@ -178,7 +178,7 @@ class SliceReader {
     const scanner = new RecordScanner(data, false, this.#checksum);
     for (let found = scanner.next(); found !== "end" && found !== "zeros" && !this.stopped; found = scanner.next()) {
       const problem = this.#problemOf(scanner, found);
-      if (problem !== undefined) return this.#inspection.damage({ file: data.path, offset: scanner.at, problem });
+      if (problem !== undefined) return this.#inspection.onCorruption({ file: data.path, offset: scanner.at, problem });
       this.#decode(data, scanner, (message) => {
         this.#note(message.sequence, HEADER_SIZE + scanner.size);
         return true;
@@ -199,7 +199,7 @@ class SliceReader {
       if (!this.#take(message, this.#number)) this.stopped = true;
     } catch (error) {
       if (!(error instanceof Malformed)) throw error;
-      this.#inspection.damage({ file: data.path, offset: scanner.at, problem: error.message });
+      this.#inspection.onCorruption({ file: data.path, offset: scanner.at, problem: error.message });
     }
   }
 

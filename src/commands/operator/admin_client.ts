@@ -128,7 +128,7 @@ export class AdminClient {
   }
 
   /** Returns how many payload bytes fit into a request after its JSON object. */
-  room(request: object): number {
+  maxPayloadFor(request: object): number {
     return this.#bus.maxPayload - payloadOf(request).length - 1;
   }
 

@@ -99,7 +99,7 @@ function channelsOf({ server, servers = [] }: ReplyHead): readonly string[] {
 }
 
 const ABSENCE = {
-  serving: "does not answer",
+  serving: "does not respond",
   stopped: "was stopped",
   silent:
     "does not accept admin commands: it is a Go server or an older release, or they are disabled (-administration=false)",

@@ -84,7 +84,7 @@ Deno.test("servers without a matching channel and skipped servers do not count",
 });
 
 Deno.test("a missing server is named with its channels", () => {
-  assert.equal(absenceOf(b), "server b with the channels bar does not answer");
+  assert.equal(absenceOf(b), "server b with the channels bar does not respond");
   const many = other("c", "stopped", ..."1234567");
   assert.equal(absenceOf(many), "server c with the channels 1, 2, 3, 4, 5, 2 more was stopped");
   assert.match(

@@ -86,7 +86,8 @@ async function checkRestorable({ admin }: Invocation, plan: ReadonlyMap<string, 
     throw new CommandFailed(`there already: ${those}; give others with --as, or choose with --channels`);
   }
   for (const { name, largest, last, target } of plan.values()) {
-    const lack = largest - admin.room({ channel: target, incarnation: Number.MAX_SAFE_INTEGER, last_seq: last });
+    const lack = largest -
+      admin.maxPayloadFor({ channel: target, incarnation: Number.MAX_SAFE_INTEGER, last_seq: last });
     if (lack <= 0) continue;
     throw new CommandFailed(
       `channel ${shown(name)} has a message that is too large for NATS: raise its max_payload by ${lack} bytes`,
@@ -178,7 +179,7 @@ export class Restoring {
   /** Skips messages before the channel's first sequence. */
   async #append(filling: Filling, { first, bytes }: CopiedMessages): Promise<void> {
     if (first < filling.plan.first) return;
-    const size = Math.min(ROW_BYTES, this.#call.admin.room(this.#seen(filling)));
+    const size = Math.min(ROW_BYTES, this.#call.admin.maxPayloadFor(this.#seen(filling)));
     for (const { count, row } of rowsOf(bytes, size)) {
       filling.next = filling.last + count;
       await this.#ask(filling, "restore.messages", {}, row);

@@ -37,15 +37,15 @@ const REASONS = new Map<string, string>([
   ["ENOENT", "no such socket"],
   ["ENOTFOUND", "no such host"],
   ["EHOSTUNREACH", "no route to it"],
-  ["ETIMEDOUT", "no answer"],
+  ["ETIMEDOUT", "no reply"],
   ["EPIPE", "connection lost"],
   ["PROTOCOL_CONNECTION_LOST", "connection lost"],
-  ["NO_ANSWER", "no answer in time"],
+  ["NO_ANSWER", "no reply in time"],
 ]);
 
 /** Hints by the driver's error text. */
 const HINTS = new Map<string, string>([
-  ["timeout exceeded when trying to connect", "no answer in time"],
+  ["timeout exceeded when trying to connect", "no reply in time"],
   ["Connection terminated unexpectedly", "connection lost"],
   ["This socket has been ended by the other party", "connection lost"],
   ["The server does not support SSL connections", "it has no TLS; sslmode=disable goes without"],

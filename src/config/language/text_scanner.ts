@@ -119,7 +119,7 @@ class TextParts {
   #bytes: number[] = [];
 
   add(text: string): void {
-    this.#settle();
+    this.#decodeBytes();
     this.#text += text;
   }
 
@@ -128,11 +128,11 @@ class TextParts {
   }
 
   toString(): string {
-    this.#settle();
+    this.#decodeBytes();
     return this.#text;
   }
 
-  #settle(): void {
+  #decodeBytes(): void {
     if (this.#bytes.length === 0) return;
     this.#text += new TextDecoder().decode(Uint8Array.from(this.#bytes));
     this.#bytes = [];

@@ -134,10 +134,10 @@ export class NatsTransport implements Transport {
     let sincePause = 0;
     for (let share = 0; !this.isClosed;) {
       let count: number;
-      let room: number;
+      let capacity: number;
       try {
-        const free = this.#room();
-        room = free.length;
+        const free = this.#freeSpace();
+        capacity = free.length;
         count = await connection.read(free);
       } catch (error) {
         return this.#fail(error);
@@ -146,9 +146,9 @@ export class NatsTransport implements Transport {
       if (count === 0) return this.#finish(this.#refusal);
       this.#end += count;
       this.#received += count;
-      this.#handOut(count === room);
+      this.#handOut(count === capacity);
       sincePause += count;
-      if (pace?.isRelaxed === true && count < room) {
+      if (pace?.isRelaxed === true && count < capacity) {
         const received = sincePause;
         sincePause = 0;
         await pace.pause(received);
@@ -199,7 +199,7 @@ export class NatsTransport implements Transport {
   }
 
   /** Returns the free end of the read buffer, enlarged for the incomplete frame if necessary. */
-  #room(): Uint8Array {
+  #freeSpace(): Uint8Array {
     const waiting = this.#end - this.#start;
     if (waiting === 0) this.#start = this.#end = 0;
     const wanted = Math.max(this.#parser.needed, waiting + 1);

@@ -11,7 +11,7 @@ const HANDSHAKE_TIMEOUT: Millis = 5_000;
 /**
  * How far a frame may exceed the maximum payload. A client sends its whole reconnect buffer, 8 MiB by default, at once.
  */
-const FRAME_ROOM = 16 * 1024 * 1024;
+const FRAME_OVERHEAD = 16 * 1024 * 1024;
 const NO_LEAF_PORT = 'leaf nodes are not accepted: set "port" in "leafnodes", which enables them here too';
 
 /** The port could not be opened. */
@@ -88,7 +88,7 @@ export class WebSocketPort {
     const inside = await this.#deps.handshake(secured, {
       allowsCompression: () => compression || (isLeaf && options.leafNodes?.port?.compression?.mode !== "off"),
       timeout: handshakeTimeout,
-      maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + FRAME_ROOM,
+      maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + FRAME_OVERHEAD,
       refusalOf: (request) => {
         isLeaf = request.path.endsWith(WEB_SOCKET_PATH);
         if (isLeaf && this.#deps.leaves().address === undefined) return NO_LEAF_PORT;

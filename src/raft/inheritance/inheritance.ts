@@ -77,7 +77,7 @@ export class Inheritance {
   }
 
   /** Imports the state before this leader serves clients. Returns whether the state is in place. */
-  async settle(leader: LeaderDependencies): Promise<boolean> {
+  async complete(leader: LeaderDependencies): Promise<boolean> {
     const { directory, clock, log } = this.#deps;
     const { member, predecessor } = directory;
     let reportAt = 0;

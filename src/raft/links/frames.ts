@@ -23,7 +23,7 @@ export class FrameReader {
   #arrived = 0;
 
   /** Returns the buffer to read into, which invalidates earlier frames. Throws Malformed for an invalid length. */
-  room(): Uint8Array {
+  freeSpace(): Uint8Array {
     if (this.#large !== undefined) return this.#large.subarray(this.#arrived);
     const buffer = this.#buffer;
     const start = this.#start;
@@ -49,7 +49,7 @@ export class FrameReader {
     else this.#arrived += count;
   }
 
-  /** Returns the next complete frame, which is valid until {@link room} is called. */
+  /** Returns the next complete frame, which is valid until {@link freeSpace} is called. */
   next(): Uint8Array | undefined {
     const large = this.#large;
     if (large !== undefined) {

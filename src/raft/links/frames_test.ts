@@ -15,7 +15,7 @@ Deno.test("frames come out as they went in, however the stream is cut", () => {
       const received: Uint8Array[] = [];
       for (let at = 0; at < stream.length; at += step) {
         const part = stream.subarray(at, at + step);
-        reader.room().set(part);
+        reader.freeSpace().set(part);
         reader.filled(part.length);
         for (let frame = reader.next(); frame !== undefined; frame = reader.next()) received.push(frame.slice());
       }
@@ -34,7 +34,7 @@ Deno.test("kept frames stay intact while large and small ones follow", () => {
     const reader = new FrameReader();
     const received: Uint8Array[] = [];
     for (let rest = buffer.view(); rest.length > 0;) {
-      const room = reader.room();
+      const room = reader.freeSpace();
       const part = rest.subarray(0, Math.min(step, room.length));
       room.set(part);
       reader.filled(part.length);
@@ -52,7 +52,7 @@ Deno.test("a frame larger than the buffer is taken, one larger than any message 
   const reader = new FrameReader();
   const stream = buffer.view();
   for (let at = 0; at < stream.length;) {
-    const room = reader.room();
+    const room = reader.freeSpace();
     const part = stream.subarray(at, at + room.length);
     room.set(part);
     reader.filled(part.length);
@@ -60,7 +60,7 @@ Deno.test("a frame larger than the buffer is taken, one larger than any message 
   }
   assert.equal(reader.next()!.length, 3_000_000);
   const huge = new FrameReader();
-  huge.room().set([0xff, 0xff, 0xff, 0xff]);
+  huge.freeSpace().set([0xff, 0xff, 0xff, 0xff]);
   huge.filled(4);
-  assert.throws(() => huge.room(), /frame of/);
+  assert.throws(() => huge.freeSpace(), /frame of/);
 });

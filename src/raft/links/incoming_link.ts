@@ -45,7 +45,7 @@ export class IncomingLink {
     let fault: string | undefined;
     try {
       for (let share = 0;;) {
-        const count = await connection.read(reader.room());
+        const count = await connection.read(reader.freeSpace());
         if (count === 0 || this.#isClosed) break;
         reader.filled(count);
         this.#handOut(reader);

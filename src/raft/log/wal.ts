@@ -167,7 +167,7 @@ export class Wal {
       : entries.map((entry) => this.options.seal!.seal(entry.payload));
     const size = stored.reduce((sum, payload) => sum + recordSize(payload.length), 0);
     const segment = this.#segmentFor(size);
-    const slab = this.#room(size);
+    const slab = this.#scratchFor(size);
     let at = 0;
     let chain = this.#chain;
     for (let i = 0; i < entries.length; i++) {
@@ -299,7 +299,7 @@ export class Wal {
   /** Appends a record without a payload. */
   #control(type: number, index: number, term: number): void {
     const segment = this.#usable();
-    const slab = this.#room(recordSize(0));
+    const slab = this.#scratchFor(recordSize(0));
     const chain = writeRecord(slab, 0, { type, index, term, synced: this.#synced }, NO_PAYLOAD, 0, this.#chain);
     this.#write(segment, slab.subarray(0, recordSize(0)), chain);
   }
@@ -379,7 +379,7 @@ export class Wal {
     this.#segments.keepFrom(this.#index.has(index + 1) ? this.#index.segment(index + 1) : active);
   }
 
-  #room(size: number): Uint8Array {
+  #scratchFor(size: number): Uint8Array {
     if (size > 4 * 1024 * 1024) return new Uint8Array(size);
     if (size > this.#slab.length) this.#slab = new Uint8Array(Math.max(size, this.#slab.length * 2));
     else if (this.#slab.length > MAX_IDLE_BUFFER_BYTES && size <= BUFFER_BYTES) {

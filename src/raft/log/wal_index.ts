@@ -59,7 +59,7 @@ export class WalIndex {
   add(term: number, kind: number, segment: number, offset: number, length: number): void {
     const slot = this.#skip + this.#count;
     if (slot === this.#segments.length) {
-      this.#makeRoom();
+      this.#grow();
       return this.add(term, kind, segment, offset, length);
     }
     this.#segments[slot] = segment;
@@ -106,7 +106,7 @@ export class WalIndex {
     return this.#skip + index - this.baseIndex - 1;
   }
 
-  #makeRoom(): void {
+  #grow(): void {
     const from = this.#skip;
     const to = this.#skip + this.#count;
     const size = this.#count > this.#segments.length / 2 ? this.#segments.length * 2 : this.#segments.length;

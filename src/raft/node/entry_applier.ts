@@ -152,7 +152,7 @@ export class EntryApplier {
       const { index: covered, term } = this.#queue[this.#next++]!;
       this.#proposals.replaced(covered, term);
     }
-    this.#hasRoom();
+    this.#clearFull();
     this.#advanceApplied(index);
   }
 
@@ -189,7 +189,7 @@ export class EntryApplier {
           continue;
         }
         this.#unfinished = undefined;
-        this.#hasRoom();
+        this.#clearFull();
         if (this.#stopped) return;
         this.#next += run.length;
         if (this.#next === this.#queue.length || this.#next >= 1024) {
@@ -315,7 +315,7 @@ export class EntryApplier {
     return false;
   }
 
-  #hasRoom(): void {
+  #clearFull(): void {
     if (!this.#isFull) return;
     this.#isFull = false;
     this.#events.full(undefined);

@@ -125,8 +125,8 @@ export class Backfill implements MessageSource {
       if (holder === undefined) return;
       const end = Math.min(to, holder.last);
       // A node that still claims a message which it did not supply has lost it.
-      const hole = jumped.has(holder.id) ? next : 0;
-      const drained = await this.#drain(holder, channel, incarnation, { from: next, to: end, hole }, into);
+      const lostAt = jumped.has(holder.id) ? next : 0;
+      const drained = await this.#drain(holder, channel, incarnation, { from: next, to: end, lostAt }, into);
       if (drained.next > next) failures.clear();
       if (drained.jumped) jumped.add(holder.id);
       else if (drained.next === next) failures.addSilence(holder.id);
@@ -216,20 +216,20 @@ export class Backfill implements MessageSource {
 
   /**
    * Fetches one node's messages in order, and returns the next sequence wanted. It returns early if the node stops
-   * replying or skips a message (`jumped`). A gap at `hole` is accepted as a loss.
+   * replying or skips a message (`jumped`). A gap at `lostAt` is accepted as a loss.
    */
   async #drain(
     holder: Holder,
     channel: string,
     incarnation: number,
-    { from, to, hole }: { readonly from: Sequence; readonly to: Sequence; readonly hole: Sequence },
+    { from, to, lostAt }: { readonly from: Sequence; readonly to: Sequence; readonly lostAt: Sequence },
     into: MessageSink,
   ): Promise<{ readonly next: Sequence; readonly jumped: boolean }> {
     const ask = (next: Sequence) =>
       this.#deps.client.ask(holder.id, { what: "messages", channel, incarnation, from: next, to, max: PIECE_BYTES });
     let next = from;
     const mayGoOnAt = (sequence: Sequence): boolean => {
-      if (sequence > next && next !== hole) return false;
+      if (sequence > next && next !== lostAt) return false;
       if (sequence > next) this.#reportLost(channel, next, sequence - 1);
       return true;
     };

@@ -135,8 +135,8 @@ export class BulkService {
     if (bytes === undefined || offset > bytes.length) return new BulkReply("gone").take();
     const response = new BulkReply("ok");
     response.writer.number(bytes.length);
-    response.writer.bytes(bytes.subarray(offset, offset + this.#room(max)));
-    if (offset + this.#room(max) >= bytes.length) this.#image = undefined;
+    response.writer.bytes(bytes.subarray(offset, offset + this.#replyLimit(max)));
+    if (offset + this.#replyLimit(max) >= bytes.length) this.#image = undefined;
     return response.take();
   }
 
@@ -171,12 +171,12 @@ export class BulkService {
     const { channel, from, to } = request;
     const holding = this.#holding(channel, request.incarnation);
     if (typeof holding === "string") return gone(holding);
-    const room = this.#room(request.max);
+    const limit = this.#replyLimit(request.max);
     const found: { sequence: number; bytes: Uint8Array }[] = [];
     let size = 0;
     let stoppedAt: number | undefined;
-    const next = replica.readMessages(channel, from, to, room, (sequence, buffer, start, end) => {
-      if (found.length > 0 && size + end - start + 16 > room) {
+    const next = replica.readMessages(channel, from, to, limit, (sequence, buffer, start, end) => {
+      if (found.length > 0 && size + end - start + 16 > limit) {
         stoppedAt = sequence;
         return false;
       }
@@ -207,7 +207,7 @@ export class BulkService {
     return response.take();
   }
 
-  #room(max: number): number {
+  #replyLimit(max: number): number {
     return Math.max(1024, Math.min(max, this.#deps.bus.maxPayload - REPLY_OVERHEAD_BYTES));
   }
 }

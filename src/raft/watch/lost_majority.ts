@@ -51,7 +51,7 @@ function isReplaced({ nodeId, incarnation }: Presence, knowing: Presence): boole
 
 function losses(names: readonly string[]): string[] {
   const isOne = names.length === 1;
-  return [`${listed(names)} ${isOne ? "answers, but came with an empty disk" : "answer, but came with empty disks"}`];
+  return [`${listed(names)} ${isOne ? "responds, but came with an empty disk" : "respond, but came with empty disks"}`];
 }
 
 function remains(left: readonly Presence[]): string[] {

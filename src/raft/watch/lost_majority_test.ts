@@ -36,7 +36,7 @@ Deno.test("when two of three nodes return empty, all report them, the surviving 
   await lose(cluster, "a", "c");
   const [a, c] = [replace(cluster, "a"), replace(cluster, "c")];
   await cluster.clock.advance(6_000);
-  const text = "a and c answer, but came with empty disks. " +
+  const text = "a and c respond, but came with empty disks. " +
     `What is left is on node b (term 1, log up to entry ${lastIndex}, 3 messages). ` +
     "If the other disks are gone for good, go on with what is left: stop b, run its command line once with " +
     "-cluster_force_members b in front, and start it as usual; the others join by themselves";
@@ -59,7 +59,7 @@ Deno.test("a leader that accepted one of the two empty nodes before it stepped d
   const { members, alarms } = left.journal.describe();
   const [joined] = members.filter(({ voter }) => !voter).map(({ id }) => id);
   const [waiting] = lost.filter((name) => name !== joined);
-  assert.match(alarms.join("\n"), new RegExp(`^${waiting} answers, but came with an empty disk`, "m"));
+  assert.match(alarms.join("\n"), new RegExp(`^${waiting} responds, but came with an empty disk`, "m"));
   assert.match(warnings(left).join("\n"), new RegExp(`-cluster_force_members ${left.name},${joined} in front`));
 });
 
@@ -72,7 +72,7 @@ Deno.test("replaced nodes with new names and silent nodes are reported too", asy
   const [warning = ""] = warnings(left);
   assert.match(
     warning,
-    /^WRN no leader: waiting for a majority of a, b, c\. new-1 answers, but came with an empty disk/,
+    /^WRN no leader: waiting for a majority of a, b, c\. new-1 responds, but came with an empty disk/,
   );
   assert.match(warning, /a and c are silent: start what has its disk\./);
 });

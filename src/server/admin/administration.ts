@@ -149,7 +149,7 @@ export class Administration {
     const limit = this.#deps.maxPayload() - HEAD_BYTES;
     const tooLong = rows.find(({ length }) => length > limit);
     if (tooLong !== undefined) {
-      const error = `an entry of the answer has ${tooLong.length} bytes, NATS takes ${limit}: raise its max_payload`;
+      const error = `an entry of the reply has ${tooLong.length} bytes, NATS takes ${limit}: raise its max_payload`;
       return this.#send(reply, { error });
     }
     const empty = () => Object.fromEntries(Object.keys(lists).map((list) => [list, [] as object[]]));

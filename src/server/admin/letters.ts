@@ -7,7 +7,7 @@ import type { Operation, Publish } from "../../protocol/operations.ts";
 import { isRefusal, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { type Channel, isIndexed, isLeft } from "../../streaming/mod.ts";
+import { type Channel, isIndexed, isRetained } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { findChannel } from "./channels.ts";
@@ -74,7 +74,7 @@ async function lettersOf(
   let problem: string | undefined;
   if (first > upTo) return letters;
   await deps.reader.read(channel.name, first, upTo, BYTES_AT_ONCE, (sequence, buffer, start, end) => {
-    if (channel.stream !== undefined && !isLeft(channel.stream, sequence)) return true;
+    if (channel.stream !== undefined && !isRetained(channel.stream, sequence)) return true;
     const letter = returning(deps, channel, sequence, buffer.subarray(start, end));
     if (typeof letter === "string") {
       problem = `message ${sequence} of channel ${JSON.stringify(channel.name)} ${letter}`;

@@ -19,8 +19,8 @@ export function sendWithAddedHeaders(
 ): void {
   const own = headers.length === 0 ? EMPTY_HEADERS : headers;
   // UTF-8 needs at most three bytes per UTF-16 unit.
-  const room = own.length + 3 * lines.length + data.length;
-  const payload = room <= scratch.length ? scratch : new Uint8Array(room);
+  const needed = own.length + 3 * lines.length + data.length;
+  const payload = needed <= scratch.length ? scratch : new Uint8Array(needed);
   const dataStart = encodeText(`${lines}\r\n`, payload, copyBytes(own, 0, own.length - CRLF_LENGTH, payload, 0));
   bus.publishAs!(to, to, NONE, payload, 0, dataStart, copyBytes(data, 0, data.length, payload, dataStart));
 }

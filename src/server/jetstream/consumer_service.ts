@@ -4,7 +4,7 @@ import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { MILLISECOND, pauseLeft } from "../../protocol/jetstream/mod.ts";
 import { isLater, type Millis, millisFromNanos, type Offset, type Sequence } from "../../protocol/units.ts";
-import { ackRoom, type Consumer, DELIVERY_BATCH, hasDeliveries } from "../../streaming/mod.ts";
+import { ackCapacity, type Consumer, DELIVERY_BATCH, hasDeliveries } from "../../streaming/mod.ts";
 import type { Recorder, Timers } from "../replica/mod.ts";
 import type { CommitDependencies, Deliverer } from "../requests/mod.ts";
 import { DispatchPass, type PassDependencies, type PassEnd } from "./dispatch_pass.ts";
@@ -131,7 +131,7 @@ export class ConsumerService {
     this.#keyCommits.start();
     const isWaiting = hasDeliveries(this.consumer);
     // As on nats-server, a pause ends no-wait requests, and `max_ack_pending` keeps them waiting.
-    this.receivers.passEnded(this.#pauseLeft() > 0 || (!isWaiting && ackRoom(this.consumer) > 0), now);
+    this.receivers.passEnded(this.#pauseLeft() > 0 || (!isWaiting && ackCapacity(this.consumer) > 0), now);
     this.#arm(now);
     const { lastSubject } = this.receivers;
     // Backpressure: a receiver that is sent more than it reads would be dropped as a slow consumer.

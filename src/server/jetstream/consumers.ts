@@ -20,22 +20,15 @@ import { withinBatchLimit } from "../../protocol/jetstream/server_limits.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { EXTENDED_STREAMS_VERSION, type Operation, type Start } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
-import type { Awaitable, Sequence } from "../../protocol/units.ts";
-import {
-  ackFloorOf,
-  type Consumer,
-  consumerGroup,
-  consumerInUse,
-  excludesAll,
-  filtersOf,
-} from "../../streaming/mod.ts";
+import type { Awaitable } from "../../protocol/units.ts";
+import { ackFloorOf, type Consumer, consumerGroup, consumerInUse } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { withinAckLimit, withinConsumerLimit } from "./account_quota.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { consumerInfo, type ConsumerUse } from "./consumer_info.ts";
 import { invalidReset, refusalToReset, resetCommits } from "./consumer_reset.ts";
 import type { ConsumerServices } from "./consumer_services.ts";
-import { contentsOf } from "./contents.ts";
+import { startOf } from "./consumer_start.ts";
 import { errorOf, refusalByAge, refusalByVersion } from "./errors.ts";
 import type { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
@@ -304,44 +297,6 @@ async function commitOn(deps: ConsumerDependencies, operations: readonly Operati
   if (outdated !== undefined) return outdated;
   const refusal = (await commit(deps, operations)).find(isRefusal);
   return refusal === undefined ? undefined : errorOf(refusal, invalidConsumer);
-}
-
-async function startOf(deps: ConsumerDependencies, channel: StreamChannel, config: ConsumerConfig): Promise<Start> {
-  // Messages that were removed before the consumer existed do not count as missed.
-  const from = (sequence: Sequence): Start => {
-    return { kind: "sequence", sequence: Math.max(1, sequence, contentsOf(channel, messagesOf(deps, channel)).first) };
-  };
-  switch (config.deliver_policy) {
-    case "all":
-      return from(1);
-    case "new":
-      return { kind: "new" };
-    case "by_start_sequence":
-      return from(config.opt_start_seq!);
-    case "by_start_time": {
-      const time = parseApiTime(config.opt_start_time!)!;
-      const first = await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall());
-      return from(firstMatching(channel, config, first));
-    }
-    case "last":
-    case "last_per_subject": {
-      const { contents } = channel.stream;
-      // A channel's last sequence need not hold a message for the consumer.
-      const lacksLast = contents.fixedSubject !== undefined &&
-        (contents.size === 0 || excludesAll(channel.stream, config));
-      return lacksLast ? from(1) : { kind: "last" };
-    }
-  }
-}
-
-/** As on nats-server, a start time before all of the consumer's messages moves to the first, unless that is the last. */
-function firstMatching(
-  { stream: { contents }, last }: StreamChannel,
-  config: ConsumerConfig,
-  from: Sequence,
-): Sequence {
-  const first = filtersOf(config).reduce((least, filter) => Math.min(least, contents.firstOf(filter, 0) || last), last);
-  return first > from && first < last ? first : from;
 }
 
 /** Pauses deliveries until `pause_until`. A time in the past resumes them. */

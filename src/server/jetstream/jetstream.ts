@@ -152,7 +152,7 @@ export class AccountJetStream {
 
   /** While `true`, this follower does not buffer publishes to streams; the preferred successor does. */
   skipPublishes(skipsPublishes: boolean): void {
-    this.#publishes.spare(skipsPublishes);
+    this.#publishes.skipPublishes(skipsPublishes);
   }
 
   /** Called when this server becomes leader. */

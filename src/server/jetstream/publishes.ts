@@ -128,7 +128,7 @@ export class StreamPublishes implements PlainReplies {
   }
 
   /** While `skipsPublishes`, this follower does not buffer publishes; the preferred successor does. */
-  spare(skipsPublishes: boolean): void {
+  skipPublishes(skipsPublishes: boolean): void {
     this.#isUnsubscribed = skipsPublishes;
     this.followAll();
   }
@@ -265,7 +265,7 @@ export class StreamPublishes implements PlainReplies {
     return refusalToGrow(this.#deps, stream, size + subjectEnd - subjectStart + RECORD_OVERHEAD_BYTES);
   }
 
-  settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {
+  committed(batch: PublishBatch, outcomes: readonly Outcome[]): void {
     const { channels } = this.#deps.machine.state;
     const messages = batch.packed();
     const isOwn = this.#ownPlaces(batch);

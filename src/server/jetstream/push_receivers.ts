@@ -2,7 +2,7 @@
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { MILLISECOND } from "../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { ackRoom, type Consumer } from "../../streaming/mod.ts";
+import { ackCapacity, type Consumer } from "../../streaming/mod.ts";
 import { FlowWindow } from "./flow_window.ts";
 import type { OutgoingMessage } from "./outgoing_message.ts";
 import type { Receivers } from "./receivers.ts";
@@ -67,7 +67,7 @@ export class PushReceivers implements Receivers {
 
   /** Asks for acks once no more messages can follow. Without a new delivery it asks again only at the next heartbeat. */
   passEnded(isDrained: boolean): void {
-    const isIdle = isDrained || ackRoom(this.#consumer) <= 0;
+    const isIdle = isDrained || ackCapacity(this.#consumer) <= 0;
     if (isIdle && this.#hasInterest && this.#flowRequestedAt !== this.#consumer.delivered) this.#requestAcks();
   }
 

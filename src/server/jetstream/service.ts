@@ -74,7 +74,7 @@ export class JetStream {
       await Promise.all(this.#services.values().map((service) => service.removeAcknowledged()));
     });
     deps.publisher.setPlainReplies({
-      settled: (batch, outcomes) => this.#repliersTo(batch).forEach((each) => each.settled(batch, outcomes)),
+      committed: (batch, outcomes) => this.#repliersTo(batch).forEach((each) => each.committed(batch, outcomes)),
       failed: (batch, text) => this.#repliersTo(batch).forEach((each) => each.failed(batch, text)),
       reply: (channel, subject, outcome) =>
         this.#services.get(accountOfChannel(channel))?.replies.reply(channel, subject, outcome),

@@ -2,7 +2,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import { type ConsumerConfig, type LoadedConsumerState, MILLISECOND } from "../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { ackFloorOf, cursorOf, isLeft, selectionOf } from "../../streaming/mod.ts";
+import { ackFloorOf, cursorOf, isRetained, selectionOf } from "../../streaming/mod.ts";
 import { consumersOf } from "./consumers.ts";
 import type { ShownConsumer } from "./shared_groups.ts";
 import type { StreamChannel } from "./stream_info.ts";
@@ -69,6 +69,6 @@ function exhaustedBy({ stream, consumers }: StreamChannel, { name, config }: Sho
   const consumer = consumers.get(name);
   if (consumer === undefined || config.max_deliver <= 0) return [];
   return [...stream.exhausted].filter((sequence) =>
-    isLeft(stream, sequence) && selectionOf(consumer)!.takes(sequence, stream.index!.subjectAt(sequence)!)
+    isRetained(stream, sequence) && selectionOf(consumer)!.takes(sequence, stream.index!.subjectAt(sequence)!)
   );
 }

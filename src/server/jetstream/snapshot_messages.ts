@@ -9,7 +9,7 @@ import type { LoadedMessage } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
-import { isLeft } from "../../streaming/mod.ts";
+import { isRetained } from "../../streaming/mod.ts";
 import { natsSourceHeaders } from "./source_positions.ts";
 import type { StreamChannel } from "./stream_info.ts";
 import type { StreamDependencies } from "./streams.ts";
@@ -86,7 +86,7 @@ export class SnapshotMessages {
   }
 
   #messageOf(sequence: Sequence, buffer: Uint8Array, start: number, end: number): LoadedMessage | undefined {
-    if (!(this.#live?.has(sequence) ?? isLeft(this.#channel.stream, sequence))) return undefined;
+    if (!(this.#live?.has(sequence) ?? isRetained(this.#channel.stream, sequence))) return undefined;
     const found = this.#found;
     found.find(buffer, start, end);
     if (found.subjectStart === found.subjectEnd || isErased(buffer, found.subjectEnd, end)) return undefined;

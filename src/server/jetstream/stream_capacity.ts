@@ -17,7 +17,7 @@ export interface CapacityDependencies extends QuotaDependencies {
   readonly storeLimits?: Readonly<StorageBytes> | undefined;
 }
 
-/** Returns why the account or the server has no room for a new or updated stream. */
+/** Returns why the account or the server has no capacity for a new or updated stream. */
 export function refusalToReserve(
   deps: CapacityDependencies & { readonly journal: Journal },
   config: StreamConfig,

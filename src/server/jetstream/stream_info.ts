@@ -3,7 +3,7 @@ import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
 import { shownStreamConfig } from "../../protocol/jetstream/mod.ts";
 import { subjectFilter } from "../../protocol/subject_filter.ts";
-import type { Nanos, Sequence } from "../../protocol/units.ts";
+import type { Nanos } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
 import { contentsOf } from "./contents.ts";
 import { sharedGroups } from "./shared_groups.ts";
@@ -20,7 +20,7 @@ export interface InfoDetails {
   /** The number of matching subjects to skip. */
   readonly offset?: number;
   /** The byte budget for the subjects of one reply. */
-  readonly room?: number;
+  readonly budget?: number;
 }
 
 /** The maximum number of subjects in one reply. */
@@ -70,10 +70,10 @@ export async function streamInfo(
 
 /** Returns one page of the matching subjects with their message counts. A long list is read while the stream changes. */
 async function listSubjects(clock: Clock, { stream }: StreamChannel, details: InfoDetails) {
-  const { subjects: pattern, offset = 0, room = Infinity } = details;
+  const { subjects: pattern, offset = 0, budget = Infinity } = details;
   const pauses = new Pauses(clock);
   const entries: [string, number][] = [];
-  const limitFor = (length: number) => Math.max(1, Math.min(SUBJECTS_MAX, Math.floor(room / (length + COUNT_SIZE))));
+  const limitFor = (length: number) => Math.max(1, Math.min(SUBJECTS_MAX, Math.floor(budget / (length + COUNT_SIZE))));
   let [total, limit] = [0, limitFor(1)];
   for (const subject of stream.contents.subjects(pattern)) {
     // Clients expect the same limit on every page, so it depends on all names.

@@ -131,12 +131,12 @@ export class StreamLoad {
     const { name: channel, incarnation } = this.#channel!;
     const { mirror } = this.#config;
     const origins = mirror === undefined ? [...this.#sources.positions] : [[sourceKey(mirror), this.#last]];
-    await this.#deps.recorder.settle();
+    await this.#deps.recorder.syncAll();
     await this.#commit([{
       ...{ kind: "finish load", channel, incarnation, config: JSON.stringify(this.#config) },
       ...{ origins: JSON.stringify(this.#last === 0 ? [] : origins), consumers: text },
     }]);
-    await this.#deps.recorder.settle();
+    await this.#deps.recorder.syncAll();
   }
 
   /** Resolves when no commit of this load is in flight. */

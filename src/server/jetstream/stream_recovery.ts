@@ -44,7 +44,7 @@ export async function rebuildStreams(
   try {
     await deps.recorder.flushSubscriptions();
     // After a kill, recovered messages may be only in the page cache, and a duplicate ack would vouch for them.
-    await deps.recorder.settle();
+    await deps.recorder.syncAll();
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error;
   }

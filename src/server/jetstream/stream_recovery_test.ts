@@ -29,7 +29,7 @@ Deno.test("an unreadable stream does not keep the others from being rebuilt", as
     recorder: {
       channels: new Map(stored.map(({ name }) => [name, { messages }])),
       flushSubscriptions() {},
-      settle() {},
+      syncAll() {},
     },
     reader: { read },
     clock: { wall: () => 0n, now: () => 0, soon: (run: () => void) => run() },

@@ -91,7 +91,7 @@ export function streamOperations(deps: StreamDependencies & RetentionDependencie
         const details = {
           deleted: fields.flag("deleted_details"),
           offset: Math.max(0, fields.whole("offset") ?? 0),
-          ...(subjects === "" ? {} : { subjects, room: deps.bus.maxPayload / 2 }),
+          ...(subjects === "" ? {} : { subjects, budget: deps.bus.maxPayload / 2 }),
         };
         return onStream(deps, request, (channel) => infoOf(deps, channel, details));
       },
@@ -252,7 +252,7 @@ function set(
   return serialized(deps, () => proposeStream(deps, config, channel, isNew));
 }
 
-/** In an account with limits, runs the tasks that reserve room for streams one at a time. */
+/** In an account with limits, runs the tasks that reserve space for streams one at a time. */
 export function serialized<T>(deps: StreamDependencies, task: () => Promise<T>): Promise<T> {
   return limitsOf(deps) === UNLIMITED_ACCOUNT ? task() : deps.mutations.run(ALL_STREAMS, task);
 }

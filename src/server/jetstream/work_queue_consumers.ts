@@ -4,7 +4,7 @@ import { type ApiError, ApiErrors, type ConsumerConfig } from "../../protocol/je
 import { overlap } from "../../protocol/subjects.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
-/** As on nats-server, a stream without room for another consumer reports that first. */
+/** As on nats-server, a stream at its consumer limit reports that first. */
 export function refusalOfQueue(
   { stream: { config: stream }, consumers }: StreamChannel,
   config: ConsumerConfig,

@@ -19,20 +19,20 @@ export function healthOf(server: Monitored): Health {
   return { level: "ok", text: healthyText(server) };
 }
 
-function failureOf({ state, leader, cluster, troubles }: Monitored): string | undefined {
+function failureOf({ state, leader, cluster, problems }: Monitored): string | undefined {
   if (state === "FAILED") return "This server has failed: see the last [FTL] line of its log";
   if (state === "SHUTDOWN") return "This server is shutting down";
   if (cluster !== undefined && leader === "unknown") return "The cluster has no leader: clients are not served";
-  const { failure = "" } = cluster ?? troubles;
+  const { failure = "" } = cluster ?? problems;
   return failure === "" ? undefined : sentence(failure);
 }
 
-function warningsOf({ cluster, troubles, streaming, limits, files, losses }: Monitored): string[] {
+function warningsOf({ cluster, problems, streaming, limits, files, losses }: Monitored): string[] {
   // Streams do not count towards `max_channels`.
   const size = streaming.channels.size - streaming.streams.size;
   const silent = [...streaming.clients.values()].filter(({ missedHeartbeats }) => missedHeartbeats > 0);
   return [
-    ...(cluster?.alarms ?? troubles.warnings),
+    ...(cluster?.alarms ?? problems.warnings),
     ...(losses.length === 0 ? [] : [lossesText(losses)]),
     ...(limits.max_channels > 0 && size > NEAR * limits.max_channels
       ? [`${size} of ${limits.max_channels} channels are in use`]
@@ -44,7 +44,7 @@ function warningsOf({ cluster, troubles, streaming, limits, files, losses }: Mon
 
 function silentText([first, ...others]: readonly Client[]): string {
   const more = others.length === 1 ? " and 1 other" : ` and ${others.length} others`;
-  return `client ${first!.id}${others.length === 0 ? " does" : `${more} do`} not answer heartbeats`;
+  return `client ${first!.id}${others.length === 0 ? " does" : `${more} do`} not respond to heartbeats`;
 }
 
 function lossesText([first, ...others]: Monitored["losses"]): string {

@@ -56,7 +56,7 @@ export interface Monitored {
   /** Descriptions of stored messages that are corrupt or missing. */
   readonly losses: readonly string[];
   /** The health problems of this server. */
-  readonly troubles: HealthProblems;
+  readonly problems: HealthProblems;
   /** Absent when JetStream is disabled. */
   readonly jetstream?: JetStreamState | undefined;
   /** Returns the parsed `/connz` page, or `undefined` with an external NATS server. */

@@ -46,11 +46,11 @@ Deno.test("health: errors take precedence over warnings", () => {
   assert.equal(textOf({ state: "FT_STANDBY" }), "ok: Standing by: another server is active");
   assert.equal(textOf({ files: { open: 95, max: 100 } }), "warning: 95 of 100 files are open");
   state.clients.get("ann")!.missedHeartbeats = 1;
-  assert.equal(textOf({}), "warning: Client ann does not answer heartbeats");
+  assert.equal(textOf({}), "warning: Client ann does not respond to heartbeats");
   state.clients.get("ben")!.missedHeartbeats = 1;
   assert.equal(
     textOf({ cluster: { ...cluster, alarms: ["the disk of node c is full"] } }),
-    "warning: The disk of node c is full; client ann and 1 other do not answer heartbeats",
+    "warning: The disk of node c is full; client ann and 1 other do not respond to heartbeats",
   );
   assert.match(textOf({ cluster, leader: "unknown" }), /^error: The cluster has no leader/);
   assert.match(textOf({ state: "FAILED" }), /^error: This server has failed/);

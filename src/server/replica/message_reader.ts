@@ -125,7 +125,7 @@ export class MessageReader {
   ): Promise<Sequence> {
     const corruption = corruptionOf(channel, error);
     const isNew = this.#losses.add(corruption);
-    const fetched = await peers.recall({ ...corruption, to: Math.min(error.to, wanted) }, visit);
+    const fetched = await peers.fetch({ ...corruption, to: Math.min(error.to, wanted) }, visit);
     if (fetched.kind === "found") {
       if (isNew) this.#log.error(() => `${lossText(corruption)}. Another node has it, and gives it back`);
       return fetched.next;

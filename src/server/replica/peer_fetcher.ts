@@ -41,7 +41,7 @@ export class PeerFetcher {
   }
 
   /** Visits the first messages of the range, and repairs the store with them where possible. */
-  async recall({ channel, from, to, problem }: LostMessages, visit: MessageVisitor): Promise<FetchResult> {
+  async fetch({ channel, from, to, problem }: LostMessages, visit: MessageVisitor): Promise<FetchResult> {
     const incarnation = this.#machine.state.channels.get(channel)?.incarnation ?? 0;
     let stored = from;
     const fetched = await this.#fetchFromPeers(channel, incarnation, from, to, (sequence, buffer, start, end) => {
@@ -90,7 +90,7 @@ export class PeerFetcher {
           from = readable;
           continue;
         }
-        const fetched = await this.recall({ ...each, from }, () => true);
+        const fetched = await this.fetch({ ...each, from }, () => true);
         if (fetched.kind === "unknown") return;
         from = fetched.next;
       }

@@ -301,7 +301,7 @@ export class Recorder {
   }
 
   /** Makes everything recorded so far survive a power loss, regardless of the store's sync setting. */
-  settle(): Awaitable<void> {
+  syncAll(): Awaitable<void> {
     return this.#store.settle?.();
   }
 

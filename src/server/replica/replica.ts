@@ -223,7 +223,7 @@ export class Replica implements ReplicaPort {
   }
 
   settle(): Awaitable<void> {
-    return this.#recorder.settle();
+    return this.#recorder.syncAll();
   }
 
   async restore(snapshot: Uint8Array, source: MessageSource): Promise<void> {

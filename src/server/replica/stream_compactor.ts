@@ -104,7 +104,7 @@ export class StreamCompactor {
     try {
       if (!machine.isClustered) {
         await recorder.flushSubscriptions();
-        await recorder.settle();
+        await recorder.syncAll();
       }
       if (this.#isStopped || recorder.channels.get(name)?.messages !== messages) return;
       const pauses = new Pauses(clock);

@@ -25,7 +25,7 @@ import { ReplyLog } from "./reply_log.ts";
 /** Replies to JetStream publishes. */
 export interface PlainReplies {
   /** `outcomes` holds each channel's outcome, by its place in the batch. */
-  settled(batch: PublishBatch, outcomes: readonly Outcome[]): void;
+  committed(batch: PublishBatch, outcomes: readonly Outcome[]): void;
   /** Refuses the JetStream publishes of a batch that was not committed. */
   failed(batch: PublishBatch, text: string): void;
   /** Sends the reply to one publish. */
@@ -69,7 +69,7 @@ export class PublishReplies {
   /** Replies to a committed batch. `outcomes` belongs to its operations. */
   committed(batch: PublishBatch, outcomes: readonly Outcome[]): void {
     const results = batch.channels.map((_, place) => batch.outcomeAt(place, outcomes));
-    if (batch.plainCount > 0) this.plain?.settled(batch, results);
+    if (batch.plainCount > 0) this.plain?.committed(batch, results);
     if (results.some(isRefusal)) this.#refuseBatch(batch, (place) => results[place]!, true);
     this.#acknowledge(batch.packed(), (i) => isRefusal(results[batch.placeOf(i)]!));
   }

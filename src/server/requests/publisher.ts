@@ -7,7 +7,7 @@ import { type Journal, mayYetCommit, NotCommitted } from "../../ports/journal.ts
 import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { CtrlMsg } from "../../protocol/client_messages.ts";
-import { bufferSizes, type PublishRoom } from "../../protocol/buffer_sizes.ts";
+import { bufferSizes, type PublishBudget } from "../../protocol/buffer_sizes.ts";
 import type { Recorder } from "../replica/mod.ts";
 import { Text, tooLargeToDeliver } from "../../protocol/errors.ts";
 import { Histogram } from "../../protocol/histogram.ts";
@@ -77,7 +77,7 @@ export class Publisher {
   /** Prevents recursion when a commit completes synchronously. */
   #isSending = false;
   #waitingBytes = 0;
-  readonly #allowance: PublishRoom;
+  readonly #allowance: PublishBudget;
   /** Resolves when backpressure ends. */
   #caughtUp: PromiseWithResolvers<void> | undefined;
 
@@ -87,7 +87,7 @@ export class Publisher {
       machine: Machine;
       recorder: Recorder;
       batchMessages: number;
-      room?: PublishRoom | undefined;
+      budget?: PublishBudget | undefined;
       earlyRequests: EarlyRequests | undefined;
       /** Whether followers buffer the requests, so that the next leader can replay them. */
       clustered: boolean;
@@ -105,7 +105,7 @@ export class Publisher {
     this.#replies = new PublishReplies(deps);
     this.#limit = Math.max(1, Math.min(deps.batchMessages, 65_535));
     this.#queue = new PublishQueue(this.#limit);
-    this.#allowance = deps.room ?? bufferSizes().publishes;
+    this.#allowance = deps.budget ?? bufferSizes().publishes;
   }
 
   /** The refusal counts by reason. */

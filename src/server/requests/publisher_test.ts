@@ -5,7 +5,7 @@ import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import { silentLog } from "../../ports/log.ts";
-import type { PublishRoom } from "../../protocol/buffer_sizes.ts";
+import type { PublishBudget } from "../../protocol/buffer_sizes.ts";
 import { PubAck, PubMsg } from "../../protocol/client_messages.ts";
 import { DEFAULT_LIMITS } from "../../protocol/limits.ts";
 import type { Operation } from "../../protocol/operations.ts";
@@ -35,7 +35,7 @@ class Fixture {
   /** Promises that publishers wait for. */
   readonly heldBack: Promise<void>[] = [];
 
-  constructor(clustered = false, room?: PublishRoom) {
+  constructor(clustered = false, budget?: PublishBudget) {
     const bus = Object.assign(this.net.connect("server"), {
       holdBack: (ready: Promise<void>) => void this.heldBack.push(ready),
     });
@@ -53,7 +53,7 @@ class Fixture {
       batchMessages: 10,
       earlyRequests: undefined,
       clustered,
-      room,
+      budget,
     };
     const publisher = this.publisher = new Publisher(parts as never);
     bus.subscribe("_STAN.pub.cid.>", (message) => publisher.handle(message));
@@ -168,10 +168,10 @@ Deno.test("refused publishes are counted by reason, and the store's error is rem
   fixture.failure = new NotCommitted("busy", "later");
   await fixture.publish("foo");
   assert.equal(refused.storeFailure(fixture.clock.now()), undefined);
-  fixture.failure = new NotCommitted("store", "no room");
+  fixture.failure = new NotCommitted("store", "no budget");
   await fixture.publish("foo");
   assert.deepEqual(refused.counts, { store: 1, limit: 1, too_large: 1, invalid: 1, busy: 1 });
-  assert.equal(refused.storeFailure(fixture.clock.now()), "no room");
+  assert.equal(refused.storeFailure(fixture.clock.now()), "no budget");
   await fixture.clock.advance(30_000);
   assert.equal(refused.storeFailure(fixture.clock.now()), undefined);
 });

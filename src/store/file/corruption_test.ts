@@ -88,7 +88,7 @@ async function readAll(messages: Parameters<typeof messagesOf>[0]): Promise<void
 
 function look(files: MemoryFiles): Corruption[] {
   const found: Corruption[] = [];
-  const inspection = { files, directory: "/data", damage: (damage: Corruption) => found.push(damage) };
+  const inspection = { files, directory: "/data", onCorruption: (corruption: Corruption) => found.push(corruption) };
   inspectServer(inspection);
   inspectClients(inspection);
   for (const channel of listChannels(inspection)) {

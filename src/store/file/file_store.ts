@@ -139,8 +139,8 @@ class FileStore implements Store {
     losses.push(...this.#guard(() => this.#inventory.findLosses()));
     this.#context.openFiles.closeAll();
     this.#mark();
-    const { info, damage } = record;
-    if (damage !== undefined) damages.unshift(damage);
+    const { info, corruption } = record;
+    if (corruption !== undefined) damages.unshift(corruption);
     const all = damages.map((each) => ({ ...each, setAside: () => this.#guard(() => each.setAside()) }));
     return { info, clients: [...clients?.values() ?? []], channels, damages: all, losses };
   }

@@ -24,12 +24,16 @@ export interface Inspection {
   /** Defaults to the IEEE polynomial. */
   readonly checksum?: Checksum;
   /** Called for each problem found. */
-  readonly damage: (damage: Corruption) => void;
+  readonly onCorruption: (corruption: Corruption) => void;
 }
 
 /** The names of the channels. */
-export function listChannels({ files, directory, damage }: Inspection): string[] {
-  return listChannelFolders(files, directory, (file, { message }) => damage({ file, offset: 0, problem: message }));
+export function listChannels({ files, directory, onCorruption }: Inspection): string[] {
+  return listChannelFolders(
+    files,
+    directory,
+    (file, { message }) => onCorruption({ file, offset: 0, problem: message }),
+  );
 }
 
 /** The server's identity; `undefined` if there is none that can be read. */
@@ -48,7 +52,7 @@ export function inspectServer(inspection: Inspection): ServerInfo | undefined {
 export function inspectNode(files: Files, directory: string, crcPolynomial: number): ServerInfo | undefined {
   const path = join(directory, "server.dat");
   if (!files.exists(path)) return undefined;
-  const info = inspectServer({ files, directory, checksum: new Checksum(crcPolynomial), damage() {} });
+  const info = inspectServer({ files, directory, checksum: new Checksum(crcPolynomial), onCorruption() {} });
   if (info === undefined || info.nodeId === "") return undefined;
   // Earlier releases and the Go server do not record the mode, but a cluster node stores no clients here.
   const isNode = info.mode === "" ? !hasRecords(files, join(directory, "clients.dat")) : info.mode === "clustered";
@@ -70,18 +74,18 @@ function hasRecords(files: Files, path: string): boolean {
   }
 }
 
-/** Opens a file for reading. A missing file or a wrong version is reported to `damage`. */
-export function openStored({ files, damage }: Inspection, path: string): OpenFile | undefined {
+/** Opens a file for reading. A missing file or a wrong version is reported to `onCorruption`. */
+export function openStored({ files, onCorruption }: Inspection, path: string): OpenFile | undefined {
   try {
     const file = files.open(path, { mode: "read" });
     const version = new Uint8Array(VERSION_SIZE);
     const problem = versionProblem(version, file.readAt(version, 0));
     if (problem === undefined) return file;
     file.close();
-    damage({ file: path, offset: 0, problem });
+    onCorruption({ file: path, offset: 0, problem });
   } catch (error) {
     if (!(error instanceof FileFailed)) throw error;
-    damage({ file: path, offset: 0, problem: error.message });
+    onCorruption({ file: path, offset: 0, problem: error.message });
   }
   return undefined;
 }
@@ -103,7 +107,7 @@ export function scanRecords(
       take(scanner.type, scanner.bytes, scanner.start, scanner.start + scanner.size);
     }
   } catch (error) {
-    inspection.damage({
+    inspection.onCorruption({
       file: path,
       offset: scanner.at,
       problem: error instanceof Error ? error.message : String(error),

@@ -20,7 +20,7 @@ async function filled(): Promise<MemoryFiles> {
 
 function looking(files: MemoryFiles): Inspection & { readonly found: Corruption[] } {
   const found: Corruption[] = [];
-  return { files, directory: "/data", found, damage: (damage) => found.push(damage) };
+  return { files, directory: "/data", found, onCorruption: (corruption) => found.push(corruption) };
 }
 
 Deno.test("everything in an intact directory is listed, and nothing is changed", async () => {

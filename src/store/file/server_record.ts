@@ -20,7 +20,7 @@ export class ServerRecord {
   readonly #handle: FileHandle;
   readonly #context: FileContext;
   /** What was wrong when it was read. */
-  #damage: Corruption | undefined;
+  #corruption: Corruption | undefined;
   #isUnreadable = false;
 
   constructor(context: FileContext) {
@@ -34,7 +34,7 @@ export class ServerRecord {
    */
   read(
     hasChannels: () => boolean,
-  ): { readonly info: ServerInfo | undefined; readonly damage?: Corruption } | undefined {
+  ): { readonly info: ServerInfo | undefined; readonly corruption?: Corruption } | undefined {
     this.#isUnreadable = false;
     try {
       const info = readRecord(this.#handle, this.#context);
@@ -46,7 +46,7 @@ export class ServerRecord {
       if (isCorrupt && this.#isReplaceable(error)) return this.#readWithout(error, hasChannels);
       if (!isCorrupt || !this.#context.options.replicated) throw error;
       this.#isUnreadable = error.code === "corrupt";
-      return { info: undefined, damage: this.#corruptionOf(error) };
+      return { info: undefined, corruption: this.#corruptionOf(error) };
     }
   }
 

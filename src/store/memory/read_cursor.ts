@@ -10,10 +10,10 @@ export class ReadCursor {
   stopped = false;
 
   /**
-   * @param next the next sequence to visit  @param room bytes that may still be handed out; the first message always
+   * @param next the next sequence to visit  @param bytesLeft bytes that may still be handed out; the first message always
    * may
    */
-  constructor(public next: Sequence, readonly to: Sequence, public room: number, readonly visit: MessageVisitor) {}
+  constructor(public next: Sequence, readonly to: Sequence, public bytesLeft: number, readonly visit: MessageVisitor) {}
 
   get done(): boolean {
     return this.stopped || this.next > this.to;
@@ -28,11 +28,11 @@ export function visitBlock(block: MessageBlock, header: number, cursor: ReadCurs
   let at = block.entryAt(sequence);
   for (; sequence <= last; sequence++, at += WORDS) {
     const size = entries[at + 6]!;
-    if (cursor.visited > 0 && size > cursor.room) {
+    if (cursor.visited > 0 && size > cursor.bytesLeft) {
       cursor.stopped = true;
       break;
     }
-    cursor.room -= size;
+    cursor.bytesLeft -= size;
     cursor.visited++;
     const start = block.payloadStart(at, header);
     if (!cursor.visit(sequence, data, start, start + size)) {

@@ -49,23 +49,23 @@ export const mysqlDialect: Dialect = {
   insertMessages(batch: RowBatch, packet: number): Statement[] {
     const statements: Statement[] = [];
     let [rows, values]: [string[], Uint8Array[]] = [[], []];
-    let room = packet;
+    let bytesLeft = packet;
     const isSmall = batch.data.length <= SMALL_BATCH;
     const finish = () => {
       if (rows.length > 0) {
         statements.push({ text: INSERT_MESSAGES + rows.join(), ...(isSmall ? {} : { values, once: true }) });
       }
       [rows, values] = [[], []];
-      room = packet;
+      bytesLeft = packet;
     };
     for (let i = 0; i < batch.count; i++) {
       const size = batch.sizes[i]!;
-      if (size + ROW_TEXT > room || rows.length === MOST_VALUES) finish();
+      if (size + ROW_TEXT > bytesLeft || rows.length === MOST_VALUES) finish();
       const data = batch.dataOf(i);
       const value = isSmall ? `x'${hex(data)}'` : "?";
       rows.push(`(${batch.channels[i]},${batch.sequences[i]},${batch.times[i]},${size},${value})`);
       if (!isSmall) values.push(data);
-      room -= size + ROW_TEXT;
+      bytesLeft -= size + ROW_TEXT;
     }
     finish();
     return statements;

@@ -80,12 +80,12 @@ export function visitPage({ rows, last }: Page, cursor: ReadCursor): void {
   for (let i = placeOf(rows, cursor.next); i < rows.length && !cursor.done; i++) {
     const [sequence, data] = rows[i]!;
     if (sequence > cursor.to) break;
-    if (cursor.visited > 0 && data.length > cursor.room) {
+    if (cursor.visited > 0 && data.length > cursor.bytesLeft) {
       cursor.next = sequence;
       cursor.stopped = true;
       return;
     }
-    cursor.room -= data.length;
+    cursor.bytesLeft -= data.length;
     cursor.visited++;
     cursor.next = sequence + 1;
     if (!cursor.visit(sequence, data, 0, data.length)) cursor.stopped = true;

@@ -135,9 +135,9 @@ export class StoredSizes {
   /** Returns the last sequence that a read from `sequence` reaches within these limits; below `sequence` if none. */
   reach(sequence: Sequence, bytes: number, messages: number): Sequence {
     let reached = sequence - 1;
-    let [room, left] = [bytes, messages];
+    let [bytesLeft, left] = [bytes, messages];
     this.visit(sequence, (each, size) => {
-      if (left-- <= 0 || ((room -= size) < 0 && reached >= sequence)) return false;
+      if (left-- <= 0 || ((bytesLeft -= size) < 0 && reached >= sequence)) return false;
       reached = each;
       return true;
     });

@@ -13,7 +13,7 @@ import {
 } from "../core/mod.ts";
 import { acknowledge, holderOf, overdue } from "../stan/mod.ts";
 import { awaitAck } from "./dispatch.ts";
-import { isLeft } from "../streams/mod.ts";
+import { isRetained } from "../streams/mod.ts";
 
 /** What an ack subject says about the delivery that it belongs to. */
 export interface AckedDelivery {
@@ -71,7 +71,7 @@ function messagesUpTo(consumer: Consumer, last: Sequence): Sequence[] {
   const count = Math.max(0, Math.min(last - after, UNREPORTED_MAX + 1));
   const sequences = selectionOf(consumer)?.after(after, count) ??
     Array.from({ length: count }, (_, i) => after + 1 + i);
-  return sequences.filter((sequence) => sequence <= last && isLeft(stream!, sequence));
+  return sequences.filter((sequence) => sequence <= last && isRetained(stream!, sequence));
 }
 
 /**

@@ -27,7 +27,7 @@ import {
   selectionOf,
   setDeadline,
 } from "../core/mod.ts";
-import { isLeft } from "../streams/mod.ts";
+import { isRetained } from "../streams/mod.ts";
 import { countUp, offerQueued, reportDone } from "../stan/mod.ts";
 import { queueByKey, resumeKeyOrder } from "./key_dispatch.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
@@ -52,7 +52,7 @@ export function nextDeliveries(context: Context, consumer: Consumer, limit: numb
   }
   if (dispatch.keys !== undefined) return sequences;
   const quota = isShared(consumer) ? dispatch.quota : Infinity;
-  return sequences.concat(newMessages(consumer, Math.min(limit - sequences.length, ackRoom(consumer), quota)));
+  return sequences.concat(newMessages(consumer, Math.min(limit - sequences.length, ackCapacity(consumer), quota)));
 }
 
 /** Whether a message waits for a receiver, whatever `max_ack_pending` allows. */
@@ -62,7 +62,7 @@ export function hasDeliveries(consumer: Consumer): boolean {
 }
 
 /** How many more messages may become ack-pending. */
-export function ackRoom({ config, sub }: Consumer): number {
+export function ackCapacity({ config, sub }: Consumer): number {
   return config.ack_policy === "none" ? Infinity : sub.maxInFlight - sub.pending.size;
 }
 
@@ -74,7 +74,7 @@ function newMessages(consumer: Consumer, limit: number): Sequence[] {
   if (selected !== undefined) return selected.filter((sequence) => sequence <= last);
   const sequences: Sequence[] = [];
   for (let sequence = after + 1; sequence <= last && sequences.length < limit; sequence++) {
-    if (isLeft(stream!, sequence)) sequences.push(sequence);
+    if (isRetained(stream!, sequence)) sequences.push(sequence);
   }
   return sequences;
 }
@@ -85,7 +85,7 @@ function newMessages(consumer: Consumer, limit: number): Sequence[] {
  */
 export function priorDeliveries(consumer: Consumer, sequence: Sequence): number | undefined {
   const { group, sub, dispatch } = consumer;
-  if (!isLeft(sub.channel.stream!, sequence) || sequence < sub.channel.expiredBefore) return undefined;
+  if (!isRetained(sub.channel.stream!, sequence) || sequence < sub.channel.expiredBefore) return undefined;
   if (sequence > group.lastSent) return 0;
   if (!dispatch.redeliveryQueue.has(sequence)) return undefined;
   return awaitsFirstDelivery(consumer, sequence) ? 0 : (group.redeliveries.get(sequence) ?? 0) + 1;

@@ -17,7 +17,7 @@ export {
   setConsumer,
 } from "./consumers.ts";
 export {
-  ackRoom,
+  ackCapacity,
   endDispatch,
   hasDeliveries,
   markSent,

@@ -19,7 +19,7 @@ import {
   pinAckFloor,
   type Rollup,
 } from "../core/mod.ts";
-import { isLeft } from "../streams/mod.ts";
+import { isRetained } from "../streams/mod.ts";
 import { forgetRedeliveries, release, storeRecord } from "../stan/mod.ts";
 
 /** The records of this many cursors take about a millisecond. */
@@ -38,14 +38,16 @@ export function releaseRemoved(context: Context, operation: Operation): void {
   }
   if (stream.index !== undefined) {
     for (const [consumer, sequence] of consumerIndexOf(channel)?.takeRemovals() ?? []) {
-      if (consumers.get(consumer.name) === consumer && !isLeft(stream, sequence)) evict(context, consumer, sequence);
+      if (consumers.get(consumer.name) === consumer && !isRetained(stream, sequence)) {
+        evict(context, consumer, sequence);
+      }
     }
     return;
   }
   const first = stream.contents.isComplete ? stream.contents.first || channel.last + 1 : channel.expiredBefore;
   for (const consumer of consumers.values()) {
     releaseBefore(context, consumer, first);
-    if (deleted !== undefined && !isLeft(stream, deleted)) evict(context, consumer, deleted);
+    if (deleted !== undefined && !isRetained(stream, deleted)) evict(context, consumer, deleted);
   }
 }
 
@@ -124,7 +126,7 @@ export function releaseAllRemoved(context: Context, consumer: Consumer): void {
   const { stream } = consumer.sub.channel;
   if (!stream!.contents.knowsSequences) return;
   for (const tracked of [...consumer.group.members.map(({ pending }) => pending), consumer.dispatch.undeliverable]) {
-    for (const sequence of tracked.keys()) if (!isLeft(stream!, sequence)) evict(context, consumer, sequence);
+    for (const sequence of tracked.keys()) if (!isRetained(stream!, sequence)) evict(context, consumer, sequence);
   }
 }
 

@@ -22,7 +22,7 @@ import {
   selectionOf,
   type Subscription,
 } from "../core/mod.ts";
-import { askIfRoom, forgetRedeliveries, release, reportDone } from "./pending.ts";
+import { askIfCapacity, forgetRedeliveries, release, reportDone } from "./pending.ts";
 import { chooseForNew, holderOf, loadOf } from "./queue_group.ts";
 
 /** Runs one delivery round on a channel: plain subscriptions and durables first, then groups. */
@@ -61,8 +61,8 @@ function deliverTo(context: Context, channel: Channel, subscription: Subscriptio
   if (retries && now < subscription.retryAt) return false;
   const { pending } = subscription;
   const from = Math.max(subscription.lastSent + 1, channel.first);
-  const room = Math.min(subscription.maxInFlight - pending.size, DELIVERY_BATCH);
-  const to = Math.min(channel.last, from + room - 1);
+  const capacity = Math.min(subscription.maxInFlight - pending.size, DELIVERY_BATCH);
+  const to = Math.min(channel.last, from + capacity - 1);
   if (to < from && !retries) return false;
   const count = Math.max(to - from + 1, 0);
   const sequences = new Array<Sequence>(count);
@@ -176,7 +176,7 @@ export function acknowledge(context: Context, subscription: Subscription, sequen
   if (holder === undefined) {
     // A late ack still completes a message that retention has kept after `max_deliver`.
     if (wasExhausted && isSelected(consumer, sequence)) reportDone(context, subscription, sequence);
-    return askIfRoom(context, subscription);
+    return askIfCapacity(context, subscription);
   }
   forgetRedeliveries(context, holder, sequence);
   release(context, holder, sequence);

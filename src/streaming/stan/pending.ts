@@ -1,4 +1,4 @@
-/** Takes messages out of a subscription's pending set, and asks for the deliveries that the freed room allows. */
+/** Takes messages out of a subscription's pending set, and asks for the deliveries that the freed capacity allows. */
 import type { Sequence } from "../../protocol/units.ts";
 import {
   type Context,
@@ -22,7 +22,7 @@ export function forgetRedeliveries(context: Context, subscription: Subscription,
 export function release(context: Context, subscription: Subscription, sequence: Sequence): void {
   const { pending, consumer } = subscription;
   const wasFull = isFull(subscription);
-  if (!pending.delete(sequence)) return askIfRoom(context, subscription);
+  if (!pending.delete(sequence)) return askIfCapacity(context, subscription);
   if (subscription.unsent.size > 0) subscription.unsent.delete(sequence);
   if (consumer !== undefined) {
     if (consumer.dispatch.keys !== undefined) releaseKey(context, consumer, sequence);
@@ -33,7 +33,7 @@ export function release(context: Context, subscription: Subscription, sequence: 
   const isCompared = subscription.group !== undefined && (consumer === undefined || isShared(consumer));
   if (isCompared && subscription.freshAcks++ === 0) context.withFreshAcks.push(subscription);
   if (!wasFull) return;
-  askIfRoom(context, subscription);
+  askIfCapacity(context, subscription);
   // Even without further messages: the pass ends the no-wait pulls that `max_ack_pending` has kept waiting.
   if (consumer !== undefined) context.askDispatch(consumer);
 }
@@ -43,8 +43,8 @@ export function reportDone(context: Context, { channel, consumer }: Subscription
   if (removesAcked(channel) && consumer?.config.direct !== true) context.emit({ kind: "done with", channel, sequence });
 }
 
-/** Asks for a delivery round if the subscription has room and its channel has messages after its position. */
-export function askIfRoom(context: Context, subscription: Subscription): void {
+/** Asks for a delivery round if the subscription has capacity and its channel has messages after its position. */
+export function askIfCapacity(context: Context, subscription: Subscription): void {
   if (isFull(subscription)) return;
   const { group, channel, consumer } = subscription;
   if (Math.max((group ?? subscription).lastSent + 1, channel.first) > channel.last) return;

@@ -23,7 +23,7 @@ import {
   type Subscription,
 } from "../core/mod.ts";
 import { endExhausted } from "./dead_letters.ts";
-import { askIfRoom, forgetRedeliveries, release } from "./pending.ts";
+import { askIfCapacity, forgetRedeliveries, release } from "./pending.ts";
 import { chooseForRedelivery } from "./queue_group.ts";
 
 /** Messages that are due within this time are redelivered in the same batch. Milliseconds. */
@@ -85,7 +85,7 @@ export function offerQueued(context: Context, { group, sub, dispatch }: Consumer
 /** Unsent messages are retried with the new ones, in a delivery round of the channel. */
 function retryUnsent(context: Context, subscription: Subscription): void {
   if (subscription.unsent.size > 0) context.askMore(subscription.channel);
-  else askIfRoom(context, subscription);
+  else askIfCapacity(context, subscription);
 }
 
 function collectDue(subscription: Subscription, now: Millis): Due {

@@ -221,7 +221,9 @@ function reasonText(condition: Condition, now: Millis): string {
     case "send_failed":
       return `messages could not be read or published to the inbox${redeliveryText(condition, now)}`;
     case "client_silent":
-      return `the client does not answer heartbeats: ${ackPendingText(condition, now)}${undeliveredText(undelivered)}`;
+      return `the client does not respond to heartbeats: ${ackPendingText(condition, now)}${
+        undeliveredText(undelivered)
+      }`;
     case "starting":
       return `delivery of ${messages(undelivered + unacknowledged)} waits until the subscription is confirmed`;
     case "unasked": {

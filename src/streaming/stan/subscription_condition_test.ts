@@ -58,7 +58,7 @@ Deno.test("a silent client takes precedence over other conditions", () => {
   const subscription = driver.sub({ ...ALL, inFlight: 4 });
   driver.advance(30_000);
   driver.heartbeat("me", false);
-  assert.match(textOf(subscription, driver), /^client_silent: the client does not answer heartbeats: 4 messages/);
+  assert.match(textOf(subscription, driver), /^client_silent: the client does not respond to heartbeats: 4 messages/);
 });
 
 Deno.test("a message that cannot be sent is retried at the reported time", () => {

@@ -44,7 +44,7 @@ export function deleteMessage(context: Context, operation: DeleteMessage): Outco
 }
 
 /** Whether the stream still has a message that its store has. */
-export function isLeft({ contents }: Stream, sequence: Sequence): boolean {
+export function isRetained({ contents }: Stream, sequence: Sequence): boolean {
   return contents.retains(sequence);
 }
 

@@ -21,7 +21,7 @@ export {
 } from "./channel.ts";
 export { removedRanges } from "./index_snapshot.ts";
 export { findRemovable, isOfInterest, removeAcked, restoreExhausted, retainArrival } from "./interest_retention.ts";
-export { deleteMessage, forgetDeleted, isLeft, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
+export { deleteMessage, forgetDeleted, isRetained, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
 export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
 export { firstRefusalOfBatch } from "./batch_check.ts";
 export { mayEndInTornBatch } from "./batch_recovery.ts";

@@ -53,7 +53,7 @@ export function isStrict({ version }: Stream): boolean {
 }
 
 /** Returns why a stream with `discard: new` refuses the message; `undefined` when it takes it. */
-export function lackOfRoom(stream: Stream, { subject: name, size, rollup }: Arrival): string | undefined {
+export function exceededLimit(stream: Stream, { subject: name, size, rollup }: Arrival): string | undefined {
   const { contents, config } = stream;
   if (config.discard !== "new") return undefined;
   const { max_msgs: maxMessages, max_bytes: maxBytes, max_msgs_per_subject: maxPerSubject } = config;

@@ -8,7 +8,7 @@ import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
 import { isOfInterest, retainArrival } from "./interest_retention.ts";
 import type { Copied } from "./mirror_positions.ts";
-import { type Arrival, isStrict, lackOfRoom, type Removed } from "./retention.ts";
+import { type Arrival, exceededLimit, isStrict, type Removed } from "./retention.ts";
 import { refusalToFire, refusalToSchedule } from "./schedules.ts";
 import { packKept, type StagedMessage, UNCONDITIONAL } from "./staged_message.ts";
 import { endFor } from "./stream_end.ts";
@@ -60,7 +60,7 @@ export class Staging {
     const duplicateOf = conditions.id === undefined ? undefined : this.stream.ids.find(conditions.id);
     if (duplicateOf !== undefined) return { duplicateOf };
     const unmet = conditions === UNCONDITIONAL ? undefined : refusalToStore(conditions, endFor(this, message));
-    return refusal ?? unmet ?? this.#lackOfRoom(arrival) ??
+    return refusal ?? unmet ?? this.#exceededLimit(arrival) ??
       this.#count(message);
   }
 
@@ -81,7 +81,7 @@ export class Staging {
     const { start, end } = message.arrival!.subject;
     if (start === end) this.store({ ...message, arrival: undefined });
     else {
-      const refusal = this.#lackOfRoom(message.arrival) ?? this.#count(message, copied);
+      const refusal = this.#exceededLimit(message.arrival) ?? this.#count(message, copied);
       if (refusal !== undefined) return refusal;
     }
     this.#origins.add(origin);
@@ -131,8 +131,8 @@ export class Staging {
     else map.set(key, value);
   }
 
-  #lackOfRoom(arrival: Arrival | undefined): ApiError | undefined {
-    const lack = arrival && lackOfRoom(this.stream, arrival);
+  #exceededLimit(arrival: Arrival | undefined): ApiError | undefined {
+    const lack = arrival && exceededLimit(this.stream, arrival);
     if (lack === undefined) return undefined;
     return isStrict(this.stream) && !isOfInterest(this.channel, arrival!.subject) ? undefined : notStored(lack);
   }

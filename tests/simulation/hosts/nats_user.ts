@@ -24,7 +24,7 @@ export class NatsUser {
       const began = clock.now();
       const cancel = clock.wakeAt(began + TIMEOUT, () => {
         const { name, pausedUntil } = this.#host;
-        if (pausedUntil < began) this.#sim.failed(new Violation("NATS goes on", `${name} does not answer`));
+        if (pausedUntil < began) this.#sim.failed(new Violation("NATS goes on", `${name} does not respond`));
       });
       await connection.ping();
       cancel();

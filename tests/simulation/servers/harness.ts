@@ -162,7 +162,7 @@ export class Harness {
       `_STAN.discover.${CLUSTER}`,
       ConnectRequest.encode({ clientId, heartbeatInbox, protocol: 1, connId: text.encode(connId) }),
     );
-    return reply === undefined ? "no answer" : ConnectResponse.decode(reply).error;
+    return reply === undefined ? "no reply" : ConnectResponse.decode(reply).error;
   }
 
   /** Stops replying to the client's heartbeats. */
@@ -172,12 +172,12 @@ export class Harness {
 
   async close(clientId: string): Promise<string> {
     const reply = await this.request(`_STAN.close.${CLUSTER}`, CloseRequest.encode({ clientId }));
-    return reply === undefined ? "no answer" : SubscriptionResponse.decode(reply).error;
+    return reply === undefined ? "no reply" : SubscriptionResponse.decode(reply).error;
   }
 
   async ping(connId: string): Promise<string> {
     const reply = await this.request(`_STAN.discover.${CLUSTER}.pings`, Ping.encode({ connId: text.encode(connId) }));
-    return reply === undefined ? "no answer" : PingResponse.decode(reply).error;
+    return reply === undefined ? "no reply" : PingResponse.decode(reply).error;
   }
 
   /** Publishes and returns the ack's error text, which is empty on success. */
@@ -189,7 +189,7 @@ export class Harness {
       data: text.encode(payload),
     });
     const reply = await this.request(`_STAN.pub.${CLUSTER}.${channel}`, message);
-    return reply === undefined ? "no answer" : PubAck.decode(reply).error;
+    return reply === undefined ? "no reply" : PubAck.decode(reply).error;
   }
 
   /** Throws with the server's text when the subscription is refused. */
@@ -218,7 +218,7 @@ export class Harness {
         ...options,
       }),
     );
-    const response = reply === undefined ? { error: "no answer", ackInbox: "" } : SubscriptionResponse.decode(reply);
+    const response = reply === undefined ? { error: "no reply", ackInbox: "" } : SubscriptionResponse.decode(reply);
     if (response.error !== "") throw new Error(response.error);
     held.ackInbox = response.ackInbox;
     // Messages may have arrived before this step, though not before the response.
@@ -235,7 +235,7 @@ export class Harness {
     held.auto = false;
     const request = UnsubscribeRequest.encode({ clientId, subject: held.channel, inbox: held.ackInbox });
     const reply = await this.request(`_STAN.${how}.${CLUSTER}`, request);
-    return reply === undefined ? "no answer" : SubscriptionResponse.decode(reply).error;
+    return reply === undefined ? "no reply" : SubscriptionResponse.decode(reply).error;
   }
 
   /** Waits until the subscription has received `count` messages. */

@@ -200,7 +200,7 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
         held.ackInbox = response.ackInbox;
         return held;
       }
-      this.#told(`${inbox}: ${response?.error ?? "no answer"}`);
+      this.#told(`${inbox}: ${response?.error ?? "no reply"}`);
       if (response?.error === UNKNOWN_CLIENT || isOutdated()) throw new Forgotten();
       listening.unsubscribe();
       // Like the Go client, abandon this subscription whatever the outcome of the request was.

@@ -54,7 +54,7 @@ test("leadership that is lost within the promotion leaves no subject subscribed"
   cutOff(sim, next);
   await sim.pass(3_000);
   assert.ok(!next.server!.machine.leading);
-  assert.equal(await sim.ping("me"), "no answer");
+  assert.equal(await sim.ping("me"), "no reply");
   sim.net.loses = () => false;
   await sim.leader();
   assert.equal(await sim.publish("me", "foo", "message"), "");

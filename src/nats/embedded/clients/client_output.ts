@@ -12,7 +12,7 @@ const SPACE = 32;
 /** `HMSG `. */
 const VERB = new Uint8Array([72, 77, 83, 71, SPACE]);
 /** Space for sizes, separators and line ends, in addition to subject, sid, reply subject and payload. */
-const EXTRA_ROOM = 64;
+const EXTRA_BYTES = 64;
 
 /** `headers` tells whether the client accepts headers. */
 export function writeMessage(
@@ -27,7 +27,7 @@ export function writeMessage(
   const isReaddressed = message.shownEnd > message.shownStart;
   const prefix = subscription.literal && !isReaddressed ? subscription.prefix : undefined;
   outbox.reserve(
-    tail + EXTRA_ROOM +
+    tail + EXTRA_BYTES +
       (prefix === undefined
         ? Math.max(message.subjectEnd - message.subjectStart, message.shownEnd - message.shownStart) +
           subscription.sidBytes.length
@@ -70,7 +70,7 @@ function writeTail(message: Message, withHeader: boolean, out: Uint8Array, from:
 
 /** Returns an upper bound for the bytes that {@link writeNoResponders} writes. */
 export function noRespondersSize({ sidBytes }: NatsSubscription, message: Message, status: Uint8Array): number {
-  return message.replyEnd - message.replyStart + sidBytes.length + status.length + EXTRA_ROOM;
+  return message.replyEnd - message.replyStart + sidBytes.length + status.length + EXTRA_BYTES;
 }
 
 /**

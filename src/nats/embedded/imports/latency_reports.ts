@@ -20,7 +20,7 @@ const FAILURES = {
   "no reply subject": { status: 400, description: "Bad Request" },
   "the asker has gone": { status: 408, description: "Request Timeout" },
   "nobody there": { status: 503, description: "Service Unavailable" },
-  "no answer in time": { status: 504, description: "Service Timeout" },
+  "no reply in time": { status: 504, description: "Service Timeout" },
 } as const;
 
 interface Outcome {

@@ -121,7 +121,7 @@ export class ReplyRouter implements Target {
     for (const [subject, { until, measured }] of this.#waiting) {
       if (until > now && this.#waiting.size < MAX_WAITING) break;
       this.#waiting.delete(subject);
-      if (measured !== undefined) this.#reports!.failed(measured, "no answer in time");
+      if (measured !== undefined) this.#reports!.failed(measured, "no reply in time");
     }
   }
 

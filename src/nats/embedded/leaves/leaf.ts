@@ -207,7 +207,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
       return false;
     }
     const { maxPending } = this.server.limits;
-    if (!this.#hasRoomFor(message, maxPending)) return false;
+    if (!this.#fits(message, maxPending)) return false;
     writePeerMessage(this.outbox, VERBS, message, queues, headers);
     this.received(message.size);
     this.#keepalive.queued(message.size + LINE_SIZE);
@@ -220,7 +220,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
    * Messages that exceed the pending limit are dropped. The log reports when that begins, and their number when it
    * ends.
    */
-  #hasRoomFor({ size }: Message, maxPending: number): boolean {
+  #fits({ size }: Message, maxPending: number): boolean {
     const { pending } = this.outbox;
     const isFull = pending + size > maxPending;
     if (isFull && this.#leftOut++ === 0) {

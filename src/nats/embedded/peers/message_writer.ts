@@ -10,7 +10,7 @@ const BAR = 124;
 const AT = 64;
 const ZERO = 48;
 /** Space for the indicator, sizes, separators and line ends. */
-const EXTRA_ROOM = 64;
+const EXTRA_BYTES = 64;
 
 /** The prefixes of message frames to another server: the verb, the account if needed, and a space. */
 export interface MessageVerbs {
@@ -37,7 +37,7 @@ export function writePeerMessage(
   const verb = withHeader ? verbs.withHeader : verbs.plain;
   let names = verb.length + message.subjectEnd - message.subjectStart + replySize + shownSize;
   for (let i = 0; i < queues.length; i++) names += queues[i]!.length + 1;
-  outbox.reserve(names + message.size + EXTRA_ROOM);
+  outbox.reserve(names + message.size + EXTRA_BYTES);
   const out = outbox.buffer;
   let at = copyBytes(verb, 0, verb.length, out, outbox.length);
   at = copyBytes(message.buffer, message.subjectStart, message.subjectEnd, out, at);

@@ -163,7 +163,7 @@ export class RouteStream implements Connection {
     this.#busy = connection;
     try {
       for (let next = this.#sent.from(this.#handed); next !== undefined; next = this.#sent.from(this.#handed)) {
-        if (this.isResumable && this.#handed - this.#sent.start > this.#window) await this.#room(connection);
+        if (this.isResumable && this.#handed - this.#sent.start > this.#window) await this.#waitForWindow(connection);
         if (connection !== this.#connection) return;
         await connection.write(next);
         if (connection !== this.#connection) return;
@@ -180,7 +180,7 @@ export class RouteStream implements Connection {
     }
   }
 
-  async #room(connection: Connection): Promise<void> {
+  async #waitForWindow(connection: Connection): Promise<void> {
     while (this.#handed - this.#sent.start > this.#window && connection === this.#connection && !this.#isClosed) {
       this.#confirmed = Promise.withResolvers();
       await this.#confirmed.promise;

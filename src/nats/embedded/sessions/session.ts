@@ -321,7 +321,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
       this.#spoke = false;
       buffer.consume(used, count, this.parser.wanted);
       if (this.congested !== undefined) await this.#waitForConsumer();
-      if (this.heldBack !== undefined) await this.#waitForRoom(this.heldBack);
+      if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
       bytes += count;
       busy += clock.now() - begun;
       if (bytes < YIELD_BYTES && busy < YIELD_TIME) continue;
@@ -362,7 +362,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     return caughtUp(consumer, this.server.clock, this.server.limits.maxPending);
   }
 
-  #waitForRoom(ready: Promise<void>): Promise<void> {
+  #waitForCapacity(ready: Promise<void>): Promise<void> {
     this.heldBack = undefined;
     return readyInTime(ready, this.server.clock);
   }

@@ -11,7 +11,7 @@ export interface Flushable {
   /** Whether the flush must create files. That takes too many fsyncs to block on. */
   readonly makesFiles: boolean;
   /**
-   * Starts a flush of the current contents. May be called again for the same flush after {@link makeRoom}. `beside`:
+   * Starts a flush of the current contents. May be called again for the same flush after {@link reclaimSpace}. `beside`:
    * the fsyncs are asynchronous.
    */
   writeSteps(beside: boolean): WriteSteps;
@@ -30,7 +30,7 @@ export interface Flushable {
   /** Truncates rolled-back data from the files. Throws FileFailed, and is then retried before any other write. */
   cut(): void;
   /** Frees space on a full disk. Returns `false` if there is nothing to free. */
-  makeRoom(): boolean;
+  reclaimSpace(): boolean;
 }
 
 export class FlushQueue {
@@ -150,7 +150,7 @@ export class FlushQueue {
     } catch (error) {
       const known = this.#writer.writeFailed(error);
       const isFull = known instanceof StoreFailed && known.code === "full" && !(known instanceof FileLost);
-      if (!isFull || !this.#log.makeRoom()) throw known;
+      if (!isFull || !this.#log.reclaimSpace()) throw known;
       return write();
     }
   }

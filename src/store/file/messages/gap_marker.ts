@@ -84,7 +84,7 @@ export class GapMarker {
     try {
       if (last !== undefined && last < to) this.write({ from: last + 1, to });
     } catch (error) {
-      // Without the file, recovery takes the gap for damage and gets the later messages from the cluster.
+      // Without the file, recovery takes the gap for corruption and gets the later messages from the cluster.
       if (!isFileError(error)) throw error;
     }
   }

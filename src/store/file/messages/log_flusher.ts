@@ -143,7 +143,7 @@ export class LogFlusher implements Flushable {
   }
 
   /** Frees space by removing evicted slices, unless a rollback would then leave no slice on disk. */
-  makeRoom(): boolean {
+  reclaimSpace(): boolean {
     const { slices, evicted } = this.#log.held;
     const extentOf = (slice: Slice) => (this.#delayed === undefined && this.#before.get(slice)) || slice.flushed;
     if (!slices.some((slice) => extentOf(slice).records > 0)) return false;

@@ -32,7 +32,7 @@ export function readMessages(
     cursor.next = Math.max(cursor.next, slice.first);
     let block: SliceBlock | undefined;
     try {
-      block = cache.find(slice, cursor.next, cursor.to, cursor.room);
+      block = cache.find(slice, cursor.next, cursor.to, cursor.bytesLeft);
     } catch (error) {
       if (cursor.visited === 0 || !(error instanceof StoreFailed || error instanceof FileFailed)) {
         throw unreadable(error, cursor.next, Math.min(slice.last, tail.first - 1));

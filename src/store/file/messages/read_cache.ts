@@ -45,7 +45,7 @@ export class ReadCache {
    * Returns a block with the message `sequence`, or with the next one in the slice's files; `undefined` if there is
    * none. Throws MessagesUnreadable or a port's error if that message cannot be read.
    */
-  find(slice: Slice, sequence: Sequence, to: Sequence, room: number): SliceBlock | undefined {
+  find(slice: Slice, sequence: Sequence, to: Sequence, maxBytes: number): SliceBlock | undefined {
     this.#used = true;
     const index = this.#blocks.findIndex((block) =>
       block.slice === slice && block.first <= sequence && block.last >= sequence
@@ -61,10 +61,10 @@ export class ReadCache {
     }
     const record = recordOf(slice, sequence, this.#checksum);
     if (record >= slice.flushed.records) return undefined;
-    return this.#load(slice, record, sequence, to, room);
+    return this.#load(slice, record, sequence, to, maxBytes);
   }
 
-  #load(slice: Slice, record: number, sequence: Sequence, to: Sequence, room: number): SliceBlock {
+  #load(slice: Slice, record: number, sequence: Sequence, to: Sequence, maxBytes: number): SliceBlock {
     const goesOn = this.#blocks.some((block) => block.last === sequence - 1);
     const next = goesOn || this.#wasHit ? this.#ahead * 2 : Math.max(this.#ahead >> 1, LEAST_AHEAD);
     this.#ahead = Math.min(next, goesOn ? Infinity : FIRST_AHEAD, this.#limit);
@@ -72,12 +72,12 @@ export class ReadCache {
     const average = Math.max(1, slice.bytes / slice.records);
     const wanted = this.#limit === 0
       ? to - sequence + 1
-      : Math.ceil(Math.max(this.#ahead, Math.min(room, this.#limit, (to - sequence + 1) * average)) / average);
+      : Math.ceil(Math.max(this.#ahead, Math.min(maxBytes, this.#limit, (to - sequence + 1) * average)) / average);
     const entries = readEntries(slice, record, Math.max(1, Math.min(wanted, 65536)), this.#checksum);
     const block = readRun(
       slice,
       entries,
-      this.#limit === 0 ? room : Math.max(this.#ahead, Math.min(room, this.#limit)),
+      this.#limit === 0 ? maxBytes : Math.max(this.#ahead, Math.min(maxBytes, this.#limit)),
       this.#checksum,
     );
     this.#keep(block);

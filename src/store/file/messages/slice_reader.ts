@@ -21,14 +21,14 @@ import { SparseBlock } from "./sparse_block.ts";
 
 /**
  * Reads a run of messages that begins with the entry of record `entries.record`, as many as are adjacent in the file
- * and fit in `room` bytes, but at least one. Ends early before a corrupt one; throws MessagesUnreadable if that is the
+ * and fit in `maxBytes` bytes, but at least one. Ends early before a corrupt one; throws MessagesUnreadable if that is the
  * first.
  */
-export function readRun(slice: Slice, entries: Entries, room: number, checksum: Checksum | undefined): SliceBlock {
+export function readRun(slice: Slice, entries: Entries, maxBytes: number, checksum: Checksum | undefined): SliceBlock {
   const { words } = entries;
   const base = entryOffset(words, 0);
   const fileSize = slice.data.file.size();
-  const count = runLength(entries, base, room);
+  const count = runLength(entries, base, maxBytes);
   const end = Math.min(entryEnd(words, (count - 1) * ENTRY_WORDS), fileSize);
   checkBounds(slice, words, fileSize);
   const data = new Uint8Array(end - base);
@@ -57,14 +57,14 @@ function checkBounds(slice: Slice, words: Uint32Array, fileSize: Offset): void {
   throw unreadable(problem, slice, words, slice.flushed.last);
 }
 
-function runLength(entries: Entries, base: Offset, room: number): number {
+function runLength(entries: Entries, base: Offset, maxBytes: number): number {
   const { words } = entries;
   let end = entryEnd(words, 0);
   let count = 1;
   for (; count < entries.count; count++) {
     const at = count * ENTRY_WORDS;
     const next = entryEnd(words, at);
-    if (entryOffset(words, at) < end || next - base > room) break;
+    if (entryOffset(words, at) < end || next - base > maxBytes) break;
     end = next;
   }
   return count;

@@ -21,11 +21,11 @@ export class SparseBlock extends SliceBlock {
       const sequence = cursor.next = entrySequence(this.entries, at);
       if (sequence > cursor.to) return;
       const size = this.payloadSize(at);
-      if (cursor.visited > 0 && size > cursor.room) {
+      if (cursor.visited > 0 && size > cursor.bytesLeft) {
         cursor.stopped = true;
         return;
       }
-      cursor.room -= size;
+      cursor.bytesLeft -= size;
       cursor.visited++;
       cursor.next++;
       const start = this.payloadStart(at, HEADER_SIZE);

@@ -97,7 +97,7 @@ export abstract class RecordLog implements Flushable {
     this.#setDirty(this.#buffer.length > 0);
   }
 
-  makeRoom(): boolean {
+  reclaimSpace(): boolean {
     return false;
   }
 
