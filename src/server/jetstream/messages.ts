@@ -7,7 +7,7 @@ import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./
 import { contentsOf } from "./contents.ts";
 import { counterAfterDeletion } from "./counter_recovery.ts";
 import { getDirectly } from "./direct_gets.ts";
-import { whyNotDurable } from "./durable_removal.ts";
+import { whyNotDurable } from "./durability.ts";
 import { FollowerGets } from "./follower_gets.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";

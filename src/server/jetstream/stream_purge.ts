@@ -10,7 +10,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import { isIndexed, type Machine } from "../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
-import { type RemovalDependencies, whyNotDurable } from "./durable_removal.ts";
+import { type DurabilityDependencies, whyNotDurable } from "./durability.ts";
 import { errorOf } from "./errors.ts";
 import { mirrorsOf } from "./mirrors.ts";
 import type { StreamChannel } from "./stream_info.ts";
@@ -22,7 +22,7 @@ const REMOVED_AT_ONCE = 8_000;
 /** A mirror stores a placeholder for every sequence that its origin skips. */
 const MIRRORED_SKIP_MAX = 1_000_000;
 
-type PurgeDependencies = CommitDependencies & RemovalDependencies & { readonly machine: Pick<Machine, "state"> };
+type PurgeDependencies = CommitDependencies & DurabilityDependencies & { readonly machine: Pick<Machine, "state"> };
 
 interface PurgeRequest {
   readonly filter: string;

@@ -8,6 +8,7 @@ import {
   channelOf,
   invalidStream,
   isSameStream,
+  notStored,
   refusalToChange,
   STREAM_CHANNEL_PREFIX,
   type StreamConfig,
@@ -30,6 +31,7 @@ import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { limitsOf } from "./account_quota.ts";
 import type { Advisories } from "./advisories.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
+import { whyNotDurable } from "./durability.ts";
 import { errorOf, refusalByAge } from "./errors.ts";
 import { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
@@ -203,7 +205,7 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
 }
 
 function createdInfo(deps: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
-  return onStream(deps, request, async (channel) => ({ ...await infoOf(deps, channel), did_create: true }));
+  return replyWhenDurable(deps, request, { did_create: true });
 }
 
 /** A create that lost a race for its subjects has already made its channel. */
@@ -239,7 +241,7 @@ async function update(deps: StreamDependencies & RetentionDependencies, request:
   if (refusal !== undefined) return refusal;
   deps.advisories.stream(config.name, "modify");
   if (config.retention !== previousRetention) await deps.removeAcknowledged();
-  return replyWithInfo(deps, request);
+  return replyWhenDurable(deps, request);
 }
 
 /** Commits the configuration. Returns why it was refused. Under limits, each request must count its predecessors. */
@@ -299,8 +301,11 @@ function contentsFor(
   return { first, size: contents.size === 0 ? 0 : Math.ceil(contents.bytes / contents.size), sizes };
 }
 
-function replyWithInfo(deps: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
-  return onStream(deps, request, (channel) => infoOf(deps, channel));
+async function replyWhenDurable(deps: StreamDependencies, request: ApiRequest, more: object = {}): Promise<ApiReply> {
+  const name = findStream(deps.machine, request)?.name;
+  const reason = name === undefined ? undefined : await whyNotDurable(deps, name, "configuration");
+  if (reason !== undefined) return notStored(reason);
+  return onStream(deps, request, async (channel) => ({ ...await infoOf(deps, channel), ...more }));
 }
 
 /** Removes the channel with everything in it, unless STAN clients use it at the moment. */

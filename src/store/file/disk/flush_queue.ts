@@ -170,6 +170,11 @@ export class FlushQueue {
     return error;
   }
 
+  /** The log has written again what a rollback had dropped, so no caller needs to learn of it. */
+  recovered(): void {
+    this.#lost = undefined;
+  }
+
   /** Waits until no flush is in flight. */
   async whenIdle(): Promise<void> {
     while (this.#running !== undefined) await this.#running.catch(() => {});

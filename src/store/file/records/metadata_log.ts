@@ -110,9 +110,9 @@ export class FileMetadataLog extends RecordLog implements MetadataLog {
 
   /** Records rolled back on a full disk are written before any later one: recovery relies on their order. */
   override flush(): Awaitable<void> {
-    if (this.#isFileStale && this.#isMade && !this.flushes.running) {
+    if (this.#isFileStale && !this.flushes.running) {
       try {
-        this.rewrite();
+        this.#catchUp();
       } catch (error) {
         throw diskFailure(error);
       }
@@ -121,7 +121,7 @@ export class FileMetadataLog extends RecordLog implements MetadataLog {
   }
 
   override get unsynced(): boolean {
-    return super.unsynced || (this.#isFileStale && this.#isMade);
+    return super.unsynced || this.#isFileStale;
   }
 
   override rollBack(): boolean {
@@ -136,13 +136,20 @@ export class FileMetadataLog extends RecordLog implements MetadataLog {
   /** Rewrites the file if most of it is dead, or if it is stale after a full disk. Called about once per second. */
   compactIfDue(): void {
     const isLarge = this.end > COMPACT_SIZE && this.end > COMPACT_RATIO * this.#liveBytes;
-    if (!this.#isMade || this.flushes.running || !(isLarge || this.#isFileStale)) return;
+    if (this.flushes.running || !(isLarge || this.#isFileStale)) return;
     try {
-      this.rewrite();
+      this.#catchUp();
     } catch (error) {
       const reason = error instanceof Error ? error.message : error;
       this.context.ports.log.error(`Unable to compact ${this.handle.path}: ${reason}`);
     }
+  }
+
+  /** Rewrites the file, or creates it if a full disk refused its first records. Throws the ports' errors. */
+  #catchUp(): void {
+    this.rewrite();
+    this.#isMade = true;
+    this.flushes.recovered();
   }
 
   /** Rewrites the file with the live records. Throws the ports' errors, leaving the old file in place. */

@@ -27,6 +27,23 @@ for (const { what, subject, api, request, left } of REMOVALS) {
   });
 }
 
+for (const api of ["CREATE", "UPDATE"]) {
+  Deno.test(`STREAM.${api} succeeds only once the configuration is durable`, async () => {
+    const server = await new StandaloneStreams().start();
+    if (api === "UPDATE") await server.set("CREATE", { name: "S", subjects: ["S.*"] });
+    const config = { name: "S", subjects: ["S.*"], max_msgs: 7 };
+    server.disk.onCall = ({ kind, path }) => kind === "write" && path.includes("notes") ? { code: "full" } : undefined;
+    for (const _attempt of [1, 2]) {
+      assert.match((await server.api(`STREAM.${api}.S`, config)).error?.description, /a restart may undo it/);
+    }
+    server.disk.onCall = undefined;
+    assert.equal((await server.api(`STREAM.${api}.S`, config)).error, undefined);
+    await server.restart("kill");
+    assert.equal((await server.api("STREAM.INFO.S")).config.max_msgs, 7);
+    await server.stop();
+  });
+}
+
 Deno.test("a purge records the cursors of many consumers before it succeeds", async () => {
   const server = await new StandaloneStreams().start();
   await server.set("CREATE", { name: "S", subjects: ["S.*"] });
