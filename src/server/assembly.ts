@@ -118,6 +118,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     timers,
     nuid,
     keep: buffers?.keepPublish,
+    withdraw: buffers?.withdrawPublishes,
   });
   const leaderRole = new LeaderRole({
     ...common,

@@ -1,5 +1,5 @@
 /**
- * Where following a standalone nats-server would lose acknowledged messages or break fail-over. The comment above each
+ * Where following a standalone nats-server would lose acknowledged messages, or contradict its replicated streams. The comment above each
  * entry says why.
  */
 import type { KnownDifference } from "./known_differences.ts";
@@ -15,15 +15,6 @@ import {
 } from "./sighting.ts";
 
 export const DELIBERATE_DIFFERENCES: readonly KnownDifference[] = [
-  // Without the buffering, publishes would fail during a leader change.
-  {
-    name:
-      "a follower buffers publishes for fail-over, so one to a subject that was just removed can time out, not get a 503",
-    matches: (sighting) => {
-      const [oracle, ours] = publishReplies(sighting);
-      return at(oracle, "error.status") === "503" && at(ours, "error") === "timeout";
-    },
-  },
   // nats-server's replicated streams check in this order too; only the others do not.
   {
     name: "a message that is too large is refused for that, even if it is a duplicate or fails a condition",

@@ -88,6 +88,8 @@ export class FailoverBuffers {
   /** Buffers a JetStream publish while another server leads. */
   readonly keepPublish = (message: Inbound, stream: TakeLate): void => this.#publishes.keep(message, stream);
 
+  readonly withdrawPublishes: PublishBuffer["withdraw"] = (...args) => this.#publishes.withdraw(...args);
+
   /** While `skipsPublishes`, this follower does not buffer publishes; the preferred successor does. */
   skipPublishes(skipsPublishes: boolean): void {
     this.#decisions.receivesPublishes = !skipsPublishes;

@@ -97,22 +97,23 @@ export class PublishBuffer {
     return positions.reverse();
   }
 
-  #replay({ bytes, marks, streams }: Slab, i: number, known: KnownPublishes): void {
-    const at = i * MARKS;
-    const message: Inbound = {
-      buffer: bytes,
-      subjectStart: marks[at]!,
-      subjectEnd: marks[at + 1]!,
-      replyStart: marks[at + 2]!,
-      replyEnd: marks[at + 3]!,
-      headersStart: marks[at + 4]!,
-      payloadStart: marks[at + 5]!,
-      payloadEnd: marks[at + 6]!,
-      noResponders: false,
-    };
-    const stream = streams[i];
-    if (stream === undefined) this.#publisher.handleLate(message, known);
-    else stream.replay(message);
+  #replay(slab: Slab, i: number, known: KnownPublishes): void {
+    const stream = slab.streams[i];
+    if (stream === undefined) this.#publisher.handleLate(messageAt(slab, i), known);
+    else stream.replay(messageAt(slab, i));
+  }
+
+  /** Returns the stream's undecided publishes that `accepts`, which are then never replayed. They are valid for this turn. */
+  withdraw(stream: TakeLate, since: Millis, accepts: (message: Inbound) => boolean): Inbound[] {
+    const withdrawn: Inbound[] = [];
+    for (const slab of this.#slabs.filter(({ oldest }) => oldest >= since).reverse()) {
+      for (let i = slab.streams.length - 1; i >= 0; i--) {
+        if (slab.streams[i] !== stream || !this.#ledger.isUndecided(slab.keys[i]!)) continue;
+        const message = messageAt(slab, i);
+        if (accepts(message) && this.#ledger.takeUndecided(slab.keys[i]!)) withdrawn.push(message);
+      }
+    }
+    return withdrawn;
   }
 
   /** `stream` is absent for a STAN publish. */
@@ -185,4 +186,19 @@ function newSlab(length: number): Slab {
   const marks = new Uint32Array(SLAB_REQUESTS * MARKS);
   const keys = new Float64Array(SLAB_REQUESTS);
   return { bytes: new Uint8Array(length), marks, keys, streams: [], used: 0, oldest: 0 };
+}
+
+function messageAt({ bytes, marks }: Slab, i: number): Inbound {
+  const at = i * MARKS;
+  return {
+    buffer: bytes,
+    subjectStart: marks[at]!,
+    subjectEnd: marks[at + 1]!,
+    replyStart: marks[at + 2]!,
+    replyEnd: marks[at + 3]!,
+    headersStart: marks[at + 4]!,
+    payloadStart: marks[at + 5]!,
+    payloadEnd: marks[at + 6]!,
+    noResponders: false,
+  };
 }

@@ -32,6 +32,7 @@ import { AckedMessageRemover } from "./interest_retention.ts";
 import { Mirrors } from "./mirrors.ts";
 import { keepSummary } from "./stream_summaries.ts";
 import { streamOperations } from "./streams.ts";
+import type { UncapturedDependencies } from "./uncaptured_publishes.ts";
 
 export interface AccountDependencies
   extends
@@ -48,6 +49,7 @@ export interface AccountDependencies
   readonly clustered: boolean;
   /** Buffers a publish to a stream while another server leads; absent on a standalone server. */
   readonly keep: ((message: Inbound, take: TakeLate) => void) | undefined;
+  readonly withdraw?: UncapturedDependencies["withdraw"];
 }
 
 /** The reason in the advisory for a pending message that has left its stream. */

@@ -1,6 +1,5 @@
 /** Receives JetStream publishes on the subjects of all streams, hands them to the publisher, and replies to them. */
-import type { Clock } from "../../ports/clock.ts";
-import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
+import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
 import { joined, writeDecimal } from "../../protocol/bytes.ts";
 import { exceedsApiLevel } from "../../protocol/jetstream_level.ts";
 import {
@@ -28,6 +27,7 @@ import { type AbandonReason, type OpenBatch, OpenBatches } from "./open_batches.
 import { admitPublish } from "./publish_admission.ts";
 import { Republishing, SubjectRewriting } from "./republishing.ts";
 import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
+import { refuseUncaptured, type UncapturedDependencies } from "./uncaptured_publishes.ts";
 
 const encoder = new TextEncoder();
 /** Every header that makes a publish conditional has this prefix. */
@@ -42,10 +42,8 @@ const STAN_ENVELOPE_BYTES = 64;
 /** What nats-server's size formula adds to a message's subject, headers and data. */
 const RECORD_OVERHEAD_BYTES = 30;
 
-export interface PublishDependencies {
+export interface PublishDependencies extends UncapturedDependencies {
   readonly machine: Machine;
-  readonly bus: MessageBus;
-  readonly clock: Clock;
   readonly publisher: Publisher;
   readonly advisories: Pick<Advisories, "batchAbandoned">;
   readonly domain: string;
@@ -58,6 +56,7 @@ export interface PublishDependencies {
 /** The subscriptions of one stream, and what its configuration implies for each publish. */
 interface Endpoint {
   readonly subscriptions: readonly BusSubscription[];
+  readonly subjects: readonly string[];
   /** The settings that this endpoint was built from, in JSON. */
   readonly settings: string;
   readonly transformSetting: string | undefined;
@@ -93,8 +92,12 @@ export class StreamPublishes implements PlainReplies {
     const { machine, bus, publisher, clock } = this.#deps;
     const { config, contents } = machine.state.channels.get(channel)?.stream ?? {};
     if (config?.allow_atomic !== true) this.#batches.drop(channel);
-    if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
     const previous = this.#endpoints.get(channel);
+    if (previous !== undefined && !this.#isLeading && previous.subjects !== config?.subjects) {
+      const kept = new Set(config?.subjects);
+      if (previous.subjects.some((each) => !kept.has(each))) void refuseUncaptured(this.#deps, previous.buffered);
+    }
+    if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
     const { subjects, subject_transform: transform, republish } = config;
     const { fixedSubject } = contents!;
     const settings = JSON.stringify([subjects, transform, republish, fixedSubject]);
@@ -108,6 +111,7 @@ export class StreamPublishes implements PlainReplies {
       subscriptions: subjects.map((subject) =>
         bus.subscribe(subject, (message) => this.#receive(channel, endpoint, message))
       ),
+      subjects,
       settings,
       transformSetting,
       literalSubject: fixedSubject === undefined ? undefined : encoder.encode(fixedSubject),

@@ -48,6 +48,10 @@ export class RequestLedger {
     this.#change(key, -1, now);
   }
 
+  isUndecided(key: RequestKey): boolean {
+    return this.#balances.count(key) > 0;
+  }
+
   /** Returns whether a buffered request is undecided, and stops counting it. Callers ask for the newest copy first. */
   takeUndecided(key: RequestKey): boolean {
     const balance = this.#balances.count(key);
