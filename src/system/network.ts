@@ -17,6 +17,7 @@ import { certificatesIn } from "./certificates.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import { isCurrentRuntime, needsCurrentRuntime } from "./runtime_version.ts";
 import { addressOf, TcpConnection } from "./tcp_connection.ts";
+import { dialTcp } from "./tcp_dial.ts";
 
 /** The sockets that a running server uses. Every connection can be upgraded to TLS, whatever was asked for. */
 export function systemNetwork(): Network {
@@ -124,14 +125,9 @@ async function resolve(host: string, { timeout }: { timeout: Millis }): Promise<
 
 async function dial(address: Address, options: { timeout: Millis }): Promise<Connection> {
   const what = `cannot connect to ${address.host}:${address.port}`;
-  // The system would retry for minutes, and each attempt holds a descriptor.
-  const giveUp = new AbortController();
-  const connecting = Deno.connect({ hostname: address.host, port: address.port, signal: giveUp.signal });
   try {
-    return new TcpConnection(await withTimeLimit(connecting, options.timeout, what));
+    return new TcpConnection(await dialTcp(address, options.timeout, what));
   } catch (cause) {
-    giveUp.abort();
-    connecting.then((late) => late.close(), () => {});
     throw networkFailure(what, cause);
   }
 }

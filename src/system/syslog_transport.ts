@@ -1,6 +1,7 @@
 /** The transports to a syslog daemon: datagrams and streams, remote and local. */
 import dgram from "node:dgram";
 import fs from "node:fs";
+import { dialTcp } from "./tcp_dial.ts";
 
 /** Which daemon; `local` is the one of this machine. */
 export type SyslogAddress =
@@ -32,7 +33,7 @@ export async function openSyslogTransport(
       case "udp":
         return openUdp(address.host, address.port);
       case "tcp":
-        return new StreamTransport(await connectTcp(address.host, address.port));
+        return new StreamTransport(await dialTcp(address, CONNECT_TIMEOUT, "cannot connect to the syslog daemon"));
       case "unix":
         return new StreamTransport(await Deno.connect({ transport: "unix", path: address.path }));
     }
@@ -95,16 +96,6 @@ function openUdp(host: string, port: number): SyslogTransport {
   };
 }
 
-async function connectTcp(hostname: string, port: number): Promise<Deno.Conn> {
-  const limit = new AbortController();
-  const timer = setTimeout(() => limit.abort(), CONNECT_TIMEOUT);
-  try {
-    return await Deno.connect({ hostname, port, signal: limit.signal });
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
 class StreamTransport implements SyslogTransport {
   readonly #connection: Deno.Conn;
 
@@ -131,7 +122,7 @@ const REASONS: readonly [name: RegExp, text: string][] = [
   [/ConnectionRefused|ECONNREFUSED/, "connection refused"],
   [/NotFound|ENOENT/, "no such file or directory"],
   [/PermissionDenied|EACCES/, "permission denied"],
-  [/AbortError|TimedOut|ETIMEDOUT/, "i/o timeout"],
+  [/TimedOut|ETIMEDOUT/, "i/o timeout"],
 ];
 
 /** The reason in Go's words. */
