@@ -1,8 +1,9 @@
 /**
  * The soak test: KV overwrites, a work queue and clients that come and go, on three nodes that the kernel limits to 128 MB
  * each. It prints every node's memory and disk use once a minute, and fails if a node exits, a reply is wrong, or a curve
- * is not level. Snapshots and compaction make the curves sawtooths, so the peaks of the last third of the run are
- * compared with those of the middle third. Needs Linux and root. `STREAMING_SERVER` names another program.
+ * is not level. Snapshots and compaction make each curve a sum of sawtooths, whose peaks depend on their phases, so the
+ * mean of the last third of the run is compared with that of the middle third. Needs Linux and root. `STREAMING_SERVER`
+ * names another program.
  *
  *     deno task soak [minutes] [puts per second]
  */
@@ -14,8 +15,8 @@ import { sleep } from "./growth/usage.ts";
 
 const MEMORY_LIMIT = 128;
 const SAMPLES_PER_MINUTE = 30;
-/** A level curve's peak rises by at most this factor, plus {@link NOISE} MB. */
-const RISE_MAX = 1.1;
+/** A level curve's mean rises by at most this factor, plus {@link NOISE} MB. */
+const RISE_MAX = 1.05;
 const NOISE = 2;
 
 const [minutes = 30, rate = 1_000] = Deno.args.map(Number);
@@ -54,9 +55,11 @@ async function record(servers: Deployment, load: SoakLoad): Promise<Map<string, 
 
 function isLevel(name: string, curve: readonly number[]): boolean {
   const third = Math.floor(curve.length / 3);
-  const [middle, last] = [Math.max(...curve.slice(third, -third)), Math.max(...curve.slice(-third))];
+  const mean = (samples: readonly number[]) => samples.reduce((sum, sample) => sum + sample, 0) / samples.length;
+  const [middle, last] = [mean(curve.slice(third, -third)), mean(curve.slice(-third))];
   const level = last <= middle * RISE_MAX + NOISE;
-  console.log(`${name}: peaks of ${middle.toFixed(0)} and ${last.toFixed(0)} MB, ${level ? "level" : "RISING"}`);
+  const figures = `means of ${middle.toFixed(0)} and ${last.toFixed(0)} MB, peak ${Math.max(...curve).toFixed(0)} MB`;
+  console.log(`${name}: ${figures}, ${level ? "level" : "RISING"}`);
   return level;
 }
 
