@@ -243,7 +243,8 @@ scenario(
     for (const file of [tls("host_a"), tls("server", `, verify: true, ca_file: "${authority}"`)]) {
       const { url } = await fixture.server(["-c", file]);
       const port = new URL(url).port;
-      assert.equal((await order(["channel", "ls", "-c", file, "-p", port])).output, "there are no channels\n");
+      const own = await order(["channel", "ls", "-c", file, "-p", port]);
+      assert.deepEqual([own.errors, own.output], ["", "there are no channels\n"]);
       const other = await order(["channel", "ls", "-c", tls("stranger"), "-p", port]);
       assert.match(other.errors, /^channel: x509: .*: give its CA with -tls_client_cacert/);
       assert.equal(other.code, 2);
