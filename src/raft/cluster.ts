@@ -22,6 +22,7 @@ import type { Presence } from "./members/mod.ts";
 import type { Proposals } from "./node/mod.ts";
 import { repairStore } from "./start/mod.ts";
 import { Notices } from "./watch/mod.ts";
+import { Announcements } from "./announcements.ts";
 import { assemble, type Assembly, firstMembership } from "./assembly.ts";
 import { Leadership } from "./leadership.ts";
 import { type Links, Network } from "./network.ts";
@@ -64,10 +65,7 @@ export class Cluster {
   #stopped = false;
   /** The number of terms that began since the start. */
   #elections = 0;
-  /** The status page URL that each other member has announced. */
-  readonly #statusPages = new Map<string, string>();
-  /** The operations version that each other member has announced. */
-  readonly #versions = new Map<string, number>();
+  readonly #announcements: Announcements;
   #seenTerm = 0;
 
   constructor(
@@ -83,6 +81,7 @@ export class Cluster {
     this.#proposals = proposals;
     this.#events = events;
     this.#roster = new Roster(directory);
+    this.#announcements = new Announcements(this.#roster);
     this.#startedAt = ports.clock.now();
     const boot = new Uint8Array(8);
     ports.random.fill(boot);
@@ -112,6 +111,7 @@ export class Cluster {
       self: () => this.#presence(),
       heard: (other, isResponse) => this.#heard(other, isResponse),
       message: (message) => {
+        if (this.#announcements.needsSurvey(message.from, ports.clock)) void this.#network.survey();
         if (this.#inheritance.mayHear(message)) this.#running?.node.receive(message);
       },
       batchEnded: () => this.#running?.node.endReplies(),
@@ -199,14 +199,15 @@ export class Cluster {
   }
 
   #versionOf(id: string): number {
-    return id === this.#directory.member.nodeId ? OPERATIONS_VERSION : this.#versions.get(id) ?? JETSTREAM_VERSION;
+    if (id === this.#directory.member.nodeId) return OPERATIONS_VERSION;
+    return this.#announcements.of(id)?.operations ?? JETSTREAM_VERSION;
   }
 
   status(): Omit<RaftJournalStatus, "role" | "nodeId"> {
     return {
       ...statusOf(this.#directory, this.#running, this.#roster.newest),
       elections: this.#elections,
-      statusPages: this.#statusPages,
+      statusPageOf: (id) => this.#announcements.of(id)?.statusPage ?? "",
     };
   }
 
@@ -332,10 +333,7 @@ export class Cluster {
     if (this.#directory.stateLoss !== undefined && other.nodeId !== this.#directory.member.nodeId) return;
     this.#inheritance.heard(other);
     this.#notices.heard(other, isResponse);
-    if (this.#roster.has(other.nodeId, other.incarnation)) {
-      this.#statusPages.set(other.nodeId, other.statusPage);
-      this.#versions.set(other.nodeId, other.operations);
-    }
+    this.#announcements.heard(other);
     if (!this.#stopped) this.#running?.heard(other);
   }
 

@@ -1,6 +1,7 @@
 /** This node's connections to the other nodes: NATS, and direct links where they are available. */
 import type { MessageBus } from "../ports/message_bus.ts";
 import { StartFailed } from "../protocol/errors.ts";
+import type { Millis } from "../protocol/units.ts";
 import type { Message } from "./core/mod.ts";
 import { DirectLinks } from "./links/mod.ts";
 import { Discovery, type Presence } from "./members/mod.ts";
@@ -14,6 +15,7 @@ const MIN_PAYLOAD = 8 * 1024;
  * A link is used only while heartbeats arrive over NATS, with gaps of at most this fraction of the heartbeat timeout.
  */
 const MISSED_HEARTBEATS = 0.35;
+const SURVEY_DURATION: Millis = 200;
 const ANY_ADDRESS = "0.0.0.0";
 const NO_OFFER = new Uint8Array(0);
 const UNSIGNED = "it was not signed with this cluster's secret";
@@ -93,6 +95,11 @@ export class Network {
   /** Surveys until the process with this boot id has replied or turns out to be gone. */
   async confirm(boot: string): Promise<void> {
     await this.#links?.discovery.responds(boot);
+  }
+
+  /** Asks all processes once for their presence. */
+  async survey(): Promise<void> {
+    await this.#links?.discovery.survey(SURVEY_DURATION, undefined, SURVEY_DURATION);
   }
 
   /** Resolves when all sent messages have left this process or cannot be sent. */

@@ -32,8 +32,8 @@ export interface RaftJournalStatus {
   };
   /** The leader's view of the other members. */
   readonly peers: readonly PeerStatus[];
-  /** The other members' status page URLs, which may be empty. */
-  readonly statusPages: ReadonlyMap<string, string>;
+  /** Returns another member's status page URL, which may be empty. */
+  statusPageOf(id: string): string;
   /** Members whose states were found to differ from this leader's. */
   readonly different: readonly string[];
   /** Problems for operators. */
@@ -48,7 +48,7 @@ export function statusOf(
   directory: RaftDirectory,
   running: Assembly | undefined,
   membership: MembershipAt,
-): Omit<RaftJournalStatus, "role" | "nodeId" | "elections" | "statusPages"> {
+): Omit<RaftJournalStatus, "role" | "nodeId" | "elections" | "statusPageOf"> {
   const { member, stateLoss } = directory;
   const wal = stateLoss === undefined ? directory.wal : undefined;
   const status = running?.node.raft.status();
@@ -91,7 +91,7 @@ export function describe(status: RaftJournalStatus): ClusterPage {
     identity: status.identity,
     members: status.members.map(({ id, voter }) => {
       const peer = peerOf.get(id);
-      const page = status.statusPages.get(id) ?? "";
+      const page = status.statusPageOf(id);
       return {
         ...{ id, voter },
         ...(peer === undefined ? {} : { match: peer.match, state: peer.state, disk: peer.disk }),

@@ -63,19 +63,22 @@ export interface JoinDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly clusterId: string;
+  /** Sends this node's presence, so that the leader knows its version before it adds the node. */
+  announce(): void;
 }
 
 /**
  * Repeats the request until the node is accepted or `enough` returns true. Returns the reason of a permanent refusal.
  */
 export async function joinCluster(
-  { bus, clock, log, clusterId }: JoinDependencies,
+  { bus, clock, log, clusterId, announce }: JoinDependencies,
   applicant: () => Applicant,
   enough: () => boolean,
 ): Promise<string | undefined> {
   let pause = FIRST_PAUSE;
   let warnedAt = clock.now();
   while (!enough()) {
+    announce();
     const reply = await requestMembership(bus, clusterId, applicant());
     if (reply?.error === "") return undefined;
     if (reply?.code === "refused") return reply.error;

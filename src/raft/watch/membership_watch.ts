@@ -157,7 +157,8 @@ export class MembershipWatch {
     const { bus, clock, log, directory, boot, die, stopped } = this.#deps;
     const { clusterId, nodeId, incarnation } = directory.member;
     const applicant = () => ({ nodeId, incarnation, boot, identity: directory.member.identity });
-    const refusal = await joinCluster({ bus, clock, log, clusterId }, applicant, () => stopped() || enough());
+    const announce = () => this.#deps.discovery.tell();
+    const refusal = await joinCluster({ bus, clock, log, clusterId, announce }, applicant, () => stopped() || enough());
     this.#isJoining = false;
     if (refusal !== undefined && !stopped()) die(`failed to join Raft group ${clusterId}: ${refusal}`);
   }

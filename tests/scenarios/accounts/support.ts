@@ -44,7 +44,8 @@ export class Tenant {
   }
 
   async addStream(name: string, config: object = {}): Promise<void> {
-    assert.equal(await this.tryStream(name, config), 0);
+    const { error } = await this.api(`STREAM.CREATE.${name}`, { name, subjects: [`${name}.*`], ...config });
+    assert.equal(error, undefined, JSON.stringify(error));
   }
 
   addConsumer(stream: string, name: string, config: object = {}): Promise<Json> {
