@@ -39,7 +39,7 @@ const RETRY_INTERVAL: Millis = 500;
 /** Limits what is applied with one flush of the store. */
 const RUN_ENTRIES = 256;
 const RUN_BYTES = 1024 * 1024;
-const RUN_MESSAGES = 1024;
+const RUN_MESSAGES = 256;
 /**
  * A follower applies entries after this delay, or sooner once it has this many entries or bytes. The next append waits while it
  * applies, so the size of a batch sets the tail latency of commits. A full batch is applied right after an acknowledgement,
@@ -192,7 +192,8 @@ export class EntryApplier {
         this.#clearFull();
         if (this.#stopped) return;
         this.#next += run.length;
-        if (this.#next === this.#queue.length || this.#next >= 1024) {
+        // During a catch-up the queue never empties, and must not retain the payloads of applied entries.
+        if (2 * this.#next >= this.#queue.length) {
           this.#queue = this.#queue.slice(this.#next);
           this.#next = 0;
         }

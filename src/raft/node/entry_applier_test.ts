@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { testInOwnProcess } from "../../../tests/support/own_process.ts";
 import { ListReplica } from "../../../tests/support/raft_cluster.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { StoreFailed } from "../../ports/store.ts";
@@ -6,6 +7,7 @@ import { encodeOperations } from "../../protocol/operation_codec.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import type { Awaitable } from "../../protocol/units.ts";
+import { returnMemory } from "../../system/idle_memory.ts";
 import { EntryApplier } from "./entry_applier.ts";
 import type { Entry } from "../core/mod.ts";
 import { Proposals } from "./proposals.ts";
@@ -107,4 +109,28 @@ Deno.test("a follower applies at most eight entries at once, and the rest within
   applier.enqueue([messages(20)]);
   await clock.advance(50);
   assert.deepEqual(applied, [8, 16, 19, 20]);
+});
+
+testInOwnProcess(import.meta.url, "applied entries are released although the queue never empties", async () => {
+  const replica = new SlowReplica();
+  const { applier, clock, applied } = applyingOf(replica);
+  const payloads: WeakRef<Uint8Array>[] = [];
+  const push = () => {
+    const next = entry(payloads.length + 1) as Entry & { payload: Uint8Array };
+    payloads.push(new WeakRef(next.payload));
+    applier.push([next]);
+  };
+  applier.release();
+  for (let i = 0; i < 4; i++) push();
+  for (let i = 0; i < 200; i++) {
+    push();
+    replica.finish();
+    await clock.advance(1);
+  }
+  assert.equal(applied.length, 200);
+  await new Promise((resolve) => setTimeout(resolve));
+  await returnMemory();
+  const retained = payloads.filter((payload) => payload.deref() !== undefined).length;
+  assert.ok(retained <= 10, `${retained} entries are retained`);
+  applier.stop();
 });
