@@ -39,3 +39,12 @@ Deno.test("an index snapshot is unaffected by additions, removals and reinsertio
   runAtOnce(restoreIndex(restored, IndexSnapshot.decode(expected)));
   assert.deepEqual(listed(restored), before);
 });
+
+Deno.test("joining an index snapshot frees its pieces", () => {
+  const index = new SubjectIndex();
+  for (let sequence = 1; sequence <= 200_000; sequence++) index.add(sequence, `a.${sequence}`, 100);
+  const pieces = runAtOnce(writeIndex(index));
+  const { length } = concatenated(pieces);
+  const retained = pieces.reduce((sum, piece) => sum + piece.length, 0);
+  assert.ok(length > 2_000_000 && retained <= 3 * 256 * 1024, `${retained} of ${length} bytes are retained`);
+});

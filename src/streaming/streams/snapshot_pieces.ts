@@ -25,7 +25,10 @@ export function fieldOf(number: number, body: Pieces): Pieces {
   return [head.subarray(0, writeVarint(head, writeVarint(head, 0, number * 8 + LENGTH_DELIMITED), length)), ...body];
 }
 
-/** Joins the pieces, about {@link JOINED_AT_ONCE} bytes per step. */
+/** A piece that nothing else refers to, so that its memory can be freed as soon as it is copied. */
+class OwnedPiece extends Uint8Array {}
+
+/** Joins the pieces, about {@link JOINED_AT_ONCE} bytes per step. It consumes them, so the bytes never exist twice. */
 export function* concatenation(pieces: Pieces): Steps<Uint8Array> {
   const bytes = new Uint8Array(pieces.reduce((sum, piece) => sum + piece.length, 0));
   let at = 0;
@@ -33,6 +36,7 @@ export function* concatenation(pieces: Pieces): Steps<Uint8Array> {
   for (const piece of pieces) {
     bytes.set(piece, at);
     at += piece.length;
+    if (piece instanceof OwnedPiece) piece.buffer.transfer(0);
     if (at < stepEnd) continue;
     stepEnd = at + JOINED_AT_ONCE;
     yield;
@@ -88,7 +92,7 @@ export class FieldWriter {
     this.#end = copyBytes(bytes, start, end, this.#piece, this.#end);
   }
 
-  /** Returns the field, which is omitted if it is empty. */
+  /** Returns the field, which is omitted if it is empty. It can be joined only once. */
   field(number: number): Pieces {
     return this.#end + this.#full.length === 0
       ? []
@@ -97,7 +101,7 @@ export class FieldWriter {
 
   #reserve(length: number): void {
     if (this.#end + length <= this.#piece.length) return;
-    this.#full.push(this.#piece.subarray(0, this.#end));
+    this.#full.push(new OwnedPiece(this.#piece.buffer, 0, this.#end));
     this.#piece = new Uint8Array(Math.max(length, Math.min(LARGEST_PIECE, 4 * this.#piece.length)));
     this.#end = 0;
   }
