@@ -11,6 +11,8 @@ export class KeyCounts {
   #slots = new Float64Array(MIN_SLOTS * FIELDS);
   #mask = MIN_SLOTS - 1;
   #size = 0;
+  /** No entry has an earlier deadline. */
+  #earliest: Millis = Infinity;
 
   get size(): number {
     return this.#size;
@@ -34,10 +36,21 @@ export class KeyCounts {
     slots[at + KEY] = key;
     slots[at + COUNT] = count;
     slots[at + DEADLINE] = deadline;
+    if (deadline < this.#earliest) this.#earliest = deadline;
     if (!isPresent && 2 * ++this.#size > this.#mask) this.#resize(2 * (this.#mask + 1));
   }
 
-  /** Removes the matching entries, and shrinks a table that is nearly empty. */
+  /** Scans the table only if a deadline may have passed. */
+  removeExpired(now: Millis): void {
+    if (now < this.#earliest) return this.#shrink();
+    let earliest = Infinity;
+    this.removeWhere((_key, _count, deadline) => {
+      if (deadline > now && deadline < earliest) earliest = deadline;
+      return deadline <= now;
+    });
+    this.#earliest = earliest;
+  }
+
   removeWhere(matches: (key: RequestKey, count: number, deadline: Millis) => boolean): void {
     const slots = this.#slots;
     for (let slot = 0; slot <= this.#mask && this.#size > 0; slot++) {
@@ -47,8 +60,7 @@ export class KeyCounts {
         this.#remove(slot);
       }
     }
-    const length = this.#mask + 1;
-    if (length > MIN_SLOTS && 16 * this.#size < length) this.#resize(length / 2);
+    this.#shrink();
   }
 
   clear(): void {
@@ -78,6 +90,11 @@ export class KeyCounts {
     }
     slots[free * FIELDS + COUNT] = 0;
     this.#size--;
+  }
+
+  #shrink(): void {
+    const length = this.#mask + 1;
+    if (length > MIN_SLOTS && 16 * this.#size < length) this.#resize(length / 2);
   }
 
   #resize(length: number): void {

@@ -25,3 +25,21 @@ Deno.test("KeyCounts behaves like a map, also where keys collide and the table g
     { seed: 1, numRuns: 50 },
   );
 });
+
+Deno.test("removeExpired removes exactly the entries whose deadline has passed", () => {
+  const steps = fc.array(fc.tuple(fc.nat(40), fc.nat(30), fc.nat(3)), { maxLength: 200, size: "max" });
+  fc.assert(
+    fc.property(steps, (steps) => {
+      const counts = new KeyCounts();
+      const deadlines = new Map<number, number>();
+      let now = 0;
+      for (const [key, lifetime, elapsed] of steps) {
+        counts.set(key, 1, now + lifetime);
+        deadlines.set(key, now + lifetime);
+        counts.removeExpired(now += elapsed);
+        for (const [key, deadline] of deadlines) assert.equal(counts.count(key), deadline > now ? 1 : 0);
+      }
+    }),
+    { seed: 1, numRuns: 50 },
+  );
+});

@@ -79,7 +79,7 @@ export class RequestLedger {
 
   /** Removes expired balances. Called about once per second. */
   maintain(now: Millis): void {
-    this.#balances.removeWhere((_key, _balance, deadline) => deadline <= now);
+    this.#balances.removeExpired(now);
   }
 
   #change(key: RequestKey, step: 1 | -1, now: Millis): number {
