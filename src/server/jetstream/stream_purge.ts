@@ -15,10 +15,10 @@ import { errorOf } from "./errors.ts";
 import { mirrorsOf } from "./mirrors.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
-/** A purge of up to this many messages is one operation, which takes some 20 ms. */
-const ATOMIC_MAX = 20_000;
+/** A purge of up to this many messages is one operation, which takes up to 20 ms in code that is not yet compiled. */
+const ATOMIC_MAX = 4_000;
 /** One step of a larger purge visits this many messages. */
-const REMOVED_AT_ONCE = 8_000;
+const REMOVED_AT_ONCE = 2_000;
 /** A mirror stores a placeholder for every sequence that its origin skips. */
 const MIRRORED_SKIP_MAX = 1_000_000;
 
