@@ -30,6 +30,7 @@ import {
   onSignals,
   onUncaught,
   printError,
+  promoteStartupObjects,
   raiseFileLimit,
   readText,
   returnIdleMemory,
@@ -86,6 +87,7 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
       running = server;
       if (options.streaming.cluster.forceMembers.length > 0) return ended.resolve(ExitCode.interrupted);
       files.started(server);
+      promoteStartupObjects();
     },
     (error: unknown) => ended.resolve(failedToStart(error, log)),
   );

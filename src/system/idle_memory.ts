@@ -41,6 +41,16 @@ export function returnIdleMemory(): () => void {
 }
 
 /**
+ * Moves the objects of the start-up to the old generation, which takes two collections of 10 to 25 ms. Otherwise they
+ * would fall into the first burst of requests, when the code is not yet compiled either.
+ */
+export function promoteStartupObjects(): void {
+  for (const delay of [0, 20]) {
+    Deno.unrefTimer(setTimeout(() => collect({ type: "minor" }), delay) as unknown as number);
+  }
+}
+
+/**
  * Returns the process's CPU time in milliseconds. The module is loaded after the start, so that it does not slow that.
  */
 async function cpuTime(): Promise<number> {

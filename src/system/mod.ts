@@ -29,4 +29,4 @@ export * from "./process.ts";
 export { sourceCommit } from "./source_commit.ts";
 export { applyRuntimeEnvironment } from "./runtime_environment.ts";
 export { raiseFileLimit } from "./file_limit.ts";
-export { returnIdleMemory } from "./idle_memory.ts";
+export { promoteStartupObjects, returnIdleMemory } from "./idle_memory.ts";
