@@ -66,7 +66,18 @@ export function sleep(clock: Clock, duration: Millis): Promise<void> {
 }
 
 /** Long-running work yields after this time. */
-const SLICE_TIME: Millis = 5;
+export const SLICE_TIME: Millis = 2;
+/** A busy runtime polls for I/O every other turn, and the input is handled in the turn after that. */
+const TURNS_PER_INPUT = 3;
+
+/** Yields after work that took `busy`. If that is a whole slice, the input that arrived meanwhile is handled first. */
+export function yieldAfter(clock: Pick<Clock, "soon">, busy: Millis): Promise<void> {
+  let turns = busy >= SLICE_TIME ? TURNS_PER_INPUT : 1;
+  return new Promise((resolve) => {
+    const next = () => turns-- > 0 ? clock.soon(next) : resolve();
+    next();
+  });
+}
 
 /** Yields during long-running work, so that other tasks and I/O get their turn. */
 export class Pauses {
@@ -85,12 +96,8 @@ export class Pauses {
   }
 
   /** Resolves when the work may continue. */
-  pause(): Promise<void> {
-    return new Promise((resolve) =>
-      this.#clock.soon(() => {
-        this.#since = this.#clock.now();
-        resolve();
-      })
-    );
+  async pause(): Promise<void> {
+    await yieldAfter(this.#clock, this.#clock.now() - this.#since);
+    this.#since = this.#clock.now();
   }
 }

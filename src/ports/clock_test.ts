@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { systemClock, systemNetwork } from "../system/mod.ts";
-import { Pauses } from "./clock.ts";
+import { Pauses, SLICE_TIME, yieldAfter } from "./clock.ts";
 
 Deno.test("a connection during long-running work need not wait for its end", async () => {
   const clock = systemClock();
@@ -22,4 +22,14 @@ Deno.test("a connection during long-running work need not wait for its end", asy
   (await dialing).close();
   listener.close();
   assert.ok(turns < 20, `${turns} turns`);
+});
+
+Deno.test("work that used up its slice yields for three turns, and other work for one", async () => {
+  for (const [busy, expected] of [[SLICE_TIME - 0.1, 1], [SLICE_TIME, 3]] as const) {
+    const clock = systemClock();
+    let turns = 0;
+    const soon = (run: () => void) => (turns++, clock.soon(run));
+    await yieldAfter({ soon }, busy);
+    assert.equal(turns, expected);
+  }
 });

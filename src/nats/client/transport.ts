@@ -3,7 +3,7 @@
  * gets everything else.
  */
 import type { ConnectionOptions, Server, Transport } from "./library.ts";
-import { AtTurnEnd } from "../../ports/clock.ts";
+import { AtTurnEnd, SLICE_TIME, yieldAfter } from "../../ports/clock.ts";
 import type { NatsEndpoint } from "../../ports/message_bus.ts";
 import type { Connection } from "../../ports/network.ts";
 import { Frame, MessageParser } from "../wire/message_parser.ts";
@@ -17,7 +17,7 @@ import type { ReadPace } from "./read_pace.ts";
 /** First size of the read buffer; it grows for larger messages. */
 const READ_SIZE = 64 * 1024;
 
-/** The bytes after which reading yields to other work. */
+/** The bytes after which reading yields to other work, unless a time slice ends first. */
 const YIELD_BYTES = 256 * 1024;
 
 /** A frame above this size, and above twice `max_payload`, is malformed. */
@@ -129,10 +129,10 @@ export class NatsTransport implements Transport {
 
   async #read(): Promise<void> {
     const connection = this.#connection!;
-    const { pace } = this.#deps;
+    const { pace, clock } = this.#deps;
     this.#handOut();
     let sincePause = 0;
-    for (let share = 0; !this.isClosed;) {
+    for (let share = 0, busy = 0; !this.isClosed;) {
       let count: number;
       let capacity: number;
       try {
@@ -146,7 +146,9 @@ export class NatsTransport implements Transport {
       if (count === 0) return this.#finish(this.#refusal);
       this.#end += count;
       this.#received += count;
+      const begun = clock.now();
       this.#handOut(count === capacity);
+      busy += clock.now() - begun;
       sincePause += count;
       if (pace?.isRelaxed === true && count < capacity) {
         const received = sincePause;
@@ -154,9 +156,9 @@ export class NatsTransport implements Transport {
         await pace.pause(received);
       }
       share += count;
-      if (share < YIELD_BYTES) continue;
-      share = 0;
-      await new Promise<void>((resolve) => this.#deps.clock.soon(resolve));
+      if (share < YIELD_BYTES && busy < SLICE_TIME) continue;
+      await yieldAfter(clock, busy);
+      share = busy = 0;
     }
   }
 

@@ -1,5 +1,5 @@
 /** Takes a snapshot when the log has grown, and installs another node's snapshot when this node is too far behind. */
-import { type Clock, Pauses, sleep } from "../../ports/clock.ts";
+import { type Clock, sleep, SLICE_TIME, yieldAfter } from "../../ports/clock.ts";
 import type { MessageSource, Replica } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Random } from "../../ports/random.ts";
@@ -53,7 +53,7 @@ export class Snapshotter {
   /** The time at which a failed snapshot is retried, however little has been applied since. */
   #retryAt: Millis = Infinity;
   #retryAfter: Millis = 0;
-  readonly #pause = (): Promise<void> => new Pauses(this.#deps.clock).pause();
+  readonly #pause = (): Promise<void> => yieldAfter(this.#deps.clock, SLICE_TIME);
 
   constructor(deps: SnapshotterDependencies) {
     this.#deps = deps;

@@ -14,8 +14,8 @@ import { ByteReader, ByteWriter, crc32c, readMark, writeMark } from "../wire/mod
 const MAGIC = new TextEncoder().encode("STANSNAP");
 const FORMAT = 1;
 const HEAD_BYTES = 20;
-/** Reading, writing or checksumming this many bytes takes a few milliseconds. */
-export const STEP_BYTES = 1024 * 1024;
+/** Reading, writing or checksumming this many bytes takes about a time slice. */
+export const STEP_BYTES = 256 * 1024;
 
 /** Lets other work run. */
 export type Pause = () => Promise<void>;

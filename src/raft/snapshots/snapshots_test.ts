@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { payloadChecksum } from "../wire/mod.ts";
-import { encodeSnapshot } from "./snapshot_format.ts";
+import { encodeSnapshot, STEP_BYTES } from "./snapshot_format.ts";
 import { Snapshots } from "./snapshots.ts";
 
 const state = new Uint8Array([1, 2, 3]);
@@ -44,7 +44,7 @@ Deno.test("a snapshot left by a killed process is made durable before it is used
 
 Deno.test("a large snapshot is written and read in steps, and is sent as it is stored", async () => {
   const snapshots = new Snapshots(new MemoryFiles(), "/snapshots", { clusterId: "test", keep: 1 });
-  const large = { mark: markOf(7), state: new Uint8Array(5 * 1024 * 1024).fill(3, 1000) };
+  const large = { mark: markOf(7), state: new Uint8Array(5 * STEP_BYTES).fill(3, 1000) };
   let pauses = 0;
   const pause = () => Promise.resolve(void pauses++);
   await snapshots.write(large, () => undefined, pause);

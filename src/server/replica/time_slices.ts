@@ -1,21 +1,20 @@
 /** Splits long work into slices, one per turn, so that it does not block other work. */
-import { type Clock, Pauses } from "../../ports/clock.ts";
-import type { Awaitable, Millis } from "../../protocol/units.ts";
+import { type Clock, Pauses, SLICE_TIME } from "../../ports/clock.ts";
+import type { Awaitable } from "../../protocol/units.ts";
 
-/** The limits of one slice, in steps and in time. */
+/** A slice also ends after this many steps. */
 const STEPS_MAX = 64;
-const SLICE_TIME: Millis = 5;
 
 /** Calls `step` until it returns `false`. The first slice runs synchronously. */
 export function doInSlices(step: () => boolean, clock: Clock): Awaitable<void> {
   if (runSlice(step, clock)) return goOn(step, clock);
 }
 
-/** Returns whether there is more to do. */
+/** Runs at least one step. Returns whether there is more to do. */
 function runSlice(step: () => boolean, clock: Clock): boolean {
   const begun = clock.now();
-  for (let i = 0; i < STEPS_MAX && clock.now() - begun < SLICE_TIME; i++) if (!step()) return false;
-  return true;
+  for (let steps = 1; step(); steps++) if (steps === STEPS_MAX || clock.now() - begun >= SLICE_TIME) return true;
+  return false;
 }
 
 async function goOn(step: () => boolean, clock: Clock): Promise<void> {

@@ -1,5 +1,5 @@
 /** One connection of any kind: reads and parses its input, enforces its timeouts, and closes it. */
-import type { Cancel, Clock } from "../../../ports/clock.ts";
+import { type Cancel, type Clock, SLICE_TIME, yieldAfter } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
@@ -13,9 +13,8 @@ import type { CloseQueue } from "./close_queue.ts";
 import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
 import { type PingRules, SessionPings } from "./session_pings.ts";
 
-/** A busy connection yields to others after this many bytes, or this much time. */
+/** A busy connection yields to others after this many bytes, or after a time slice. */
 const YIELD_BYTES = 256 * 1024;
-const YIELD_TIME: Millis = 2;
 /**
  * How long input is read and discarded after an error. Closing with unread input would reset the connection and lose
  * the error.
@@ -324,10 +323,10 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
       if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
       bytes += count;
       busy += clock.now() - begun;
-      if (bytes < YIELD_BYTES && busy < YIELD_TIME) continue;
+      if (bytes < YIELD_BYTES && busy < SLICE_TIME) continue;
+      await yieldAfter(clock, busy);
       bytes = 0;
       busy = 0;
-      await new Promise<void>((resolve) => clock.soon(resolve));
     }
   }
 
