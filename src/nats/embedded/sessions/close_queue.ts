@@ -2,16 +2,17 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
 
-/** These take a few milliseconds. */
-const CLOSES_AT_ONCE = 64;
+/** These take up to a few milliseconds. */
+const CLOSES_AT_ONCE = 32;
 /** The period in which that many closes run without delay. */
 const BURST: Millis = 20;
 const INTERVAL: Millis = 1;
 /**
- * While disconnects keep arriving, other clients' input is queued behind them, and closing waits. It waits for at most this
- * many intervals before the queue is empty again.
+ * With this many disconnects in one interval, other clients' input is probably queued behind more of them, so closing
+ * waits. It waits for at most {@link DEFERRALS_MAX} intervals before the queue is empty again.
  */
-const DEFERRALS_MAX = 100;
+const BACKLOG = 16;
+const DEFERRALS_MAX = 200;
 
 export class CloseQueue {
   readonly #clock: Clock;
@@ -35,7 +36,7 @@ export class CloseQueue {
 
   #schedule(): void {
     this.#clock.wakeAt(this.#clock.now() + INTERVAL, () => {
-      const isDeferred = this.#arrivals > 0 && ++this.#deferrals <= DEFERRALS_MAX;
+      const isDeferred = this.#arrivals >= BACKLOG && ++this.#deferrals <= DEFERRALS_MAX;
       [this.#since, this.#arrivals] = [this.#clock.now(), 0];
       const due = isDeferred ? [] : this.#waiting.splice(0, CLOSES_AT_ONCE);
       if (this.#waiting.length > 0) this.#schedule();

@@ -13,16 +13,16 @@ Deno.test("a few sessions close at once, and many close in order, a few at a tim
     await clock.advance(1);
     counts.add(closed.length);
   }
-  assert.deepEqual([[...counts], closed], [[64, 128, 192, 200], all]);
+  assert.deepEqual([[...counts], closed], [[32, 64, 96, 128, 160, 192, 200], all]);
 });
 
 Deno.test("a steady stream of disconnects does not postpone closing for ever", async () => {
   const clock = new VirtualClock();
   const queue = new CloseQueue(clock);
   let open = 0;
-  for (let i = 0; i < 300; i++) {
-    for (let left = i === 0 ? 1_000 : 10; left > 0; left--, open++) queue.add(() => open--);
+  for (let i = 0; i < 2_000; i++) {
+    for (let left = i === 0 ? 1_000 : 20; left > 0; left--, open++) queue.add(() => open--);
     await clock.advance(1);
+    assert.ok(open < 6_000, `${open} are still open`);
   }
-  assert.ok(open < 500, `${open} are still open`);
 });
