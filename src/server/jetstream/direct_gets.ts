@@ -1,4 +1,5 @@
 /** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
+import { Pauses } from "../../ports/clock.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { JsonFields, SUBJECTS_MAX } from "../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -102,7 +103,11 @@ async function nextMessages(deps: StreamDependencies, channel: StreamChannel, wa
   const patterns = new SubjectPatterns([nextBySubject || ">"]);
   const sequences: Sequence[] = [];
   contents.visitMatching(patterns, from, Infinity, (sequence) => sequences.push(sequence) < most);
-  return { sequences, more: sequences.length === most ? contents.countMatching(patterns, sequences.at(-1)! + 1) : 0 };
+  if (sequences.length < most) return { sequences, more: 0 };
+  const next = sequences.at(-1)! + 1;
+  const pauses = new Pauses(deps.clock);
+  for (let at = next; (at = contents.prepareCount(patterns, at)) > 0;) await pauses.pause();
+  return { sequences, more: contents.countMatching(patterns, next) };
 }
 
 async function sendBatch(

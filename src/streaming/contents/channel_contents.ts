@@ -154,6 +154,10 @@ export class ChannelContents implements StreamContents, SubjectMessages {
     if (patterns.matches(this.#nameBytes)) this.visitSequences(from, (sequence) => sequence <= to && visitor(sequence));
   }
 
+  prepareCount(): Sequence {
+    return 0;
+  }
+
   countMatching(patterns: SubjectPatterns, from: Sequence): number {
     const start = Math.max(from, this.#start);
     return start < this.#end && patterns.matches(this.#nameBytes)

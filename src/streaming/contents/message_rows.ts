@@ -138,6 +138,19 @@ export class MessageRows {
     return count;
   }
 
+  /** Caches the counts of the pages from `from` on, reading about `most` rows. Returns where to continue, or 0. */
+  cacheCounts(from: Sequence, filter: RowFilter, most: number): Sequence {
+    const pages = this.#pages;
+    for (let place = Math.max(0, this.#placeOf(from)), read = 0; place < pages.length; place++) {
+      const page = pages[place]!;
+      if (page.hasCount(filter)) continue;
+      if (read >= most) return page.base;
+      page.count(0, filter);
+      read += page.used;
+    }
+    return 0;
+  }
+
   /** Makes the message the current row, which the accessors below use. Returns `false` if it does not exist. */
   find(sequence: Sequence): boolean {
     const page = this.#pages[this.#placeOf(sequence)];

@@ -149,6 +149,10 @@ export class Page {
     return count;
   }
 
+  hasCount(filter: RowFilter): boolean {
+    return this.#counts?.has(filter.key) === true;
+  }
+
   #countRows(from: number, filter: RowFilter | undefined): number {
     const { cells } = this;
     let count = 0;

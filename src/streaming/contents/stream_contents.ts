@@ -93,6 +93,8 @@ export interface StreamContents {
   ): void;
   /** Counts the matching messages at or after `from`. */
   countMatching(patterns: SubjectPatterns, from: Sequence): number;
+  /** Does one step of a slow {@link countMatching} in advance. Returns where to continue, or 0 if nothing is left. */
+  prepareCount(patterns: SubjectPatterns, from: Sequence): Sequence;
 
   /** Adds a message under the stream's next sequence. */
   add(sequence: Sequence, name: string | ByteRun, size: number): SubjectMessages;

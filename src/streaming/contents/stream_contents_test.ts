@@ -53,6 +53,7 @@ function assertHolds(contents: StreamContents, sizes: ReadonlyMap<number, number
     [contents.countMatching(matching, probe), contents.countMatching(other, probe)],
     [sequences.filter((each) => each >= probe).length, 0],
   );
+  assert.equal(contents.prepareCount(matching, probe), 0);
   assert.equal(contents.subjectAt(probe)?.name, sizes.has(probe) ? "a.x" : undefined);
   assert.ok(contents.needsRecord(probe) || !sizes.has(probe));
   assert.deepEqual([[...contents.subjectsOf(["a.x", ">"])].length, [...contents.subjectsOf(["b"])]], [

@@ -9,6 +9,7 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { IndexWatcher } from "./index_watcher.ts";
 import { MessageExpiries } from "./message_ttl.ts";
 import { MessageRows } from "./message_rows.ts";
+import type { RowFilter } from "./row_page.ts";
 import type { RemovedMessage, StreamContents } from "./stream_contents.ts";
 import { Subject } from "./subject.ts";
 import { SubjectPatterns } from "./subject_patterns.ts";
@@ -24,6 +25,8 @@ const ROWS = 512;
  * subject's chain costs about as much per message as scanning {@link CHAIN_COST} rows.
  */
 const FIRST_SCAN = 1_024;
+/** Matching this many rows takes a few milliseconds. */
+const COUNTED_AT_ONCE = 131_072;
 const CHAIN_COST = 16;
 /** A consumer counts its messages again in the time of this many reported removals. */
 const RECOUNT_COST = 256;
@@ -221,7 +224,17 @@ export class SubjectIndex implements StreamContents {
     }
     const few = this.#fewMatching(patterns, FIRST_SCAN);
     if (few !== undefined) return few.filter((sequence) => sequence >= from).length;
-    return this.#rows.count(from, { key: patterns.patterns.join(" "), accepts: (id) => table.matches(patterns, id) });
+    return this.#rows.count(from, this.#rowFilter(patterns));
+  }
+
+  prepareCount(patterns: SubjectPatterns, from: Sequence): Sequence {
+    if (this.size <= COUNTED_AT_ONCE || this.table.allMatch(patterns)) return 0;
+    if (this.#fewMatching(patterns, FIRST_SCAN) !== undefined) return 0;
+    return this.#rows.cacheCounts(from, this.#rowFilter(patterns), COUNTED_AT_ONCE);
+  }
+
+  #rowFilter(patterns: SubjectPatterns): RowFilter {
+    return { key: patterns.patterns.join(" "), accepts: this.table.matcher(patterns) };
   }
 
   /** Returns the matching messages in any order, or `undefined` if there are more than `most`. */

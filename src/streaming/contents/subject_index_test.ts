@@ -4,6 +4,7 @@ import { rounds } from "../../../tests/support/series.ts";
 import { decodeText } from "../../protocol/text.ts";
 import { matches } from "../../protocol/subjects.ts";
 import { SubjectIndex } from "./subject_index.ts";
+import { SubjectPatterns } from "./subject_patterns.ts";
 
 const NAMES = ["a", "a.b", "a.c", "b.c", "b.c.d"];
 const PATTERNS = [">", "a.>", "*.c", "b.c", "x"];
@@ -114,4 +115,16 @@ Deno.test("wildcard lookups in many subjects find what a comparison of every nam
     // New subjects reuse the ids of these.
     for (let sequence = from; sequence <= to; sequence += 3) names.delete(sequence) && index.remove(sequence);
   }
+});
+
+Deno.test("a filtered count of many messages is prepared in steps, and stays exact if messages go meanwhile", () => {
+  const index = new SubjectIndex();
+  const count = 300_000;
+  for (let sequence = 1; sequence <= count; sequence++) index.add(sequence, `a.${sequence % 10}.${sequence % 70}`, 1);
+  const patterns = new SubjectPatterns(["a.3.*"]);
+  let steps = 0;
+  for (let at = 100; (at = index.prepareCount(patterns, at)) > 0; steps++) index.remove(1_003 + 10 * steps);
+  assert.equal(steps, 2);
+  assert.equal(index.countMatching(patterns, 100), (count - 100) / 10 - steps);
+  assert.equal(index.prepareCount(patterns, 100), 0);
 });

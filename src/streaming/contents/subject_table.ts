@@ -133,6 +133,14 @@ export class SubjectTable {
     return (queries === undefined || this.#tokens!.mayMatch(queries, id)) && patterns.matches(this.name(id));
   }
 
+  /** As {@link matches}, for many ids. It is valid until the table changes. */
+  matcher(patterns: SubjectPatterns): (id: number) => boolean {
+    const tokens = this.#tokens;
+    const { queries, matches } = patterns;
+    if (tokens === undefined || queries === undefined) return (id) => matches(this.name(id));
+    return (id) => tokens.mayMatch(queries, id) && matches(this.name(id));
+  }
+
   /** Whether all subjects are known to match, as those of a bucket match `$KV.<bucket>.>`. */
   allMatch(patterns: SubjectPatterns): boolean {
     const tokens = this.#tokens;
