@@ -21,7 +21,7 @@ export interface ServicesDependencies extends Omit<ServiceDependencies, "message
 }
 
 /** The passes of one turn yield to the network after this time. */
-const TURN_MAX: Millis = 10;
+const TURN_MAX: Millis = 4;
 
 export class ConsumerServices {
   readonly #deps: ServicesDependencies & ServiceDependencies;

@@ -6,7 +6,7 @@ import { type Consumer, type Machine, priorDeliveries } from "../../streaming/mo
 import type { MessageReader, Outbound } from "../replica/mod.ts";
 
 /** A pass yields to other work after this long. */
-const TIME_MAX: Millis = 10;
+const TIME_MAX: Millis = 4;
 /** The time is checked after this many reads or messages. Scattered messages, such as redeliveries, take one read each. */
 const READS_PER_CHECK = 16, MESSAGES_PER_CHECK = 64;
 
