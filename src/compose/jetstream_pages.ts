@@ -39,6 +39,8 @@ export function natsPage(
   from: PageSources,
 ): Awaitable<Page | undefined> {
   const { nats, server, folder } = from;
+  const pieces = nats?.pagePieces?.(path, query);
+  if (pieces !== undefined) return pageOfPieces(pieces, query.get("callback"), from.clock);
   const fill = FILLED.get(below);
   const jetstream = server?.jetstream;
   if (fill === undefined || jetstream === undefined) return nats?.page(path, query);
@@ -56,17 +58,17 @@ export function natsPage(
   };
   const request = { query, jetstream, folder, serverName };
   const filled = Promise.resolve(fill(JSON.parse(page.body), request));
-  return filled.then((content) => serialized(content, query.get("callback"), from.clock));
+  return filled.then((content) => pageOfPieces(jsonPieces(content, LONG_LISTS), query.get("callback"), from.clock));
 }
 
 /** The lists of `/jsz` that can take many megabytes. */
 const LONG_LISTS = new Set(["account_details", "stream_detail", "consumer_detail"]);
 
-/** Returns the same page as `jsonPage`, but serializes it in slices. */
-async function serialized(content: Content, callback: string | null, clock: Clock): Promise<Page> {
+/** Serializes a page in slices. */
+async function pageOfPieces(pieces: Iterable<string>, callback: string | null, clock: Clock): Promise<Page> {
   const pauses = new Pauses(clock);
   let text = "";
-  for (const piece of jsonPieces(content, LONG_LISTS)) {
+  for (const piece of pieces) {
     text += piece;
     if (pauses.isDue) await pauses.pause();
   }

@@ -100,6 +100,8 @@ export interface Nats {
   serveOwner?(owner: StoreOwner): Promise<void>;
   /** Returns a monitoring page such as `/varz`, or `undefined` for an unknown path. */
   page(path: string, query: URLSearchParams): NatsPage | undefined;
+  /** Returns the JSON of a long page in pieces, between which the caller pauses. `undefined` leaves it to {@link page}. */
+  pagePieces?(path: string, query: URLSearchParams): Iterable<string> | undefined;
   /** Sets the source of pages for system requests over NATS. Their paths omit `http_base_path`. */
   answerWith?(page: (path: string, query: URLSearchParams) => Awaitable<NatsPage | undefined>): void;
   /** Sets the handler of JetStream's meta step-down request in the system account. */

@@ -1,5 +1,6 @@
 /** HTTP behaviour that all monitoring pages share. */
 import assert from "node:assert/strict";
+import { jsonPage } from "../../src/protocol/json_page.ts";
 import { connect } from "node:tls";
 import { authority, serverIdentity, untrustedIdentity } from "../support/certificates.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
@@ -185,6 +186,15 @@ scenario(
     assert.equal(JSON.parse(await text(fetch(`${base}/varz`))).connections, 0);
   },
 );
+
+scenario("NATS pages: /connz, which is serialized in pieces, has the layout of the other pages", async (fixture) => {
+  const base = await start(fixture, "http_base_path: nats\n");
+  const body = await text(fetch(`${base}/nats/connz?subs=1`));
+  assert.ok(JSON.parse(body).connections.length > 1);
+  assert.equal(body, jsonPage(JSON.parse(body), null).body);
+  assert.match(await text(fetch(`${base}/nats/connz?callback=f`)), /^f\(\{\n.*\n\}\)$/s);
+  assert.equal((await fetch(`${base}/nats/connz?sort=x`)).status, 400);
+});
 
 scenario("NATS pages: parameters of the wrong form are refused by name", async (fixture) => {
   const base = await start(fixture, "");

@@ -86,6 +86,7 @@ export const embeddedNats: BusPlugin = {
       onMetaStepDown: (handler) => void (server.metaStepDown = handler),
       answerWith: (page) => void (server.pages = page),
       page: (path, query) => monitoringPage(server, options.nats, path, query),
+      pagePieces: (path, query) => server.monitoringPieces(belowBase(options.nats, path) ?? "", query),
       reload: async (changed) => {
         for (const warning of warningsOf(changed.nats, system)) log.warn(warning);
         for (const name of server.reload(await optionsOf(changed, system))) {
@@ -200,12 +201,17 @@ function openBus(server: NatsServer, { nats, streaming: { clusterId } }: Options
 /** Returns a page by its path, which must start with `http_base_path`. */
 export function monitoringPage(
   server: NatsServer,
-  { httpBasePath: base }: NatsOptions,
+  options: NatsOptions,
   path: string,
   query: URLSearchParams,
 ): NatsPage | undefined {
-  if (base === "" || base === "/") return server.monitoring(path, query);
-  if (path === base) return server.monitoring("/", query);
+  const below = belowBase(options, path);
+  return below === undefined ? undefined : server.monitoring(below, query);
+}
+
+function belowBase({ httpBasePath: base }: NatsOptions, path: string): string | undefined {
+  if (base === "" || base === "/") return path;
+  if (path === base) return "/";
   const rest = path.slice(base.length);
-  return path.startsWith(`${base}/`) && rest !== "/" ? server.monitoring(rest, query) : undefined;
+  return path.startsWith(`${base}/`) && rest !== "/" ? rest : undefined;
 }

@@ -13,7 +13,7 @@ import { InProcessBus } from "./in_process_bus.ts";
 import { closeOneByOne } from "./lame_duck.ts";
 import type { LeafTable } from "./leaves/mod.ts";
 import { LocalBuses } from "./local_buses.ts";
-import { monitoringPage } from "./pages/mod.ts";
+import { monitoringPage, monitoringPieces } from "./pages/mod.ts";
 import { PeerRegistry } from "./peer_registry.ts";
 import { effectiveOptions, expireAll, notReloadable, reauthorizeAll, reloadSessions } from "./reload.ts";
 import type { RouteTable } from "./routes/mod.ts";
@@ -144,6 +144,11 @@ export class NatsServer extends ServerComponent implements SystemHost {
   /** Returns a monitoring page such as `/varz`, or `undefined` for a path that NATS does not serve. */
   monitoring(path: string, query: URLSearchParams): Page | undefined {
     return monitoringPage(this, path, query);
+  }
+
+  /** Returns the JSON of a page that is too long to serialize at once, or `undefined` for any other request. */
+  monitoringPieces(path: string, query: URLSearchParams): Iterable<string> | undefined {
+    return monitoringPieces(this, path, query);
   }
 
   /** Sets what a RELOAD request in the system account does. The requester gets the message of a rejection. */

@@ -57,8 +57,8 @@ const states = new Map<string, "open" | "closed" | "any">([
   ["2", "any"],
 ]);
 
-/** The page's object. Throws BadParameter. */
-export function connz(server: ShownServer, query: URLSearchParams): unknown {
+/** The page's object. Each connection is formatted only when it is serialized. Throws BadParameter. */
+export function connz(server: ShownServer, query: URLSearchParams): object {
   const now = server.clock.wall();
   const { keyOf, state } = sorting(query);
   const auth = booleanParameter(query, "auth");
@@ -78,7 +78,7 @@ export function connz(server: ShownServer, query: URLSearchParams): unknown {
     total: rows.length,
     offset,
     limit,
-    connections: page.map((row) => view(viewOf(row), now, auth, subs)),
+    connections: page.map(viewOf).map((row) => ({ toJSON: () => view(row, now, auth, subs) })),
   };
 }
 

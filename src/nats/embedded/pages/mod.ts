@@ -7,6 +7,6 @@ export { userTokenView } from "./account_view.ts";
 export { trafficOf } from "./accountz.ts";
 export { ClosedClients } from "./closed_clients.ts";
 export { viewOfSession } from "./connection_view.ts";
-export { monitoringPage } from "./monitoring.ts";
+export { monitoringPage, monitoringPieces } from "./monitoring.ts";
 export { timeText } from "./page_texts.ts";
 export type { ShownServer } from "./shown_server.ts";

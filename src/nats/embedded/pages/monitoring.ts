@@ -1,6 +1,6 @@
 /** The monitoring pages of the NATS server, as functions of its state. */
 import { accountz, accstatz } from "./accountz.ts";
-import { jsonPage, type Page } from "../../../protocol/json_page.ts";
+import { jsonPage, jsonPieces, type Page } from "../../../protocol/json_page.ts";
 import { BadParameter, badRequest, booleanParameter, pageParameters, timeText } from "./page_texts.ts";
 import { connz } from "./connz.ts";
 import { leafz } from "./leafz.ts";
@@ -73,6 +73,23 @@ export function monitoringPage(server: ShownServer, path: string, query: URLSear
     return jsonPage(view!(server, query), callback);
   } catch (error) {
     if (error instanceof BadParameter) return badRequest(error.message);
+    throw error;
+  }
+}
+
+/** Returns the body of a long page in pieces, or `undefined` if {@link monitoringPage} has to serve the request. */
+export function monitoringPieces(
+  server: ShownServer,
+  path: string,
+  query: URLSearchParams,
+): Iterable<string> | undefined {
+  if (path !== "/connz") return undefined;
+  try {
+    const pieces = jsonPieces(connz(server, query), new Set(["connections"]));
+    server.totals.count(path);
+    return pieces;
+  } catch (error) {
+    if (error instanceof BadParameter) return undefined;
     throw error;
   }
 }
