@@ -46,5 +46,5 @@ Deno.test("joining an index snapshot frees its pieces", () => {
   const pieces = runAtOnce(writeIndex(index));
   const { length } = concatenated(pieces);
   const retained = pieces.reduce((sum, piece) => sum + piece.length, 0);
-  assert.ok(length > 2_000_000 && retained <= 3 * 256 * 1024, `${retained} of ${length} bytes are retained`);
+  assert.ok(length > 2_000_000 && retained < 1_000_000, `${retained} of ${length} bytes are retained`);
 });

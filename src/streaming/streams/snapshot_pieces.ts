@@ -25,8 +25,20 @@ export function fieldOf(number: number, body: Pieces): Pieces {
   return [head.subarray(0, writeVarint(head, writeVarint(head, 0, number * 8 + LENGTH_DELIMITED), length)), ...body];
 }
 
-/** A piece that nothing else refers to, so that its memory can be freed as soon as it is copied. */
-class OwnedPiece extends Uint8Array {}
+/**
+ * A copy whose memory can be freed without a garbage collection. It shrinks its buffer instead of detaching it, because
+ * the first detached buffer makes V8 discard all compiled code that uses typed arrays.
+ */
+class FreeablePiece extends Uint8Array<ArrayBuffer> {
+  constructor(bytes: Uint8Array) {
+    super(new ArrayBuffer(bytes.length, { maxByteLength: bytes.length }));
+    this.set(bytes);
+  }
+
+  free(): void {
+    this.buffer.resize(0);
+  }
+}
 
 /** Joins the pieces, about {@link JOINED_AT_ONCE} bytes per step. It consumes them, so the bytes never exist twice. */
 export function* concatenation(pieces: Pieces): Steps<Uint8Array> {
@@ -36,7 +48,7 @@ export function* concatenation(pieces: Pieces): Steps<Uint8Array> {
   for (const piece of pieces) {
     bytes.set(piece, at);
     at += piece.length;
-    if (piece instanceof OwnedPiece) piece.buffer.transfer(0);
+    if (piece instanceof FreeablePiece) piece.free();
     if (at < stepEnd) continue;
     stepEnd = at + JOINED_AT_ONCE;
     yield;
@@ -101,8 +113,10 @@ export class FieldWriter {
 
   #reserve(length: number): void {
     if (this.#end + length <= this.#piece.length) return;
-    this.#full.push(new OwnedPiece(this.#piece.buffer, 0, this.#end));
-    this.#piece = new Uint8Array(Math.max(length, Math.min(LARGEST_PIECE, 4 * this.#piece.length)));
+    const full = this.#piece.subarray(0, this.#end);
+    const isReused = this.#piece.length >= Math.max(length, LARGEST_PIECE);
+    this.#full.push(isReused ? new FreeablePiece(full) : full);
+    if (!isReused) this.#piece = new Uint8Array(Math.max(length, Math.min(LARGEST_PIECE, 4 * this.#piece.length)));
     this.#end = 0;
   }
 }
