@@ -1,5 +1,5 @@
 /** Serves snapshots and messages to nodes that lack them. Every node does so, whatever its role. */
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import { type Clock, SLICE_TIME, yieldAfter } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { isLater } from "../../protocol/units.ts";
@@ -144,7 +144,7 @@ export class BulkService {
     const { snapshots, clock } = this.#deps;
     if (this.#image?.index === index && this.#image.term === term) return this.#image.bytes;
     if (!snapshots.has(index, term)) return undefined;
-    const bytes = snapshots.image(index, term, () => new Pauses(clock).pause());
+    const bytes = snapshots.image(index, term, () => yieldAfter(clock, SLICE_TIME));
     this.#image = { index, term, bytes };
     bytes.catch(() => {
       if (this.#image?.bytes === bytes) this.#image = undefined;

@@ -6,6 +6,7 @@ import { FileFailed, type Files, type OpenFile } from "../../ports/files.ts";
 import type { Seal } from "../../ports/seal.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
 import { StartFailed } from "../../protocol/errors.ts";
+import type { Awaitable } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { makeDurableDirectory } from "../log/mod.ts";
 import { removePartials } from "./partial_snapshot.ts";
@@ -14,7 +15,6 @@ import {
   decodeSnapshot,
   decodeSnapshotInSteps,
   encodeHeader,
-  encodeSnapshot,
   inSteps,
   type Pause,
   type Snapshot,
@@ -62,9 +62,19 @@ export class Snapshots {
     const path = this.path(index, term);
     const { mark, state, sealed } = decodeSnapshot(this.#readAll(path), this.options.clusterId);
     if (!sealed) return { mark, state };
-    if (this.options.seal === undefined) throw new StartFailed(`snapshot ${path} is encrypted, and no key is given`);
+    const opening = this.#open(path, state);
+    for (;;) {
+      const step = opening.next();
+      if (step.done) return { mark, state: step.value };
+    }
+  }
+
+  /** Decrypts a state, in place if the seal can. Throws StartFailed. */
+  *#open(path: string, state: Uint8Array): Generator<void, Uint8Array, void> {
+    const { seal } = this.options;
+    if (seal === undefined) throw new StartFailed(`snapshot ${path} is encrypted, and no key is given`);
     try {
-      return { mark, state: this.options.seal.open(state) };
+      return seal.openInSteps === undefined ? seal.open(state) : yield* seal.openInSteps(state, STEP_BYTES);
     } catch (cause) {
       throw new StartFailed(`snapshot ${path} cannot be decrypted: ${(cause as Error).message}`, 1, { cause });
     }
@@ -72,12 +82,17 @@ export class Snapshots {
 
   /** Returns a snapshot as it is sent. Rejects with the errors of {@link read}. */
   async image(index: number, term: number, pause = NO_PAUSE): Promise<Uint8Array> {
-    const { clusterId, seal } = this.options;
-    if (seal === undefined) {
-      const bytes = await this.#readInSteps(this.path(index, term), pause);
-      if (!(await decodeSnapshotInSteps(bytes, clusterId, pause)).sealed) return bytes;
-    }
-    return encodeSnapshot(clusterId, this.read(index, term));
+    const { clusterId } = this.options;
+    const path = this.path(index, term);
+    const bytes = await this.#readInSteps(path, pause);
+    const stored = await decodeSnapshotInSteps(bytes, clusterId, pause);
+    if (!stored.sealed) return bytes;
+    const state = await runSteps(this.#open(path, stored.state), pause);
+    const header = encodeHeader(clusterId, { mark: stored.mark, state }, false, await checksumInSteps(state, pause));
+    const image = new Uint8Array(header.length + state.length);
+    image.set(header);
+    await inSteps(state, pause, (part, at) => image.set(part, header.length + at));
+    return image;
   }
 
   has(index: number, term: number): boolean {
@@ -95,7 +110,7 @@ export class Snapshots {
   ): Promise<void> {
     const { mark } = snapshot;
     const seal = this.options.seal;
-    const stored = seal === undefined ? snapshot : { mark, state: seal.seal(snapshot.state) };
+    const stored = seal === undefined ? snapshot : { mark, state: await sealInSteps(seal, snapshot.state, pause) };
     const path = this.path(mark.index, mark.term);
     const fresh = `${path}.new`;
     try {
@@ -193,6 +208,17 @@ export class Snapshots {
     } finally {
       file.close();
     }
+  }
+}
+
+function sealInSteps(seal: Seal, state: Uint8Array, pause: Pause): Awaitable<Uint8Array> {
+  return seal.sealInSteps === undefined ? seal.seal(state) : runSteps(seal.sealInSteps(state, STEP_BYTES), pause);
+}
+
+async function runSteps<T>(steps: Generator<void, T, void>, pause: Pause): Promise<T> {
+  for (;; await pause()) {
+    const step = steps.next();
+    if (step.done) return step.value;
   }
 }
 

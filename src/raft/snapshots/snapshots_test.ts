@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { logSeal } from "../../store/encryption/mod.ts";
 import { payloadChecksum } from "../wire/mod.ts";
 import { encodeSnapshot, STEP_BYTES } from "./snapshot_format.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -51,4 +53,17 @@ Deno.test("a large snapshot is written and read in steps, and is sent as it is s
   assert.equal(pauses, 3 * 4, "checksum, write and verification");
   assert.equal(payloadChecksum(await snapshots.image(7, 1, pause)), payloadChecksum(encodeSnapshot("test", large)));
   assert.equal(pauses, 3 * 4 + 5 + 4, "read and checksum");
+});
+
+Deno.test("a large encrypted snapshot is sealed and opened in steps, and is sent in plain text", async () => {
+  const seal = logSeal({ key: Uint8Array.of(1), cipher: "", random: new SeededRandom(1) });
+  const snapshots = new Snapshots(new MemoryFiles(), "/snapshots", { clusterId: "test", keep: 1, seal });
+  const large = { mark: markOf(7), state: new Uint8Array(4 * STEP_BYTES + 5).fill(3, 1000) };
+  let pauses = 0;
+  const pause = () => Promise.resolve(void pauses++);
+  await snapshots.write(large, () => undefined, pause);
+  assert.equal(pauses, 4 * 4, "encryption, checksum, write and verification");
+  assert.equal(payloadChecksum(await snapshots.image(7, 1, pause)), payloadChecksum(encodeSnapshot("test", large)));
+  assert.equal(pauses, 4 * 4 + 5 * 4, "read, checksum, decryption, checksum and copy");
+  assert.equal(payloadChecksum(snapshots.read(7, 1).state), payloadChecksum(large.state));
 });

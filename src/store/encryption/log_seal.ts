@@ -10,6 +10,8 @@ export function logSeal(options: EncryptionOptions): Seal {
   return {
     seal: (bytes) => sealer.sealed(bytes),
     open: (sealed) => sealer.open(sealed, 0, sealed.length),
+    sealInSteps: (bytes, step) => sealer.sealInSteps(bytes, step),
+    openInSteps: (sealed, step) => sealer.openInSteps(sealed, step),
     openGo: goLogOpener(options.key),
   };
 }

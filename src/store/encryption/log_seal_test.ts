@@ -30,3 +30,32 @@ Deno.test("without a key, or with an unknown cipher, there is no seal", () => {
   assert.throws(() => sealWith(""), { message: "encryption key required" });
   assert.throws(() => sealWith("key", "ROT13"), { message: "encryption cipher not supported" });
 });
+
+function finish(steps: Generator<void, Uint8Array, void>, between = () => {}): Uint8Array {
+  for (;; between()) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}
+
+Deno.test("sealing and opening in steps use the same format, and detect a changed byte", () => {
+  for (const cipher of ["AES", "CHACHA"]) {
+    for (const [length, step] of [[0, 64], [1, 64], [256, 64], [5000, 64], [5000, 37]] as const) {
+      const bytes = Uint8Array.from({ length }, (_, i) => i * 7);
+      const sealed = finish(sealWith("key", cipher).sealInSteps!(bytes, step));
+      assert.deepEqual(sealed, sealWith("key", cipher).seal(bytes));
+      assert.deepEqual(finish(sealWith("key").openInSteps!(sealed.slice(), step)), bytes);
+      sealed[sealed.length >> 1]! ^= 1;
+      assert.throws(() => finish(sealWith("key").openInSteps!(sealed, step)), /message authentication failed/);
+    }
+  }
+});
+
+Deno.test("data that is sealed between two steps gets a nonce of its own", () => {
+  const seal = sealWith("key");
+  const bytes = new Uint8Array(200).fill(1);
+  const all: Uint8Array[] = [];
+  all.push(finish(seal.sealInSteps!(bytes, 64), () => void all.push(seal.seal(bytes))));
+  assert.equal(new Set(all.map((sealed) => sealed.subarray(1, 13).join())).size, 4);
+  for (const sealed of all) assert.deepEqual(new Uint8Array(seal.open(sealed)), bytes);
+});

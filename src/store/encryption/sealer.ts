@@ -1,6 +1,14 @@
 /** Authenticated encryption with one derived key; the bytes are described in `file/FORMAT.md`. */
 import { Buffer } from "node:buffer";
-import { createCipheriv, createDecipheriv, createHash } from "node:crypto";
+import {
+  type CipherCCM,
+  type CipherGCM,
+  createCipheriv,
+  createDecipheriv,
+  createHash,
+  type DecipherCCM,
+  type DecipherGCM,
+} from "node:crypto";
 import type { Random } from "../../ports/random.ts";
 import type { Offset, Sequence } from "../../protocol/units.ts";
 
@@ -9,9 +17,10 @@ export const AES = 1, CHACHA = 2;
 export type Cipher = typeof AES | typeof CHACHA;
 
 const NONCE_SIZE = 12;
+const HEAD_SIZE = 1 + NONCE_SIZE;
 const TAG_SIZE = 16;
 /** Bytes that sealing adds: code, nonce, tag. */
-export const SEALED_OVERHEAD = 1 + NONCE_SIZE + TAG_SIZE;
+export const SEALED_OVERHEAD = HEAD_SIZE + TAG_SIZE;
 
 /** Sealed data cannot be opened; the message is the Go server's. */
 export class SealBroken extends Error {
@@ -52,22 +61,9 @@ export class Sealer {
    * end offset.
    */
   seal(from: Uint8Array, start: Offset, end: Offset, into: Uint8Array, at: Offset): Offset {
-    into[at++] = this.#cipher;
-    into.set(this.#nonce, at);
-    at += NONCE_SIZE;
-    const data = from.subarray(start, end);
-    const cipher = this.#cipher === AES
-      ? createCipheriv("aes-256-gcm", this.#key, this.#nonce)
-      : createCipheriv("chacha20-poly1305", this.#key, this.#nonce, { authTagLength: TAG_SIZE });
-    const sealed = cipher.update(data);
-    into.set(sealed, at);
-    at += sealed.length;
-    const rest = cipher.final();
-    into.set(rest, at);
-    at += rest.length;
-    into.set(cipher.getAuthTag(), at);
-    this.#advance();
-    return at + TAG_SIZE;
+    const cipher = this.#begin(into, at);
+    at = put(into, at + HEAD_SIZE, cipher.update(from.subarray(start, end)));
+    return put(into, put(into, at, cipher.final()), cipher.getAuthTag());
   }
 
   /** Seals `bytes` into a new buffer. */
@@ -77,25 +73,69 @@ export class Sealer {
     return into;
   }
 
+  /** As {@link sealed}, `step` bytes at a time. */
+  *sealInSteps(bytes: Uint8Array, step: number): Generator<void, Uint8Array, void> {
+    const into = new Uint8Array(bytes.length + SEALED_OVERHEAD);
+    const cipher = this.#begin(into, 0);
+    let at = HEAD_SIZE;
+    for (let from = 0; from < bytes.length; from += step) {
+      if (from > 0) yield;
+      at = put(into, at, cipher.update(bytes.subarray(from, from + step)));
+    }
+    put(into, put(into, at, cipher.final()), cipher.getAuthTag());
+    return into;
+  }
+
   /** Opens what {@link seal} made, with either cipher. Throws SealBroken. */
   open(from: Uint8Array, start: Offset, end: Offset): Uint8Array {
-    const length = end - start;
-    if (length <= 1 + NONCE_SIZE) throw new SealBroken(`trying to decrypt data that is not (len=${length})`);
-    const aes = from[start] === AES;
-    const failed = `${aes ? "cipher" : "chacha20poly1305"}: message authentication failed`;
-    if (length < SEALED_OVERHEAD) throw new SealBroken(failed);
-    const nonce = from.subarray(start + 1, start + 1 + NONCE_SIZE);
-    const opener = aes
-      ? createDecipheriv("aes-256-gcm", this.#key, nonce)
-      : createDecipheriv("chacha20-poly1305", this.#key, nonce, { authTagLength: TAG_SIZE });
-    opener.setAuthTag(from.subarray(end - TAG_SIZE, end));
+    const opener = this.#opener(from, start, end);
     try {
-      const opened = opener.update(from.subarray(start + 1 + NONCE_SIZE, end - TAG_SIZE));
+      const opened = opener.update(from.subarray(start + HEAD_SIZE, end - TAG_SIZE));
       const rest = opener.final();
       return rest.length === 0 ? opened : Buffer.concat([opened, rest]);
     } catch (cause) {
-      throw new SealBroken(failed, { cause });
+      throw authenticationFailed(from[start]!, { cause });
     }
+  }
+
+  /** As {@link open}, in place and `step` bytes at a time. */
+  *openInSteps(sealed: Uint8Array, step: number): Generator<void, Uint8Array, void> {
+    const opener = this.#opener(sealed, 0, sealed.length);
+    const data = sealed.subarray(HEAD_SIZE, sealed.length - TAG_SIZE);
+    try {
+      let at = 0;
+      for (let from = 0; from < data.length; from += step) {
+        if (from > 0) yield;
+        at = put(data, at, opener.update(data.subarray(from, from + step)));
+      }
+      put(data, at, opener.final());
+      return data;
+    } catch (cause) {
+      throw authenticationFailed(sealed[0]!, { cause });
+    }
+  }
+
+  /** Writes the cipher's code and the next nonce at `at`. The nonce is spent at once, so no other call can reuse it. */
+  #begin(into: Uint8Array, at: Offset): CipherGCM | CipherCCM {
+    into[at] = this.#cipher;
+    into.set(this.#nonce, at + 1);
+    const cipher = this.#cipher === AES
+      ? createCipheriv("aes-256-gcm", this.#key, this.#nonce)
+      : createCipheriv("chacha20-poly1305", this.#key, this.#nonce, { authTagLength: TAG_SIZE });
+    this.#advance();
+    return cipher;
+  }
+
+  #opener(from: Uint8Array, start: Offset, end: Offset): DecipherGCM | DecipherCCM {
+    const length = end - start;
+    if (length <= HEAD_SIZE) throw new SealBroken(`trying to decrypt data that is not (len=${length})`);
+    if (length < SEALED_OVERHEAD) throw authenticationFailed(from[start]!);
+    const nonce = from.subarray(start + 1, start + HEAD_SIZE);
+    const opener = from[start] === AES
+      ? createDecipheriv("aes-256-gcm", this.#key, nonce)
+      : createDecipheriv("chacha20-poly1305", this.#key, nonce, { authTagLength: TAG_SIZE });
+    opener.setAuthTag(from.subarray(end - TAG_SIZE, end));
+    return opener;
   }
 
   /** The nonce as a whole is a big-endian number. */
@@ -105,6 +145,16 @@ export class Sealer {
       if (this.#nonce[i] !== 0) return;
     }
   }
+}
+
+/** Returns the offset after the bytes. */
+function put(into: Uint8Array, at: Offset, bytes: Uint8Array): Offset {
+  into.set(bytes, at);
+  return at + bytes.length;
+}
+
+function authenticationFailed(code: number, options?: ErrorOptions): SealBroken {
+  return new SealBroken(`${code === AES ? "cipher" : "chacha20poly1305"}: message authentication failed`, options);
 }
 
 /** Returns a sealer whose nonces start at one of 2^84 random places, for a key that every run and every node shares. */
