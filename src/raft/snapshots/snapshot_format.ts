@@ -30,8 +30,8 @@ interface DecodedSnapshot extends Snapshot {
 }
 
 /** Encodes a snapshot as it is sent, and as it is stored without encryption. */
-export function encodeSnapshot(clusterId: string, snapshot: Snapshot, sealed = false): Uint8Array {
-  return joined([encodeHeader(clusterId, snapshot, sealed, crc32c(snapshot.state)), snapshot.state]);
+export function encodeSnapshot(clusterId: string, snapshot: Snapshot): Uint8Array {
+  return joined([encodeHeader(clusterId, snapshot, false, crc32c(snapshot.state)), snapshot.state]);
 }
 
 /** Visits `bytes` in steps, with a pause between two. `at` is the offset of the step's bytes. */
