@@ -191,6 +191,7 @@ export class RaftNode {
     if (this.#stopped) return Promise.resolve(undefined);
     return new Promise((resolve) => {
       this.#reads.set(this.raft.read(), resolve);
+      this.#ticker.hurry();
       this.schedule();
     });
   }
