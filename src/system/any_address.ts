@@ -63,8 +63,11 @@ interface Given {
 class CommonListener implements Listener {
   readonly address: Address;
   readonly #listeners: readonly Listener[];
-  /** The pending accept of each listener. */
-  readonly #next = new Map<Listener, Promise<Given>>();
+  /** The listeners whose accept is pending, or whose result is in {@link #given}. */
+  readonly #accepting = new Set<Listener>();
+  readonly #given: Given[] = [];
+  /** Not a race: each would leave a reaction, and with it a connection, on the promise of an idle listener. */
+  readonly #waiting: (() => void)[] = [];
 
   constructor(address: Address, listeners: readonly Listener[]) {
     this.address = address;
@@ -72,15 +75,23 @@ class CommonListener implements Listener {
   }
 
   async accept(): Promise<Connection | undefined> {
-    for (const from of this.#listeners) {
-      if (this.#next.has(from)) continue;
-      const accepted = from.accept();
-      const given = { from, accepted };
-      this.#next.set(from, accepted.then(() => given, () => given));
-    }
-    const { from, accepted } = await Promise.race(this.#next.values());
-    this.#next.delete(from);
+    do {
+      for (const from of this.#listeners) if (!this.#accepting.has(from)) this.#acceptFrom(from);
+      if (this.#given.length === 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    } while (this.#given.length === 0);
+    const { from, accepted } = this.#given.shift()!;
+    this.#accepting.delete(from);
     return await accepted;
+  }
+
+  #acceptFrom(from: Listener): void {
+    this.#accepting.add(from);
+    const accepted = from.accept();
+    const settled = () => {
+      this.#given.push({ from, accepted });
+      for (const wake of this.#waiting.splice(0)) wake();
+    };
+    accepted.then(settled, settled);
   }
 
   close(): void {

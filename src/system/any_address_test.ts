@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
-import type { Listener } from "../ports/network.ts";
+import { testInOwnProcess } from "../../tests/support/own_process.ts";
+import { countRetained } from "../../tests/support/retention.ts";
+import type { Connection, Listener } from "../ports/network.ts";
 import { listenEverywhere, listeningHosts } from "./any_address.ts";
 import { serveHttp } from "./http.ts";
 import { systemNetwork } from "./network.ts";
@@ -58,4 +60,18 @@ Deno.test("monitoring listens on both IP versions", async () => {
 Deno.test("a single address stays single", () => {
   assert.deepEqual(listeningHosts("127.0.0.1"), ["127.0.0.1"]);
   assert.deepEqual(listeningHosts("::1"), ["::1"]);
+});
+
+testInOwnProcess(import.meta.url, "an idle socket does not retain the connections of the other one", async () => {
+  const never = new Promise<undefined>(() => {});
+  const listen = (address: Listener["address"]) => {
+    const accept = () => address.host === "idle" ? never : Promise.resolve({} as Connection);
+    return Promise.resolve({ address, accept, close() {} });
+  };
+  const listener = await listenEverywhere({ host: "0.0.0.0", port: 1 }, listen, ["busy", "idle"]);
+  const connections: WeakRef<Connection>[] = [];
+  for (let i = 0; i < 100; i++) connections.push(new WeakRef((await listener.accept())!));
+  const retained = await countRetained(connections);
+  assert.ok(retained <= 2, `${retained} connections are retained`);
+  listener.close();
 });

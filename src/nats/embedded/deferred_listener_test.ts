@@ -27,3 +27,12 @@ Deno.test("a port that never opens can be closed", async () => {
   listener.close();
   assert.equal(await accepting, undefined);
 });
+
+Deno.test("accepts do not add reactions to promises that outlive them", async () => {
+  const opening = Promise.resolve();
+  let reactions = 0;
+  opening.then = (...handlers) => (reactions++, Promise.resolve().then(...handlers));
+  const listener = openFrom(opening, { address, accept: () => Promise.resolve(undefined), close() {} });
+  for (let i = 0; i < 100; i++) await listener.accept();
+  assert.equal(reactions, 1);
+});

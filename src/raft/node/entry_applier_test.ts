@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { testInOwnProcess } from "../../../tests/support/own_process.ts";
 import { ListReplica } from "../../../tests/support/raft_cluster.ts";
+import { countRetained } from "../../../tests/support/retention.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { encodeOperations } from "../../protocol/operation_codec.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import type { Awaitable } from "../../protocol/units.ts";
-import { returnMemory } from "../../system/idle_memory.ts";
 import { EntryApplier } from "./entry_applier.ts";
 import type { Entry } from "../core/mod.ts";
 import { Proposals } from "./proposals.ts";
@@ -128,9 +128,7 @@ testInOwnProcess(import.meta.url, "applied entries are released although the que
     await clock.advance(1);
   }
   assert.equal(applied.length, 200);
-  await new Promise((resolve) => setTimeout(resolve));
-  await returnMemory();
-  const retained = payloads.filter((payload) => payload.deref() !== undefined).length;
+  const retained = await countRetained(payloads);
   assert.ok(retained <= 10, `${retained} entries are retained`);
   applier.stop();
 });

@@ -170,10 +170,11 @@ export class Api {
 
   /** Called about once a second on a follower. Without a leader, it tells clients that JetStream is unavailable. */
   maintain(hasLeader: boolean): void {
-    const overdue = this.#held.overdue(this.#deps.clock.now());
+    const { bus, clock } = this.#deps;
+    this.#held.forgetAbandonedPulls(clock.now(), (inbox) => bus.isHeard?.(inbox) ?? true);
+    const overdue = this.#held.overdue(clock.now());
     if (hasLeader || overdue.length === 0) return;
     this.#held.drop(overdue);
-    const { bus } = this.#deps;
     for (const { operation: { replyType }, request: { reply } } of overdue) {
       if (replyType === "") sendStatus(bus, reply, "503");
       else bus.publish(reply, encoder.encode(this.#jsonOf(replyType, ApiErrors.notLeader)));

@@ -17,6 +17,8 @@ const NO_LEADER_TIMEOUT: Millis = 3_000;
 /** A write must not be replayed once another follower may have sent that error. */
 const MAX_WRITE_AGE: Millis = 2_500;
 const MAX_REQUESTS = 10_000;
+/** How often, and from which age, held pull requests are checked for a subscriber. */
+const PULL_CHECK_INTERVAL: Millis = 30_000;
 /** The reply types of the repeatable operations that change state. */
 const WRITE_REPLY = /_(create|update|pause)_response$/;
 
@@ -42,6 +44,7 @@ export class HeldRequests {
   readonly #cluster: Cluster | undefined;
   /** By inbox. A new pull request replaces the earlier one of its inbox. */
   #pulls = new Map<string, HeldPull>();
+  #nextPullCheck: Millis = 0;
   #others: HeldRequest[] = [];
   /** All recent requests that expect a single reply. */
   #awaitingReply: HeldRequest[] = [];
@@ -55,6 +58,16 @@ export class HeldRequests {
     this.#pulls.delete(inbox);
     this.#pulls.set(inbox, pull);
     if (this.#pulls.size > MAX_REQUESTS) this.#pulls.delete(this.#pulls.keys().next().value!);
+  }
+
+  /** Forgets the old pull requests whose clients have gone. Called about once per second. */
+  forgetAbandonedPulls(now: Millis, isHeard: (inbox: Uint8Array) => boolean): void {
+    if (now < this.#nextPullCheck) return;
+    this.#nextPullCheck = now + PULL_CHECK_INTERVAL;
+    for (const [inbox, { at, request }] of this.#pulls) {
+      if (at > now - PULL_CHECK_INTERVAL) break;
+      if (!isHeard(request.reply)) this.#pulls.delete(inbox);
+    }
   }
 
   /** Holds a request that no other server received. Only pull requests expire. */

@@ -57,3 +57,13 @@ Deno.test("the next leader replays neither an acknowledged write nor a read whos
   assert.deepEqual(times(requests.take(10).others), [2, 5]);
   assert.ok(requests.takeReplied(create, late.request));
 });
+
+Deno.test("a held pull request is forgotten once it is old and its inbox has no subscriber", () => {
+  const requests = new HeldRequests();
+  for (const [inbox, at] of [[1, 1_000], [2, 2_000], [3, 20_000]] as const) {
+    const pull = held(once, at);
+    requests.keepPull(`${inbox}`, { ...pull, request: { ...pull.request, reply: Uint8Array.of(inbox) }, position: 0 });
+  }
+  requests.forgetAbandonedPulls(40_000, ([inbox]) => inbox === 2);
+  assert.deepEqual(times(requests.take(40_000).pulls), [2_000, 20_000]);
+});
