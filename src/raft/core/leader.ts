@@ -23,8 +23,6 @@ import { Transfer } from "./transfer.ts";
 
 /** A live preferred successor takes over within this many ticks. */
 export const YIELD_TICKS = 20;
-/** A read waits this long for the followers that confirmed the previous one, before all are asked. */
-const WIDEN_TICKS = 2;
 
 export class Leader implements Role {
   readonly name = "leader";
@@ -40,8 +38,6 @@ export class Leader implements Role {
   #uncommittedBytes = 0;
   #established = false;
   #heartbeatAt: number;
-  /** If a round that went only to a quorum is unconfirmed at this tick, one goes to all. */
-  #widenAt = Infinity;
   #commitPushAt: number;
   /** A leader with a full disk retries the leadership transfer at this tick. */
   #handOverAt = 0;
@@ -153,8 +149,7 @@ export class Leader implements Role {
     if (!this.#hasQuorum()) return state.transitions.follow(state.term, "");
     if (this.#transfer.tick()) this.lease.break();
     if (state.disk === "full" && !this.transferring && state.now >= this.#handOverAt) this.handOver();
-    const isOverdue = state.now >= this.#widenAt && this.lease.hasPendingReads;
-    if (state.now >= this.#heartbeatAt || isOverdue) this.#heartbeats();
+    if (state.now >= this.#heartbeatAt) this.#heartbeats();
     const push = state.now >= this.#commitPushAt;
     if (push) this.#commitPushAt = state.now + state.timeouts.commitInterval;
     for (const peer of this.peers.values()) this.#tickPeer(peer, push);
@@ -236,7 +231,7 @@ export class Leader implements Role {
   }
 
   flushProposals(): void {
-    if (this.lease.wantsRound && this.termCommitted) this.#heartbeats(this.lease.recentQuorum);
+    if (this.lease.wantsRound && this.termCommitted) this.#heartbeats();
     const isCalm = this.termCommitted && !this.transferring && !this.#changes.pending;
     const isRelaxed = isCalm && this.#order.isRelaxed(this.#uncommittedBytes);
     for (const peer of this.peers.values()) {
@@ -264,15 +259,13 @@ export class Leader implements Role {
     this.#uncommittedBytes += entryBytes(entry);
   }
 
-  /** Sends a round of heartbeats to all members, or only to `quorum`. */
-  #heartbeats(quorum?: readonly Progress[]): void {
+  /** Sends a round of heartbeats to all members. */
+  #heartbeats(): void {
     const state = this.#state;
-    if (quorum === undefined) this.#heartbeatAt = state.now + state.timeouts.heartbeatInterval;
-    this.#widenAt = quorum === undefined ? Infinity : state.now + WIDEN_TICKS;
+    this.#heartbeatAt = state.now + state.timeouts.heartbeatInterval;
     const round = this.lease.startRound(this.termCommitted);
     const successor = this.#successor.choose();
     for (const peer of this.peers.values()) {
-      if (quorum?.includes(peer) === false) continue;
       // A follower learns that it lost acknowledged entries from a commit index beyond its log.
       const commit = Math.min(state.log.commit, Math.max(peer.match, peer.lost));
       const commitTerm = state.log.termAt(commit) ?? 0;

@@ -5,8 +5,6 @@ import { type Grant, quietUntil } from "./role.ts";
 
 /** Reads beyond this many pending ones fail as if the leadership were lost. */
 const MAX_READS = 10_000;
-/** A follower that has confirmed a read within this many ticks is expected to confirm the next. */
-const RECENT_TICKS = 1;
 
 /** A read, and the round that a quorum must acknowledge to confirm it. */
 interface PendingRead {
@@ -27,9 +25,6 @@ export class Lease {
   /** Reads that wait for the next round. */
   #waiting: number[] = [];
   #pending: PendingRead[] = [];
-  /** The followers whose replies confirmed the latest reads, and the tick at which they did. */
-  #confirmers: readonly Progress[] = [];
-  #confirmedAt = -Infinity;
 
   constructor(state: NodeState, peers: ReadonlyMap<string, Progress>, grants: readonly Grant[]) {
     this.#state = state;
@@ -71,15 +66,6 @@ export class Lease {
     return this.#waiting.length > 0 && this.#pending.length === 0;
   }
 
-  /** The followers that suffice for the next round, while reads follow each other closely. */
-  get recentQuorum(): readonly Progress[] | undefined {
-    return this.#state.now - this.#confirmedAt <= RECENT_TICKS ? this.#confirmers : undefined;
-  }
-
-  get hasPendingReads(): boolean {
-    return this.#pending.length > 0;
-  }
-
   /** Returns the number of a new round. Waiting reads join it once `termCommitted` is true. */
   startRound(termCommitted: boolean): number {
     this.#round++;
@@ -107,9 +93,6 @@ export class Lease {
     }
     if (this.#pending.length === 0) return;
     const round = majorityOf(this.#state, this.#peers, this.#round, (peer) => peer.round) ?? 0;
-    if (this.#pending[0]!.round > round) return;
-    this.#confirmers = [...this.#peers.values()].filter((peer) => peer.voter && peer.round >= round);
-    this.#confirmedAt = this.#state.now;
     while (this.#pending.length > 0 && this.#pending[0]!.round <= round) {
       const { read, index } = this.#pending.shift()!;
       this.#state.outbox.resolveRead({ read, index });

@@ -191,7 +191,6 @@ export class RaftNode {
     if (this.#stopped) return Promise.resolve(undefined);
     return new Promise((resolve) => {
       this.#reads.set(this.raft.read(), resolve);
-      this.#ticker.hurry();
       this.schedule();
     });
   }
