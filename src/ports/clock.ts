@@ -79,6 +79,32 @@ export function yieldAfter(clock: Pick<Clock, "soon">, busy: Millis): Promise<vo
   });
 }
 
+/** A busy connection yields after this many bytes, or after a time slice. */
+const READ_SHARE = 256 * 1024;
+
+/** Makes a connection's read loop yield to other work. */
+export class ReadBudget {
+  readonly #clock: Clock;
+  #bytes = 0;
+  #busy: Millis = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Counts `bytes` that were handled since `begun`, and returns whether the loop must {@link pause}. */
+  spend(bytes: number, begun: Millis): boolean {
+    this.#busy += this.#clock.now() - begun;
+    return (this.#bytes += bytes) >= READ_SHARE || this.#busy >= SLICE_TIME;
+  }
+
+  pause(): Promise<void> {
+    const busy = this.#busy;
+    this.#bytes = this.#busy = 0;
+    return yieldAfter(this.#clock, busy);
+  }
+}
+
 /** Yields during long-running work, so that other tasks and I/O get their turn. */
 export class Pauses {
   readonly #clock: Clock;

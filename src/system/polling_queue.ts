@@ -1,6 +1,6 @@
 /**
  * Makes the runtime poll for I/O while callbacks keep its event loop busy. Tokio polls only when it has nothing to run,
- * or after a number of turns, 61 by default. Work that yields every 5 ms would thus delay all input for 300 ms. No API
+ * or after a number of turns, 61 by default. Work that yields every 2 ms would thus delay all input for 120 ms. No API
  * requests a poll, but an empty turn takes only microseconds, so this queue runs that many empty turns.
  *
  * Invariants: each callback runs once, in order, and in a later task than the call that queued it. While every turn

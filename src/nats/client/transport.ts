@@ -3,7 +3,7 @@
  * gets everything else.
  */
 import type { ConnectionOptions, Server, Transport } from "./library.ts";
-import { AtTurnEnd, SLICE_TIME, yieldAfter } from "../../ports/clock.ts";
+import { AtTurnEnd, ReadBudget } from "../../ports/clock.ts";
 import type { NatsEndpoint } from "../../ports/message_bus.ts";
 import type { Connection } from "../../ports/network.ts";
 import { Frame, MessageParser } from "../wire/message_parser.ts";
@@ -16,9 +16,6 @@ import type { ReadPace } from "./read_pace.ts";
 
 /** First size of the read buffer; it grows for larger messages. */
 const READ_SIZE = 64 * 1024;
-
-/** The bytes after which reading yields to other work, unless a time slice ends first. */
-const YIELD_BYTES = 256 * 1024;
 
 /** A frame above this size, and above twice `max_payload`, is malformed. */
 const MAX_FRAME = 64 * 1024 * 1024;
@@ -132,7 +129,7 @@ export class NatsTransport implements Transport {
     const { pace, clock } = this.#deps;
     this.#handOut();
     let sincePause = 0;
-    for (let share = 0, busy = 0; !this.isClosed;) {
+    for (const budget = new ReadBudget(clock); !this.isClosed;) {
       let count: number;
       let capacity: number;
       try {
@@ -148,17 +145,14 @@ export class NatsTransport implements Transport {
       this.#received += count;
       const begun = clock.now();
       this.#handOut(count === capacity);
-      busy += clock.now() - begun;
+      const isDue = budget.spend(count, begun);
       sincePause += count;
       if (pace?.isRelaxed === true && count < capacity) {
         const received = sincePause;
         sincePause = 0;
         await pace.pause(received);
       }
-      share += count;
-      if (share < YIELD_BYTES && busy < SLICE_TIME) continue;
-      await yieldAfter(clock, busy);
-      share = busy = 0;
+      if (isDue) await budget.pause();
     }
   }
 

@@ -1,11 +1,9 @@
 /** The receiving end of a link. It delivers messages and replies to pings. */
-import { type Clock, SLICE_TIME, yieldAfter } from "../../ports/clock.ts";
+import { type Clock, ReadBudget } from "../../ports/clock.ts";
 import { type Connection, NetworkFailed } from "../../ports/network.ts";
 import { FrameReader, framesIn } from "./frames.ts";
 import type { RecordSeal } from "./record_seal.ts";
 
-/** The reader yields to other work after this many bytes, or after a time slice. */
-const YIELD_BYTES = 256 * 1024;
 const REPLY = new Uint8Array(1);
 
 export interface IncomingLinkDependencies {
@@ -44,17 +42,13 @@ export class IncomingLink {
     const reader = new FrameReader();
     let fault: string | undefined;
     try {
-      for (let share = 0, busy = 0;;) {
+      for (const budget = new ReadBudget(clock);;) {
         const count = await connection.read(reader.freeSpace());
         if (count === 0 || this.#isClosed) break;
         const begun = clock.now();
         reader.filled(count);
         this.#handOut(reader);
-        share += count;
-        busy += clock.now() - begun;
-        if (share < YIELD_BYTES && busy < SLICE_TIME) continue;
-        await yieldAfter(clock, busy);
-        share = busy = 0;
+        if (budget.spend(count, begun)) await budget.pause();
       }
     } catch (error) {
       if (!(error instanceof NetworkFailed)) fault = (error as Error).message;

@@ -236,7 +236,8 @@ export class Replica implements ReplicaPort {
       unverified: this.#unverified,
     };
     try {
-      await restoreMessages(channels, checker, source, this.#recorder, () => new Pauses(this.#clock).pause());
+      const pauses = new Pauses(this.#clock);
+      await restoreMessages(channels, checker, source, this.#recorder, () => pauses.pause());
       const steps = this.#machine.restoreInSteps(decoded, this.#clock.now());
       const done = doInSlices(() => !steps.next().done, this.#clock);
       if (isLater(done)) await done;

@@ -1,5 +1,5 @@
 /** One connection of any kind: reads and parses its input, enforces its timeouts, and closes it. */
-import { type Cancel, type Clock, SLICE_TIME, yieldAfter } from "../../../ports/clock.ts";
+import { type Cancel, type Clock, ReadBudget } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
@@ -13,8 +13,6 @@ import type { CloseQueue } from "./close_queue.ts";
 import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
 import { type PingRules, SessionPings } from "./session_pings.ts";
 
-/** A busy connection yields to others after this many bytes, or after a time slice. */
-const YIELD_BYTES = 256 * 1024;
 /**
  * How long input is read and discarded after an error. Closing with unread input would reset the connection and lose
  * the error.
@@ -300,8 +298,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
   async #read(): Promise<void> {
     const { clock } = this.server;
     const buffer = new ReadBuffer(this.#buffers);
-    let bytes = 0;
-    let busy: Millis = 0;
+    const budget = new ReadBudget(clock);
     while (!this.#closed) {
       const count = await this.connection.read(buffer.free);
       if (this.#closed) return;
@@ -321,12 +318,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
       buffer.consume(used, count, this.parser.wanted);
       if (this.congested !== undefined) await this.#waitForConsumer();
       if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
-      bytes += count;
-      busy += clock.now() - begun;
-      if (bytes < YIELD_BYTES && busy < SLICE_TIME) continue;
-      await yieldAfter(clock, busy);
-      bytes = 0;
-      busy = 0;
+      if (budget.spend(count, begun)) await budget.pause();
     }
   }
 
