@@ -7,7 +7,7 @@ import { HardStateFile, Wal, type WalEntry } from "../../src/raft/log/mod.ts";
 import { openNodeFiles } from "../../src/raft/disk/node_files.ts";
 import { checkOptions } from "../../src/raft/raft_options.ts";
 import { identityBytes } from "../../src/raft/disk/raft_directory.ts";
-import { encodeSnapshot } from "../../src/raft/snapshots/snapshot_format.ts";
+import { encodeSnapshot } from "../support/raft_snapshots.ts";
 import { entryKind, entryPayload } from "../../src/raft/wire/mod.ts";
 import { MemoryFiles } from "../support/memory_files.ts";
 import type { RaftDisk, SnapshotFile } from "./raft_disk.ts";

@@ -5,7 +5,6 @@
  *     head: text cluster id, varint index, varint term, varint index of the membership, membership, text identity,
  *           varint length of the state, u32 CRC-32C of the state, u8 1 when the state is sealed with this node's key
  */
-import { joined } from "../../protocol/bytes.ts";
 import type { Offset } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import type { SnapshotMark } from "../core/mod.ts";
@@ -27,11 +26,6 @@ export interface Snapshot {
 
 interface DecodedSnapshot extends Snapshot {
   readonly sealed: boolean;
-}
-
-/** Encodes a snapshot as it is sent, and as it is stored without encryption. */
-export function encodeSnapshot(clusterId: string, snapshot: Snapshot): Uint8Array {
-  return joined([encodeHeader(clusterId, snapshot, false, crc32c(snapshot.state)), snapshot.state]);
 }
 
 /** Visits `bytes` in steps, with a pause between two. `at` is the offset of the step's bytes. */

@@ -3,7 +3,8 @@ import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { logSeal } from "../../store/encryption/mod.ts";
 import { payloadChecksum } from "../wire/mod.ts";
-import { encodeSnapshot, STEP_BYTES } from "./snapshot_format.ts";
+import { encodeSnapshot } from "../../../tests/support/raft_snapshots.ts";
+import { STEP_BYTES } from "./snapshot_format.ts";
 import { Snapshots } from "./snapshots.ts";
 
 const state = new Uint8Array([1, 2, 3]);
