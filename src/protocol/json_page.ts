@@ -27,9 +27,11 @@ export function pageOfJson(body: string, callback: string | null, status = 200):
 
 /**
  * Yields the body of `jsonPage(value, null)` in pieces, so that the caller can pause between them. The arrays under the
- * keys `lists` must hold objects, and are serialized element by element. `margin` begins each line after the first.
+ * keys `lists` are serialized element by element. `margin` begins each line after the first.
  */
-export function* jsonPieces(value: object, lists: ReadonlySet<string>, margin = "\n"): Generator<string> {
+export function* jsonPieces(given: unknown, lists: ReadonlySet<string>, margin = "\n"): Generator<string> {
+  const value = given instanceof Object && "toJSON" in given ? (given.toJSON as () => unknown)() : given;
+  if (!(value instanceof Object)) return yield indented(value, margin);
   const isList = ([key, field]: [string, unknown]) => lists.has(key) && Array.isArray(field) && field.length > 0;
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);
   if (!fields.some(isList)) return yield indented(value, margin);
@@ -40,7 +42,7 @@ export function* jsonPieces(value: object, lists: ReadonlySet<string>, margin = 
       yield indented(field, inner);
       continue;
     }
-    for (const [k, element] of (field as object[]).entries()) {
+    for (const [k, element] of (field as unknown[]).entries()) {
       yield `${k === 0 ? "[" : ","}${inner}  `;
       yield* jsonPieces(element, lists, `${inner}  `);
     }

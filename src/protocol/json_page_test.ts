@@ -16,6 +16,13 @@ Deno.test("a page in pieces equals the whole page, and no piece holds two elemen
   assert.ok(!pieces.some((piece) => piece.includes("first") && piece.includes("second")));
 });
 
+Deno.test("the elements of a list may be texts, or be built when they are serialized", () => {
+  const page = { rows: [{ toJSON: () => ({ names: ["a<", "b"], none: null }) }, { names: [{ toJSON: () => 1 }] }] };
+  const pieces = [...jsonPieces(page, new Set(["rows", "names"]))];
+  assert.equal(pieces.join(""), jsonPage(page, null).body);
+  assert.ok(pieces.includes('"b"'));
+});
+
 Deno.test("JSON is indented by two spaces, has no final newline, and is escaped as in Go", () => {
   const page = jsonPage({ a: ["<&>\u2028\u2029"], b: {} }, null);
   assert.equal(page.body, '{\n  "a": [\n    "\\u003c\\u0026\\u003e\\u2028\\u2029"\n  ],\n  "b": {}\n}');

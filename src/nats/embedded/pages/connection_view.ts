@@ -1,4 +1,4 @@
-/** A connection as plain values for monitoring. Nothing else of a closed session is retained. */
+/** A connection as plain values for monitoring. */
 import type { Client } from "../clients/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
@@ -55,7 +55,6 @@ export function viewOfSession(session: Client): ConnectionView {
   for (const subscription of session.subscriptions.values()) {
     if (subscriptions.push(factsOf(subscription)) === MAX_SUBSCRIPTIONS) break;
   }
-  // The function must not refer to the session, which would keep it in memory.
   return viewWith(session, () => subscriptions);
 }
 

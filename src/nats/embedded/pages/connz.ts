@@ -12,6 +12,7 @@ import {
   timeText,
 } from "./page_texts.ts";
 import { userTokenView } from "./account_view.ts";
+import { ClosedClient } from "./closed_clients.ts";
 import { type ConnectionView, viewOfBus, viewOfOpenSession } from "./connection_view.ts";
 import type { Client } from "../clients/mod.ts";
 import { GLOBAL_ACCOUNT } from "../delivery/mod.ts";
@@ -22,10 +23,11 @@ import { subscriptionView } from "./subsz.ts";
 /** Connections are listed in ascending order of this key. */
 type SortKey = (row: ConnectionView, now: Nanos) => number | bigint | string;
 
-/** An open client is described only on demand, because a page lists few of many. */
-type Row = ConnectionView | Client;
+/** A client is described only on demand, because a page lists few of many. */
+type Row = ConnectionView | Client | ClosedClient;
 
-const viewOf = (row: Row) => "connection" in row ? viewOfOpenSession(row) : row;
+const viewOf = (row: Row) =>
+  row instanceof ClosedClient ? row.view : "connection" in row ? viewOfOpenSession(row) : row;
 const byId = (row: Row) => row.id;
 const age = (row: ConnectionView, now: Nanos) => (row.stopped || now) - row.started;
 
@@ -136,7 +138,9 @@ function view(
   subs: { readonly list: boolean; readonly detail: boolean },
 ) {
   const named = (key: string, value: string) => value !== "" ? { [key]: value } : {};
-  const listed = subs.list && row.subscriptionCount > 0;
+  const listed = subs.list ? row.subscriptions() : [];
+  // An open client may have changed its subscriptions since the row was made.
+  const count = subs.list && row.stopped === 0n ? listed.length : row.subscriptionCount;
   return {
     cid: row.id,
     kind: "Client",
@@ -154,7 +158,7 @@ function view(
     out_msgs: row.outMessages,
     in_bytes: row.inBytes,
     out_bytes: row.outBytes,
-    subscriptions: row.subscriptionCount,
+    subscriptions: count,
     ...named("name", row.name),
     ...named("lang", row.lang),
     ...named("version", row.version),
@@ -163,11 +167,10 @@ function view(
     ...(auth ? named("authorized_user", row.user) : {}),
     ...(auth && row.account !== GLOBAL_ACCOUNT ? { account: row.account } : {}),
     ...(auth ? userTokenView(row.jwt) : {}),
-    ...(listed && !subs.detail
-      ? { subscriptions_list: row.subscriptions().map(({ subject }) => readable(subject)) }
-      : {}),
-    ...(listed && subs.detail
-      ? { subscriptions_list_detail: row.subscriptions().map((one) => subscriptionView(one, row.id)) }
-      : {}),
+    ...(listed.length === 0
+      ? {}
+      : subs.detail
+      ? { subscriptions_list_detail: listed.map((one) => ({ toJSON: () => subscriptionView(one, row.id) })) }
+      : { subscriptions_list: listed.map(({ subject }) => readable(subject)) }),
   };
 }

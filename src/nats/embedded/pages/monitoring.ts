@@ -85,7 +85,10 @@ export function monitoringPieces(
 ): Iterable<string> | undefined {
   if (path !== "/connz") return undefined;
   try {
-    const pieces = jsonPieces(connz(server, query), new Set(["connections"]));
+    const pieces = jsonPieces(
+      connz(server, query),
+      new Set(["connections", "subscriptions_list", "subscriptions_list_detail"]),
+    );
     server.totals.count(path);
     return pieces;
   } catch (error) {

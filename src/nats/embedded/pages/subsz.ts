@@ -1,9 +1,9 @@
 /** `/subsz`: the subject trees and what is in them. */
-import { hasWildcard, matches } from "../../../protocol/subjects.ts";
+import { hasWildcard } from "../../../protocol/subjects.ts";
 import type { Account } from "../delivery/mod.ts";
 import { BadParameter, booleanParameter, pageParameters, readable, timeText } from "./page_texts.ts";
 import { type Interest, NatsSubscription, validLiteral } from "../subjects/mod.ts";
-import { textOf } from "../../wire/frames.ts";
+import { utf8 } from "../../wire/frames.ts";
 import type { ShownServer } from "./shown_server.ts";
 import type { SubscriptionFacts } from "./connection_view.ts";
 
@@ -17,14 +17,19 @@ export function subsz(server: ShownServer, query: URLSearchParams): unknown {
   }
   const accounts = [...server.accounts.values()]
     .filter((account) => !query.get("acc") || account.name === query.get("acc"));
-  const found = wantsList ? subscriptionsOf(accounts, test) : [];
-  if (found.length === 0 && !query.has("whole")) return statistics(accounts);
-  const page = found.slice(offset, offset + limit);
+  const page: [Account, NatsSubscription][] = [];
+  let total = 0;
+  for (const account of wantsList ? accounts : []) {
+    forEachSubscription(account, test, (subscription) => {
+      if (total++ >= offset && page.length < limit) page.push([account, subscription]);
+    });
+  }
+  if (total === 0 && !query.has("whole")) return statistics(accounts);
   return {
     server_id: server.serverId,
     now: timeText(server.clock.wall()),
     ...statistics(accounts),
-    total: found.length,
+    total,
     offset,
     limit,
     ...(page.length === 0 ? {} : {
@@ -52,17 +57,12 @@ function idOf(subscription: NatsSubscription): number {
   return (subscription.target as { readonly id?: number }).id ?? 0;
 }
 
-function subscriptionsOf(accounts: readonly Account[], test: string): [Account, NatsSubscription][] {
-  const bytes = new TextEncoder().encode(test);
-  const subject = textOf(bytes, 0, bytes.length);
-  const found: [Account, NatsSubscription][] = [];
-  for (const account of accounts) {
-    account.tree.forEach((interest: Interest) => {
-      if (!(interest instanceof NatsSubscription)) return;
-      if (test === "" || matches(interest.subject, subject)) found.push([account, interest]);
-    });
-  }
-  return found;
+/** With a `test` subject, visits only the subscriptions that match it. */
+function forEachSubscription({ tree }: Account, test: string, visit: (subscription: NatsSubscription) => void): void {
+  const visitOwn = (interest: Interest) => void (interest instanceof NatsSubscription && visit(interest));
+  if (test === "") return tree.forEach(visitOwn);
+  const match = tree.match(utf8(test));
+  for (const { locals } of [match, ...match.groups]) locals.forEach(visitOwn);
 }
 
 /** Returns the statistics of the accounts' subject trees and caches. */

@@ -48,6 +48,13 @@ class Node {
     return this.plain === undefined && this.groups === undefined && this.only === undefined &&
       this.children === undefined && this.star === undefined && this.rest === undefined;
   }
+
+  pushChildren(nodes: Node[]): void {
+    if (this.only !== undefined) nodes.push(this.only);
+    this.children?.forEach((child) => nodes.push(child));
+    if (this.star !== undefined) nodes.push(this.star);
+    if (this.rest !== undefined) nodes.push(this.rest);
+  }
 }
 
 /** One queue group's members for one subject, from all the patterns that match it. */
@@ -210,9 +217,15 @@ export class SubjectTree<Local extends Interest, Route> {
 
   /** Calls `visit` for every interest, local and remote. */
   forEach(visit: (interest: Interest) => void): void {
-    for (const lists of this.#lists()) {
-      for (const interest of lists.locals) visit(interest);
-      for (const interest of lists.remotes) visit(interest);
+    const visitLists = ({ locals, remotes }: Lists) => {
+      locals.forEach(visit);
+      remotes.forEach(visit);
+    };
+    const pending = [this.#root];
+    for (let node = pending.pop(); node !== undefined; node = pending.pop()) {
+      if (node.plain !== undefined) visitLists(node.plain);
+      node.groups?.forEach(visitLists);
+      node.pushChildren(pending);
     }
   }
 
@@ -232,10 +245,7 @@ export class SubjectTree<Local extends Interest, Route> {
     for (let node = pending.pop(); node !== undefined; node = pending.pop()) {
       if (node.plain !== undefined) yield node.plain;
       if (node.groups !== undefined) { for (const lists of node.groups.values()) yield lists; }
-      if (node.only !== undefined) pending.push(node.only);
-      if (node.children !== undefined) { for (const child of node.children.values()) pending.push(child); }
-      if (node.star !== undefined) pending.push(node.star);
-      if (node.rest !== undefined) pending.push(node.rest);
+      node.pushChildren(pending);
     }
   }
 
