@@ -305,6 +305,8 @@ class FileStore implements Store {
       if (this.#jobs.isDeleting(channel)) continue;
       const { messages, subscriptions, notes: metadata } = channel;
       if (this.#context.options.flushLag > 0) await this.#flushLagging(messages);
+      while (!this.#jobs.isDeleting(channel) && messages.removeEvicted()) if (pauses.isDue) await pauses.pause();
+      if (this.#jobs.isDeleting(channel)) continue;
       messages.maintain(now);
       const compacting = subscriptions.compactIfDue(now);
       if (isLater(compacting)) await compacting;

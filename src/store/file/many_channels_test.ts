@@ -110,6 +110,35 @@ Deno.test("new channels that the Raft log covers are not fsynced before settle()
   await store.close();
 });
 
+for (const [free, atOnce] of [[2 ** 40, 0], [2 ** 20, 1]]) {
+  Deno.test(`with ${free} bytes free, an eviction removes ${atOnce} of two large slices immediately`, async () => {
+    const place = new Place(Object.assign(new MemoryFiles(), { space: () => ({ free, size: 2 ** 41 }) }));
+    const { store, foo } = await place.withChannel({ sliceMaxMessages: 1 });
+    for (const sequence of [1, 2, 3]) put(foo.messages, "foo", sequence, new Uint8Array(sequence < 3 ? 2 ** 23 : 1));
+    await foo.messages.flush();
+    const left = () => place.names("foo").filter((name) => name.startsWith("msgs.")).length / 2;
+    foo.messages.evictBefore(3, true);
+    assert.equal(left(), 3 - atOnce!);
+    await store.maintain(place.clock.now());
+    assert.equal(left(), 1);
+    await store.close();
+  });
+}
+
+Deno.test("an eviction of most of a slice counts the same as evictions of one message each", async () => {
+  const counts = [];
+  for (const step of [1, 2_990]) {
+    const { store, foo: { messages } } = await new Place().withChannel();
+    for (let sequence = 1; sequence <= 3_000; sequence++) put(messages, "foo", sequence, "x".repeat(sequence % 7));
+    await messages.flush();
+    for (let first = 1 + step; first <= 2_991; first += step) messages.evictBefore(first);
+    messages.evictBefore(2_995);
+    counts.push([messages.first, messages.count, messages.bytes]);
+    await store.close();
+  }
+  assert.deepEqual(counts[1], [2_995, 6, counts[0]![2]]);
+});
+
 Deno.test("the files of many evicted slices are removed incrementally", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel({ sliceMaxMessages: 1 });
@@ -117,14 +146,10 @@ Deno.test("the files of many evicted slices are removed incrementally", async ()
   await foo.messages.flush();
   const left = () => place.names("foo").filter((name) => name.startsWith("msgs.")).length / 2;
   foo.messages.evictBefore(100, true);
-  const counts = [left()];
-  for (let i = 0; i < 3; i++) {
-    await store.maintain(place.clock.now());
-    counts.push(left());
-  }
-  assert.deepEqual(counts, [84, 68, 52, 36]);
-  await store.close();
+  assert.equal(left(), 84);
+  await store.maintain(place.clock.now());
   assert.equal(left(), 1);
+  await store.close();
   const { foo: again } = await place.again();
   assert.deepEqual([again.messages.first, again.messages.last], [100, 100]);
 });

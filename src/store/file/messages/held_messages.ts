@@ -7,6 +7,9 @@ import type { KnownSlice } from "../inventory.ts";
 import type { EntryFinder } from "./entry_finder.ts";
 import { OVERHEAD, type Slice } from "./slice.ts";
 
+/** Reading this many index entries takes a fraction of a millisecond. */
+const MANY_ENTRIES = 1_024;
+
 export class HeldMessages {
   first: Sequence = 0;
   last: Sequence = 0;
@@ -101,7 +104,7 @@ export class HeldMessages {
     while (this.count > 0 && this.first < limit) {
       const slice = this.slices[0]!;
       if (slice.last < limit) this.#evictSlice(slice);
-      else this.#evictUpTo(slice, limit - 1);
+      else if (!this.#keepFrom(slice, limit)) this.#evictUpTo(slice, limit - 1);
     }
     this.floor = Math.max(this.floor, limit);
   }
@@ -130,6 +133,24 @@ export class HeldMessages {
     }
     if (!slice.contiguous && entries.find(slice, at)) at = entries.sequence;
     this.first = at;
+  }
+
+  /** Evicts the first slice's messages below `sequence` by counting the others, if that reads far fewer entries. */
+  #keepFrom(slice: Slice, sequence: Sequence): boolean {
+    const kept = slice.last + 1 - sequence;
+    if (!slice.contiguous || sequence - this.first < kept + MANY_ENTRIES) return false;
+    const entries = this.#entries;
+    let bytes = 0;
+    for (let at = sequence; at <= slice.last; at++) {
+      if (!entries.find(slice, at) || entries.sequence !== at) return false;
+      bytes += entries.words[entries.at + SIZE]! + OVERHEAD;
+    }
+    this.count -= slice.liveCount - kept;
+    this.bytes -= slice.liveBytes - bytes;
+    slice.liveCount = kept;
+    slice.liveBytes = bytes;
+    this.first = sequence;
+    return true;
   }
 
   /** Rolls back to the last flush and returns the slices that were never flushed. Call {@link recount} afterwards. */

@@ -12,6 +12,10 @@ import { SYNCED_AT_ONCE, type Tail } from "./tail.ts";
 
 /** The most slices removed in one blocking step. The rest follow with the next flush or maintenance run. */
 const REMOVED_AT_ONCE = 16;
+/** A step ends when it has freed this many bytes, which takes a few milliseconds. */
+const FREED_AT_ONCE: Offset = 8 * 1024 * 1024;
+/** With less free space, the removal of a slice is never left to the maintenance run. */
+const AMPLE_SPACE: Offset = 256 * 1024 * 1024;
 
 export interface FlusherDependencies {
   readonly channel: string;
@@ -148,20 +152,38 @@ export class LogFlusher implements Flushable {
     const extentOf = (slice: Slice) => (this.#delayed === undefined && this.#before.get(slice)) || slice.flushed;
     if (!slices.some((slice) => extentOf(slice).records > 0)) return false;
     const freed = evicted.some((slice) => slice.created);
-    this.removeEvicted();
+    this.removeEvicted(REMOVED_AT_ONCE);
     return freed;
   }
 
-  /** Removes the files of slices that are evicted. */
-  removeEvicted(atOnce = REMOVED_AT_ONCE): void {
+  /** As {@link removeEvicted}, but leaves large slices to the maintenance run, unless their space is needed. */
+  removeUrgent(): void {
+    const { held: { evicted }, directory, context: { ports: { files } } } = this.#log;
+    if (evicted.length === 0) return;
+    const isSlow = evicted[0]!.flushed.end >= FREED_AT_ONCE;
+    if (!isSlow || (files.space?.(directory)?.free ?? 0) < AMPLE_SPACE) this.removeEvicted();
+  }
+
+  /** Removes the files of the oldest evicted slices: `atOnce` of them, or as many as one step may. Returns their number. */
+  removeEvicted(atOnce = this.#stepSize()): number {
     const { held, tail, cache, firstMarker } = this.#log;
-    if (held.evicted.length === 0) return;
+    if (held.evicted.length === 0) return 0;
     const recordFirst = () => firstMarker.dropIfRedundant(held.slices[0]?.first ?? held.first);
     const removed = this.#cleanup.remove(held.evicted.slice(0, atOnce), recordFirst);
     for (const slice of removed) cache.clear(slice);
     tail.dropSlices(removed);
     held.evicted = held.evicted.filter((slice) => !removed.includes(slice));
     this.#setDirty();
+    return removed.length;
+  }
+
+  #stepSize(): number {
+    const { evicted } = this.#log.held;
+    let count = 0;
+    for (let bytes = 0; count < Math.min(evicted.length, REMOVED_AT_ONCE) && bytes < FREED_AT_ONCE; count++) {
+      bytes += evicted[count]!.flushed.end;
+    }
+    return count;
   }
 
   /** With deferred flushes nothing is rolled back: the Raft log has the messages, and the write is retried. */

@@ -221,7 +221,7 @@ export class FileMessageLog implements MessageLog {
     if (durably && this.first !== before) this.firstMarker.persist(this.first);
     if (!this.#flusher.isIdle) return;
     if (this.first !== before) this.firstMarker.moved(this.first);
-    this.#flusher.removeEvicted();
+    this.#flusher.removeUrgent();
     // On a full disk, the removed slices may have made room for the marker.
     if (durably) this.firstMarker.retry();
   }
@@ -382,10 +382,14 @@ export class FileMessageLog implements MessageLog {
     this.#flusher.released();
   }
 
-  /** Frees idle caches and removes evicted slices. */
+  /** Removes some evicted slices, and returns whether it has. */
+  removeEvicted(): boolean {
+    return this.#flusher.isIdle && this.#flusher.removeEvicted() > 0;
+  }
+
+  /** Frees idle caches. */
   maintain(now: Millis): void {
     this.#cache.maintain(now);
-    if (this.#flusher.isIdle) this.#flusher.removeEvicted();
     this.firstMarker.retry();
     this.#tail.maintain(now, this.#flushes.running);
   }
