@@ -1,18 +1,18 @@
 /** A map whose keys are subject patterns, stored as a trie of tokens: a lookup visits only the patterns that can match. */
+import { TokenNode } from "./token_node.ts";
 
 export interface SubjectEntry<T> {
   readonly pattern: string;
   readonly value: T;
 }
 
-interface Node<T> {
+class Node<T> extends TokenNode<Node<T>> {
   entry: SubjectEntry<T> | undefined;
-  children: Map<string, Node<T>> | undefined;
 }
 
 /** Every node other than the root has an entry or a child. Patterns are valid: `>` is only ever the last token. */
 export class SubjectMap<T> {
-  readonly #root: Node<T> = { entry: undefined, children: undefined };
+  readonly #root = new Node<T>();
 
   /** A map of `patterns`, each with the same value. */
   static of<T>(patterns: Iterable<string>, value: T): SubjectMap<T> {
@@ -23,11 +23,7 @@ export class SubjectMap<T> {
 
   set(pattern: string, value: T): void {
     let node = this.#root;
-    for (const token of pattern.split(".")) {
-      const children = node.children ??= new Map();
-      if (!children.has(token)) children.set(token, { entry: undefined, children: undefined });
-      node = children.get(token)!;
-    }
+    for (const token of pattern.split(".")) node = node.child(token) ?? node.addChild(token, new Node());
     node.entry = { pattern, value };
   }
 
@@ -35,49 +31,24 @@ export class SubjectMap<T> {
     const tokens = pattern.split(".");
     const path = [this.#root];
     for (const token of tokens) {
-      const child = path.at(-1)!.children?.get(token);
+      const child = path.at(-1)!.child(token);
       if (child === undefined) return;
       path.push(child);
     }
     path.at(-1)!.entry = undefined;
-    for (let i = tokens.length; i > 0 && path[i]!.entry === undefined && !path[i]!.children?.size; i--) {
-      path[i - 1]!.children!.delete(tokens[i - 1]!);
+    for (let i = tokens.length; i > 0 && path[i]!.entry === undefined && path[i]!.isLeaf; i--) {
+      path[i - 1]!.deleteChild(tokens[i - 1]!);
     }
   }
 
   /** Returns an entry that `accept`s and whose pattern matches some subject that `pattern` matches too. */
   findOverlapping(pattern: string, accept: (entry: SubjectEntry<T>) => boolean = always): SubjectEntry<T> | undefined {
-    return this.#find(pattern, true, accept);
+    return find(this.#root, 0, { tokens: pattern.split("."), expands: true, accept });
   }
 
   /** Returns an entry that `accept`s and whose pattern matches every subject that `pattern` matches. */
   findCovering(pattern: string, accept: (entry: SubjectEntry<T>) => boolean = always): SubjectEntry<T> | undefined {
-    return this.#find(pattern, false, accept);
-  }
-
-  /** `expands`: a wildcard in `pattern` also matches literal tokens in the map. */
-  #find(pattern: string, expands: boolean, accept: (entry: SubjectEntry<T>) => boolean): SubjectEntry<T> | undefined {
-    let level = [this.#root];
-    for (const token of pattern.split(".")) {
-      if (token === ">" && expands) return findBelow(level, accept);
-      const next: Node<T>[] = [];
-      for (const { children } of level) {
-        if (children === undefined) continue;
-        const rest = children.get(">")?.entry;
-        if (rest !== undefined && accept(rest)) return rest;
-        if (token === "*" && expands) {
-          for (const [key, child] of children) if (key !== ">") next.push(child);
-        } else if (token !== ">") {
-          const literal = token === "*" ? undefined : children.get(token);
-          const any = children.get("*");
-          if (literal !== undefined) next.push(literal);
-          if (any !== undefined) next.push(any);
-        }
-      }
-      if (next.length === 0) return undefined;
-      level = next;
-    }
-    return level.find(({ entry }) => entry !== undefined && accept(entry))?.entry;
+    return find(this.#root, 0, { tokens: pattern.split("."), expands: false, accept });
   }
 }
 
@@ -85,10 +56,36 @@ function always(): boolean {
   return true;
 }
 
+interface Query<T> {
+  readonly tokens: readonly string[];
+  /** Whether a wildcard in the query also matches literal tokens in the map. */
+  readonly expands: boolean;
+  readonly accept: (entry: SubjectEntry<T>) => boolean;
+}
+
+/** Matches the query's tokens from position `at` on against the descendants of `node`. */
+function find<T>(node: Node<T> | undefined, at: number, query: Query<T>): SubjectEntry<T> | undefined {
+  if (node === undefined) return undefined;
+  const { tokens, expands, accept } = query;
+  if (at === tokens.length) return node.entry !== undefined && accept(node.entry) ? node.entry : undefined;
+  const token = tokens[at]!;
+  if (token === ">" && expands) return findBelow([node], accept);
+  const rest = node.child(">");
+  if (rest !== undefined && accept(rest.entry!)) return rest.entry;
+  if (token === ">") return undefined;
+  if (token !== "*") return find(node.child(token), at + 1, query) ?? find(node.child("*"), at + 1, query);
+  if (!expands) return find(node.child("*"), at + 1, query);
+  for (const child of node.children()) {
+    const found = child === rest ? undefined : find(child, at + 1, query);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
 /** Searches all descendants of `nodes`, which it consumes. */
 function findBelow<T>(nodes: Node<T>[], accept: (entry: SubjectEntry<T>) => boolean): SubjectEntry<T> | undefined {
   for (let node = nodes.pop(); node !== undefined; node = nodes.pop()) {
-    for (const child of node.children?.values() ?? []) {
+    for (const child of node.children()) {
       if (child.entry !== undefined && accept(child.entry)) return child.entry;
       nodes.push(child);
     }

@@ -99,6 +99,8 @@ export function covers(wide: string, narrow: string): boolean {
 
 /** Whether some subject matches both patterns. */
 export function overlap(a: string, b: string): boolean {
+  // Most pairs differ in their first character, and need not be split.
+  if (a[0] !== b[0] && a[0] !== "*" && a[0] !== ">" && b[0] !== "*" && b[0] !== ">") return false;
   const left = a.split(".");
   const right = b.split(".");
   for (let i = 0;; i++) {

@@ -1,9 +1,7 @@
 /** A set of patterns, compiled for lookups in a subject index. */
-import type { ByteRun } from "../../protocol/bytes.ts";
+import { PatternTrie } from "../../protocol/pattern_trie.ts";
 import { anyByteFilter, type ByteFilter } from "../../protocol/subject_filter.ts";
-import { SubjectMap } from "../../protocol/subject_map.ts";
 import { hasWildcard } from "../../protocol/subjects.ts";
-import { decodeText } from "../../protocol/text.ts";
 import { TokenQuery } from "./token_hashes.ts";
 
 /** Up to this many patterns are tried one by one. More are looked up in a trie. */
@@ -31,6 +29,11 @@ export class SubjectPatterns {
     return this.#queries ??= this.patterns.map((pattern) => new TokenQuery(pattern));
   }
 
+  /** Whether finding the matching subjects reads the name of every subject. */
+  get readsAllNames(): boolean {
+    return this.patterns.length > FEW && !this.matchesAll && !this.isLiteral;
+  }
+
   /** The start of each pattern that is literal up to a final `>`. */
   get prefixes(): Uint8Array[] {
     return this.patterns.filter((pattern) => pattern.endsWith(".>") && !hasWildcard(pattern.slice(0, -2)))
@@ -39,12 +42,6 @@ export class SubjectPatterns {
 }
 
 function trieFilter(patterns: readonly string[]): ByteFilter {
-  const trie = SubjectMap.of(patterns, true);
-  let exact: ByteFilter | undefined;
-  return (subject: ByteRun) => {
-    const name = decodeText(subject.bytes, subject.start, subject.end);
-    // The trie would take these for wildcards, or confuse invalid UTF-8 with a replacement character in a pattern.
-    if (/[*>\ufffd]|\.\.|^\.|\.$/.test(name)) return (exact ??= anyByteFilter(patterns))(subject);
-    return trie.findCovering(name) !== undefined;
-  };
+  const trie = new PatternTrie(patterns);
+  return (subject) => trie.matches(subject);
 }
