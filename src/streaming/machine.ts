@@ -2,7 +2,7 @@
  * The state machine: the only API that changes the streaming state. It is synchronous and does no I/O. Time is passed
  * in, and what must happen is returned as effects. Standalone servers and cluster nodes run the same machine.
  */
-import type { DeliveryFact, Operation, PackedMessages, Publish } from "../protocol/operations.ts";
+import type { DeliveryFact, Operation, PackedMessages, Publish, SetStream } from "../protocol/operations.ts";
 import type { Outcome, Refusal } from "../protocol/outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
 import {
@@ -12,6 +12,7 @@ import {
   keepChannel,
   measured,
   planChannel,
+  prepareSetStream,
   refusalBySeal,
   restoreSourcePosition,
   runAtOnce,
@@ -48,6 +49,7 @@ import {
   isQuiescent,
   type KnownPublishes,
   type MachineSettings,
+  recordRemovals,
   type State,
   type Subscription,
   type WakeKey,
@@ -136,6 +138,11 @@ export class Machine {
     }
     this.state.digest = digestAfter(this.state, operation, outcome);
     return outcome;
+  }
+
+  /** Does the slow part of an update in advance, and changes nothing. The operation must be the next one applied. */
+  prepare(operation: SetStream): Steps {
+    return prepareSetStream(this.#changing.unreplicated, operation);
   }
 
   /**
@@ -315,9 +322,17 @@ export class Machine {
     return isQuiescent(channel.stream!);
   }
 
-  /** Standalone: after {@link apply}, records some cursors that a purge has moved. Returns whether more are left. */
-  recordCursors(): boolean {
-    return recordCursors(this.#changing.unreplicated);
+  /** Standalone: whether {@link apply} has left records to {@link recordBacklog}. */
+  get hasBacklog(): boolean {
+    const { unrecordedCursors, unrecordedRemovals } = this.#changing.unreplicated;
+    return unrecordedCursors.length + unrecordedRemovals.size > 0;
+  }
+
+  /** Records some cursors that a purge has moved, or some removals of a rollup. Returns whether more are left. */
+  recordBacklog(): boolean {
+    recordCursors(this.#changing.unreplicated);
+    recordRemovals(this.#changing.unreplicated);
+    return this.hasBacklog;
   }
 
   /** Begins a dispatch pass: returns the messages to offer to the consumer's receivers. See `dispatch.ts`. */

@@ -93,6 +93,7 @@ export {
   firingMark,
   firstRefusalOfBatch,
   goneAt,
+  isNeeded,
   isOfInterest,
   isRetained,
   isStrict,
@@ -105,7 +106,13 @@ export {
   type StreamSummary,
   summaryOf,
 } from "./streams/mod.ts";
-export { ChannelContents, type StreamContents, SubjectPatterns } from "./contents/mod.ts";
+export {
+  ChannelContents,
+  type StreamContents,
+  type Subject,
+  type SubjectMessages,
+  SubjectPatterns,
+} from "./contents/mod.ts";
 export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
 export type { Replay } from "./stream_replay.ts";

@@ -11,10 +11,11 @@ import { Scenario } from "../support/scenario.ts";
 import { ASSET_WORKLOADS } from "./growth/asset_workloads.ts";
 import { Deployment, type Product, THIS_SERVER } from "./growth/deployment.ts";
 import { MESSAGE_WORKLOADS } from "./growth/message_workloads.ts";
+import { REMOVAL_WORKLOADS } from "./growth/removal_workloads.ts";
 import { Figures, type Pair, tableRow, tableRows } from "./growth/table.ts";
 import type { Workload } from "./growth/workload.ts";
 
-const WORKLOADS = [...MESSAGE_WORKLOADS, ...ASSET_WORKLOADS];
+const WORKLOADS = [...MESSAGE_WORKLOADS, ...REMOVAL_WORKLOADS, ...ASSET_WORKLOADS];
 
 const names = Deno.args.filter((each) => each !== "--own");
 const unknown = names.find((name) => !WORKLOADS.some((workload) => workload.name === name));

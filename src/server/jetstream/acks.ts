@@ -12,6 +12,7 @@ import { AckSubjectReader } from "./ack_subject.ts";
 import { AckSubscriptions } from "./ack_subscriptions.ts";
 import type { Advisories } from "./advisories.ts";
 import type { ConsumerServices, ServicesDependencies } from "./consumer_services.ts";
+import { CumulativeAcks } from "./cumulative_acks.ts";
 import { HeldAcks } from "./held_acks.ts";
 import { sendNoResponders } from "./statuses.ts";
 
@@ -37,10 +38,12 @@ export class Acks {
   #isLeading = false;
   readonly #held = new HeldAcks();
   readonly #sampler = new AckSampler();
+  readonly #cumulative: CumulativeAcks;
 
   constructor(deps: AckDependencies) {
     this.#deps = deps;
     this.#subject = new AckSubjectReader(deps.domain);
+    this.#cumulative = new CumulativeAcks(deps);
     this.#confirmation = new AtTurnEnd(deps.clock, () => this.#confirm());
   }
 
@@ -67,6 +70,7 @@ export class Acks {
     this.#isLeading = false;
     this.#consumers.clear();
     this.#unconfirmed.clear();
+    this.#cumulative.cancel();
     this.#confirmation.cancel();
   }
 
@@ -163,7 +167,7 @@ export class Acks {
       if (delayNanos !== undefined) advisories.ackSample(consumer, { sequence, deliveries, number, delayNanos });
     }
     if (consumer.config.ack_policy === "explicit") machine.acknowledge(consumer.sub, sequence);
-    else machine.acknowledgeUpTo(consumer, sequence, number);
+    else this.#cumulative.acknowledge(consumer, sequence, number);
   }
 
   /** Replies once the acks are durable: in a cluster, on a quorum. */
@@ -175,6 +179,8 @@ export class Acks {
   }
 
   async #confirmOn(channel: Channel, replies: readonly Uint8Array[]): Promise<void> {
+    const applied = this.#cumulative.whenApplied(channel);
+    if (applied !== undefined && !await applied) return;
     try {
       if (!await commitBarrier(this.#deps, channel)) return;
     } catch (error) {

@@ -2,7 +2,7 @@
 import { type ConsumerConfig, parseApiTime } from "../../protocol/jetstream/mod.ts";
 import type { Start } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { excludesAll, filtersOf } from "../../streaming/mod.ts";
+import { excludesAll, filtersOf, SubjectPatterns } from "../../streaming/mod.ts";
 import { contentsOf } from "./contents.ts";
 import type { StreamChannel } from "./stream_info.ts";
 import { messagesOf, type StreamDependencies } from "./streams.ts";
@@ -45,6 +45,9 @@ function firstMatching(
   config: ConsumerConfig,
   from: Sequence,
 ): Sequence {
-  const first = filtersOf(config).reduce((least, filter) => Math.min(least, contents.firstOf(filter, 0) || last), last);
+  const filters = filtersOf(config);
+  if (filters.length === 0) return from;
+  let first = last;
+  contents.visitMatching(new SubjectPatterns(filters), 0, last, (sequence) => (first = sequence, false));
   return first > from && first < last ? first : from;
 }

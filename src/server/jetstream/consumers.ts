@@ -1,4 +1,5 @@
 /** The consumer requests of the JetStream API. */
+import { yieldAfter } from "../../ports/clock.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import {
   type ApiError,
@@ -21,7 +22,14 @@ import type { Nuid } from "../../protocol/nuid.ts";
 import { EXTENDED_STREAMS_VERSION, type Operation, type Start } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import type { Awaitable } from "../../protocol/units.ts";
-import { ackFloorOf, type Consumer, consumerGroup, consumerInUse } from "../../streaming/mod.ts";
+import {
+  ackFloorOf,
+  type Consumer,
+  consumerGroup,
+  consumerInUse,
+  filtersOf,
+  SubjectPatterns,
+} from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { withinAckLimit, withinConsumerLimit } from "./account_quota.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
@@ -32,6 +40,7 @@ import { startOf } from "./consumer_start.ts";
 import { errorOf, refusalByAge, refusalByVersion } from "./errors.ts";
 import type { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
+import { prepareCount } from "./message_search.ts";
 import { isDurableSourcing, type NamedConfig, planSourcing, sourcingConfig } from "./mirror_consumers.ts";
 import { refusalOfReplicatedConsumer } from "./replicated_assets.ts";
 import { sharedGroups, type ShownConsumer } from "./shared_groups.ts";
@@ -54,6 +63,8 @@ export interface ConsumerDependencies extends StreamDependencies {
 
 const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
+/** Other work runs after a request with more filters has been validated. */
+const MANY_FILTERS = 500;
 
 export function consumerOperations(deps: ConsumerDependencies): ApiOperations {
   const named = (handle: (channel: StreamChannel, consumer: ShownConsumer) => Awaitable<ApiReply>) => {
@@ -217,6 +228,9 @@ async function createOrReset(
 
 async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
   const { name } = asked;
+  const filters = filtersOf(asked.config);
+  if (filters.length > MANY_FILTERS) await yieldAfter(deps.clock, Infinity);
+  if (filters.length > 0) await prepareCount(deps, channel, new SubjectPatterns(filters), 0);
   if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
   // Only a pause request changes the pause of an existing consumer.
@@ -295,6 +309,10 @@ function settingOf(
 async function commitOn(deps: ConsumerDependencies, operations: readonly Operation[]): Promise<ApiError | undefined> {
   const outdated = refusalByAge(deps.journal);
   if (outdated !== undefined) return outdated;
+  // A sweep decides by the consumers, so their change would keep messages that are already due for removal.
+  const [first] = operations;
+  const sweep = first !== undefined && "channel" in first ? deps.sweepOf(first.channel) : undefined;
+  if (sweep !== undefined) await sweep;
   const refusal = (await commit(deps, operations)).find(isRefusal);
   return refusal === undefined ? undefined : errorOf(refusal, invalidConsumer);
 }
@@ -359,6 +377,7 @@ async function remove(deps: ConsumerDependencies, channel: StreamChannel, shown:
   const refusal = await commitOn(deps, [...adoption, deletion]);
   if (refusal !== undefined) return refusal;
   deps.advisories.consumer(channel.stream.config.name, name, "delete");
+  await deps.sweepOf(channel.name);
   return { success: true };
 }
 

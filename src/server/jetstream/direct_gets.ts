@@ -6,6 +6,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import { type Machine, SubjectPatterns } from "../../streaming/mod.ts";
 import { sendWithAddedHeaders } from "./added_headers.ts";
 import { type ApiRequest, fieldsOf } from "./api.ts";
+import { matchingSubjects, prepareCount } from "./message_search.ts";
 import { sendStatus } from "./statuses.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
@@ -84,9 +85,12 @@ async function lastMessages(
   wanted: GetRequest,
 ): Promise<Batch | string> {
   const { multiLast, upToSequence, upToTime, sequence: from, batch } = wanted;
-  const upTo = upToTime === undefined ? upToSequence || channel.last : await sequenceAt(deps, channel, upToTime) - 1;
+  const until = upToTime === undefined ? upToSequence || Infinity : await sequenceAt(deps, channel, upToTime) - 1;
+  const subjects = await matchingSubjects(deps, channel, multiLast, { until, most: MULTI_LAST_MAX });
+  if (subjects === undefined) return "413 Too Many Results";
+  const upTo = until === Infinity ? channel.last : until;
   const found = new Set<Sequence>();
-  for (const subject of channel.stream.contents.subjectsOf(multiLast)) {
+  for (const subject of subjects) {
     const sequence = subject.lastUpTo(upTo);
     if (sequence > 0 && found.add(sequence).size > MULTI_LAST_MAX) return "413 Too Many Results";
   }
@@ -105,8 +109,7 @@ async function nextMessages(deps: StreamDependencies, channel: StreamChannel, wa
   contents.visitMatching(patterns, from, Infinity, (sequence) => sequences.push(sequence) < most);
   if (sequences.length < most) return { sequences, more: 0 };
   const next = sequences.at(-1)! + 1;
-  const pauses = new Pauses(deps.clock);
-  for (let at = next; (at = contents.prepareCount(patterns, at)) > 0;) await pauses.pause();
+  await prepareCount(deps, channel, patterns, next);
   return { sequences, more: contents.countMatching(patterns, next) };
 }
 
@@ -117,12 +120,13 @@ async function sendBatch(
   { maxBytes, omitsHeaders }: GetRequest,
   { sequences, more, upTo }: Batch,
 ): Promise<undefined> {
-  const { bus, clock } = deps;
+  const { bus } = deps;
+  const pauses = new Pauses(deps.clock);
   let bytesLeft = Math.min(maxBytes || Infinity, BATCH_BYTES_MAX);
   let previous: Sequence = 0;
   let pending = sequences.length + more;
   for (const [i, sequence] of sequences.entries()) {
-    if (i > 0 && i % SLICE === 0) await (bus.caughtUp?.(reply) ?? new Promise<void>((resolve) => clock.soon(resolve)));
+    if (sequences.length > SLICE && i % SLICE === 0) await (bus.caughtUp?.(reply) ?? pauses.pause());
     // The stream was deleted meanwhile, and another one may have its name.
     if (deps.machine.state.channels.get(channel.name) !== channel) break;
     const message = await readStored(deps, channel, sequence);

@@ -6,10 +6,12 @@ import { runsOf } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type Channel, findRemovable, removesAcked } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
+import { RetentionSweeps } from "./retention_sweeps.ts";
+import { ATOMIC_MAX, removalOf } from "./stepwise_removal.ts";
 import type { StreamDependencies } from "./streams.ts";
 
-/** The most messages that one operation deletes. */
-const AT_ONCE = 100_000;
+/** Bounds the size of a log entry. */
+const OPERATION_MAX = 100_000;
 
 interface Candidates {
   /** Messages that a consumer has acknowledged, or is no longer interested in. */
@@ -23,12 +25,16 @@ interface Candidates {
 export class AckedMessageRemover {
   readonly #deps: StreamDependencies;
   readonly #round: AtTurnEnd;
+  readonly #sweeps: RetentionSweeps;
   #candidates = new Map<Channel, Candidates>();
+  /** How many more messages the next round may check for {@link lookAtAll}. */
+  #budget = ATOMIC_MAX;
   #inFlight: Promise<void> | undefined;
 
   constructor(deps: StreamDependencies) {
     this.#deps = deps;
     this.#round = new AtTurnEnd(deps.clock, () => void this.flush());
+    this.#sweeps = new RetentionSweeps(deps);
   }
 
   /** A consumer no longer needs the message. */
@@ -41,23 +47,38 @@ export class AckedMessageRemover {
     this.#of(channel)?.exhausted.add(sequence);
   }
 
-  /** Any message may have become removable: a consumer was deleted, or this server became leader. */
+  /**
+   * Any message may have become removable: a consumer was deleted, or this server became leader. The next round checks
+   * a small stream, and a sweep checks a large one.
+   */
   lookAtAll(channel: Channel): void {
     const candidates = this.#of(channel);
-    if (candidates !== undefined) candidates.checksAll = true;
+    if (candidates === undefined || candidates.checksAll) return;
+    const { size } = channel.stream!.contents;
+    if (size > this.#budget) return this.#sweeps.request(channel);
+    this.#budget -= size;
+    candidates.checksAll = true;
+  }
+
+  sweepOf(name: string): Promise<void> | undefined {
+    const channel = this.#deps.machine.state.channels.get(name);
+    return channel && this.#sweeps.finished(channel);
   }
 
   close(): void {
+    this.#sweeps.cancel();
+    this.#budget = ATOMIC_MAX;
     this.#candidates.clear();
     this.#round.cancel();
   }
 
-  /** Resolves when all deletions collected so far are committed. */
+  /** Resolves when all deletions collected so far are committed. It does not wait for sweeps. */
   async flush(): Promise<void> {
     while (this.#inFlight !== undefined) await this.#inFlight;
     if (this.#candidates.size === 0) return;
     const candidates = this.#candidates;
     this.#candidates = new Map();
+    this.#budget = ATOMIC_MAX;
     this.#inFlight = this.#commit([...candidates].flatMap(([channel, each]) => this.#operationsOf(channel, each)));
     await this.#inFlight;
     this.#inFlight = undefined;
@@ -84,14 +105,10 @@ export class AckedMessageRemover {
     if (exhausted.length > 0) {
       operations.push({ ...base, removed: [], exhausted: runsOf(exhausted.sort((a, b) => a - b)) });
     }
-    for (let i = 0; i < gone.length; i += AT_ONCE) {
-      operations.push(this.#removal(channel, gone.slice(i, i + AT_ONCE)));
+    for (let i = 0; i < gone.length; i += OPERATION_MAX) {
+      operations.push(removalOf(channel, gone.slice(i, i + OPERATION_MAX)));
     }
     return operations;
-  }
-
-  #removal({ name, incarnation }: Channel, sequences: readonly Sequence[]): Operation {
-    return { kind: "remove messages", channel: name, incarnation, removed: runsOf(sequences), exhausted: [] };
   }
 
   #of(channel: Channel): Candidates | undefined {

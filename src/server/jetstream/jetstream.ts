@@ -91,6 +91,9 @@ export class AccountJetStream {
       services,
       advisories,
       useOf: (consumer: Consumer) => services.useOf(consumer),
+      removeAcknowledged: () => this.#ackedRemover.flush(),
+      whenSubscribed: (channel: string) => this.#publishes.whenSubscribed(channel),
+      sweepOf: (channel: string) => this.#ackedRemover.sweepOf(channel),
     };
     this.#common = common;
     this.loader = new StreamLoader(common);
@@ -101,10 +104,10 @@ export class AccountJetStream {
     this.#api = new Api({
       ...deps,
       account: deps.machine.state.account,
-      removeAcknowledged: () => this.#ackedRemover.flush(),
+      removeAcknowledged: common.removeAcknowledged,
     }, {
       ...accountOperations(common, () => this.#api),
-      ...streamOperations({ ...common, removeAcknowledged: () => this.#ackedRemover.flush() }),
+      ...streamOperations(common),
       ...this.#backups.operations,
       ...messageOperations(common),
       ...consumerOperations(common),
@@ -249,7 +252,7 @@ export class AccountJetStream {
         return this.#services.changed(effect.consumer);
       case "consumer deleted":
         this.#acks.consumersChanged();
-        this.#ackedRemover.lookAtAll(effect.consumer.sub.channel);
+        this.#retentionChanged(effect.consumer.sub.channel.name);
         return this.#services.end(effect.consumer);
       case "dispatch":
         return this.#services.dispatch(effect.consumer);
@@ -286,7 +289,7 @@ export class AccountJetStream {
     outbound.perform(machine.takeEffects());
   }
 
-  /** An update to interest retention makes the messages that every consumer has acknowledged removable. */
+  /** Under interest retention, an update of the stream or the deletion of a consumer can make any message removable. */
   #retentionChanged(name: string): void {
     const channel = this.#deps.machine.state.channels.get(name);
     if (this.#deps.outbound.leading && channel?.stream?.config.retention === "interest") {

@@ -20,7 +20,7 @@ const ROUND_INTERVAL_MAX: Millis = 500;
 /** The shortest time between two rounds. */
 const ROUND_INTERVAL_MIN: Millis = 20;
 /** One round removes this many messages of a stream at most, and leaves this many markers. */
-const AT_ONCE = 20_000;
+const AT_ONCE = 8_000;
 const MARKERS_AT_ONCE = 1_000;
 const RAISED_AT_ONCE = 500;
 const SECOND = 1_000_000_000;

@@ -4,7 +4,7 @@
  * Each entry names the origin sequence that precedes it, and replicas store it only in that place, so a commit with an
  * unknown outcome can be repeated. A message that the stream refuses blocks the ones after it: it is never skipped.
  */
-import { type Clock, sleep } from "../../ports/clock.ts";
+import { type Clock, Pauses, sleep } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import {
@@ -128,6 +128,7 @@ export class MirrorWriter implements MessageSink {
 
   async #write(): Promise<void> {
     const { clock } = this.#deps;
+    const pauses = new Pauses(clock);
     let retryAfter = RETRY_FIRST;
     while (!this.#isStopped && this.#queue.length > 0) {
       const stream = this.#stream;
@@ -145,6 +146,8 @@ export class MirrorWriter implements MessageSink {
         await sleep(clock, retryAfter);
         retryAfter = Math.min(2 * retryAfter, RETRY_LAST);
       }
+      // A standalone server may commit without yielding to the event loop.
+      if (pauses.isDue) await pauses.pause();
     }
     this.#isWriting = false;
   }

@@ -1,5 +1,5 @@
 /** Receives JetStream publishes on the subjects of all streams, hands them to the publisher, and replies to them. */
-import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
+import type { Inbound } from "../../ports/message_bus.ts";
 import { joined, writeDecimal } from "../../protocol/bytes.ts";
 import { exceedsApiLevel } from "../../protocol/jetstream_level.ts";
 import {
@@ -17,7 +17,7 @@ import type { AckDetails, Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts";
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
-import { millisFromNanos } from "../../protocol/units.ts";
+import { type Awaitable, millisFromNanos } from "../../protocol/units.ts";
 import { type Channel, firstRefusalOfBatch, isIndexed, type Machine, type Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../requests/mod.ts";
@@ -27,6 +27,7 @@ import { type AbandonReason, type OpenBatch, OpenBatches } from "./open_batches.
 import { admitPublish } from "./publish_admission.ts";
 import { Republishing, SubjectRewriting } from "./republishing.ts";
 import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
+import { SubjectSubscriptions } from "./subject_subscriptions.ts";
 import { refuseUncaptured, type UncapturedDependencies } from "./uncaptured_publishes.ts";
 
 const encoder = new TextEncoder();
@@ -55,7 +56,7 @@ export interface PublishDependencies extends UncapturedDependencies {
 
 /** The subscriptions of one stream, and what its configuration implies for each publish. */
 interface Endpoint {
-  readonly subscriptions: readonly BusSubscription[];
+  readonly subscriptions: SubjectSubscriptions;
   readonly subjects: readonly string[];
   /** The settings that this endpoint was built from, in JSON. */
   readonly settings: string;
@@ -88,7 +89,7 @@ export class StreamPublishes implements PlainReplies {
   }
 
   /** Updates the subscriptions for the channel's stream, which may have been created, updated or deleted. */
-  follow(channel: string): void {
+  follow(channel: string, mayYield = true): void {
     const { machine, bus, publisher, clock } = this.#deps;
     const { config, contents } = machine.state.channels.get(channel)?.stream ?? {};
     if (config?.allow_atomic !== true) this.#batches.drop(channel);
@@ -108,9 +109,7 @@ export class StreamPublishes implements PlainReplies {
       publisher.replies.ledger.missedDecisions(clock.now());
     }
     const endpoint: Endpoint = {
-      subscriptions: subjects.map((subject) =>
-        bus.subscribe(subject, (message) => this.#receive(channel, endpoint, message))
-      ),
+      subscriptions: previous?.subscriptions ?? new SubjectSubscriptions(this.#deps),
       subjects,
       settings,
       transformSetting,
@@ -122,13 +121,19 @@ export class StreamPublishes implements PlainReplies {
       republish: republish && new Republishing(bus, config.name, republish),
     };
     this.#endpoints.set(channel, endpoint);
-    for (const subscription of previous?.subscriptions ?? []) subscription.unsubscribe();
+    endpoint.subscriptions.handler = (message) => this.#receive(channel, endpoint, message);
+    endpoint.subscriptions.update(subjects, mayYield);
+  }
+
+  /** Resolves when this server receives the publishes to all subjects of the channel's stream. */
+  whenSubscribed(channel: string): Awaitable<void> {
+    return this.#endpoints.get(channel)?.subscriptions.ready;
   }
 
   /** Calls {@link follow} for every stream. */
   followAll(): void {
     const channels = [...this.#deps.machine.state.streams.values()].map(({ name }) => name);
-    for (const channel of new Set([...this.#endpoints.keys(), ...channels])) this.follow(channel);
+    for (const channel of new Set([...this.#endpoints.keys(), ...channels])) this.follow(channel, false);
   }
 
   /** While `skipsPublishes`, this follower does not buffer publishes; the preferred successor does. */
@@ -154,7 +159,7 @@ export class StreamPublishes implements PlainReplies {
   }
 
   #unsubscribe(channel: string): void {
-    for (const subscription of this.#endpoints.get(channel)?.subscriptions ?? []) subscription.unsubscribe();
+    this.#endpoints.get(channel)?.subscriptions.update([]);
     this.#endpoints.delete(channel);
   }
 

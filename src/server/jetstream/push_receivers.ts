@@ -16,6 +16,9 @@ export const FLOW_SUBJECTS = "$JS.FC.>";
 
 const encoder = new TextEncoder();
 
+/** A mirror holds a window of messages in memory, where a small one takes far more than its bytes. */
+const MIRRORED_WEIGHT = 2_048;
+
 export class PushReceivers implements Receivers {
   readonly #bus: MessageBus;
   readonly #consumer: Consumer;
@@ -61,7 +64,9 @@ export class PushReceivers implements Receivers {
   send(message: OutgoingMessage, now: Millis): boolean {
     if (!this.isActive() || this.#isStalled || !message.sendTo(this.lastSubject)) return false;
     this.#sentAt = now;
-    if (this.#consumer.config.flow_control === true && this.#window.sent(message.size)) this.#requestFlowReply();
+    const { flow_control: isControlled, direct, sourcing } = this.#consumer.config;
+    const weight = direct === true || sourcing === true ? Math.max(message.size, MIRRORED_WEIGHT) : message.size;
+    if (isControlled === true && this.#window.sent(weight)) this.#requestFlowReply();
     return true;
   }
 

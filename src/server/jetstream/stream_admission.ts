@@ -1,5 +1,5 @@
 /** Validates a request that creates or updates a stream against the cluster and the other streams, before it is proposed. */
-import type { Clock } from "../../ports/clock.ts";
+import { type Clock, yieldAfter } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import {
   type ApiError,
@@ -30,6 +30,8 @@ export interface AdmissionDependencies {
 /** How long a request waits for the nodes of a new cluster to become voters. Clients wait 5 s by default. */
 const VOTERS_TIMEOUT: Millis = 3_000;
 const VOTERS_POLL_INTERVAL: Millis = 50;
+/** Other work runs after a request with more subjects has been validated. */
+const MANY_SUBJECTS = 500;
 
 /** Returns the configuration to commit, or the reason to refuse the request. Throws SyntaxError. */
 export async function admitStream(
@@ -47,6 +49,7 @@ export async function admitStream(
   };
   const unlimited = read(Infinity);
   if (isApiError(unlimited)) return unlimited;
+  if (unlimited.subjects.length > MANY_SUBJECTS) await yieldAfter(clock, Infinity);
   const isDefaultWindow = !new JsonFields(given).whole("duplicate_window");
   const requested = withinWindowLimit(deps.serverLimits ?? {}, unlimited, isDefaultWindow);
   if (isApiError(requested)) return requested;
@@ -66,7 +69,8 @@ export async function admitStream(
     }
     await new Promise<void>((resolve) => void clock.wakeAt(clock.now() + VOTERS_POLL_INTERVAL, resolve));
   }
-  const setting = settingOfNewerRelease(config, configOf(name));
+  const hasOldNodes = (journal.operationsVersion ?? Infinity) < STRICT_STREAMS_VERSION;
+  const setting = hasOldNodes ? settingOfNewerRelease(config, configOf(name)) : undefined;
   const option = extendedPublishOption(config);
   const problem = (action === "create" ? creationProblem(config) : undefined) ?? messageSizeProblem(config, configOf) ??
     (action === "update" ? retentionProblem(config, machine.state.streams.get(name)) : undefined) ??

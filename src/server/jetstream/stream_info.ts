@@ -27,7 +27,7 @@ export interface InfoDetails {
 const SUBJECTS_MAX = 100_000;
 /** The bytes that a subject's entry takes in addition to its name. */
 const COUNT_SIZE = 15;
-const SUBJECTS_PER_SLICE = 20_000;
+const SUBJECTS_PER_SLICE = 4_000;
 
 export async function streamInfo(
   stores: MessageStores & { readonly clusterName: string; readonly clock: Clock },
@@ -57,7 +57,7 @@ export async function streamInfo(
       last_seq: channel.last,
       last_ts: apiTime(lastTime(channel)),
       ...(subjects === 0 ? {} : { num_subjects: subjects }),
-      ...(list === undefined || list.paging.total === 0 ? {} : { subjects: Object.fromEntries(list.entries) }),
+      ...(list === undefined || list.paging.total === 0 ? {} : { subjects: list.counts }),
       ...(gone === 0 ? {} : { num_deleted: gone }),
       ...(gone > 0 && details.deleted === true
         ? { deleted: channel.stream.contents.gaps(first, channel.last, DELETED_MAX) }
@@ -85,8 +85,12 @@ async function listSubjects(clock: Clock, { stream }: StreamChannel, details: In
   const shown = total === 0 ? 0 : total <= limit ? SUBJECTS_MAX : limit;
   // If all subjects matched at the start, the index does not check those that were added during a pause.
   const isWanted = subjectFilter(pattern ?? ">");
-  const page = entries.slice(0, limit).filter(([name]) => isWanted(name));
-  return { paging: { total, offset, limit: shown }, entries: page };
+  const counts: Record<string, number> = Object.create(null);
+  for (const [i, [name, count]] of entries.slice(0, limit).entries()) {
+    if (isWanted(name)) counts[name] = count;
+    if ((i + 1) % SUBJECTS_PER_SLICE === 0) await pauses.pause();
+  }
+  return { paging: { total, offset, limit: shown }, counts };
 }
 
 /** The maximum number of deleted sequences in one reply. */

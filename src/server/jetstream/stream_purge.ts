@@ -3,7 +3,6 @@ import { Pauses } from "../../ports/clock.ts";
 import { ApiErrors, FIRST_SEQUENCE_MAX, isSubject, streamNotPurged } from "../../protocol/jetstream/mod.ts";
 import { EXTENDED_STREAMS_VERSION, type Operation } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
-import { runsOf } from "../../protocol/sequence_runs.ts";
 import { byteFilter } from "../../protocol/subject_filter.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -13,12 +12,11 @@ import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { type DurabilityDependencies, whyNotDurable } from "./durability.ts";
 import { errorOf } from "./errors.ts";
 import { mirrorsOf } from "./mirrors.ts";
+import { ATOMIC_MAX, removeInSteps, STEP_SIZE } from "./stepwise_removal.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
-/** A purge of up to this many messages is one operation, which takes up to 20 ms in code that is not yet compiled. */
-const ATOMIC_MAX = 4_000;
-/** One step of a larger purge visits this many messages. */
-const REMOVED_AT_ONCE = 2_000;
+/** Consumers with different filters do not share pending messages, and smaller steps would take too many commits. */
+const STEP_SIZE_MIN = 200;
 /** A mirror stores a placeholder for every sequence that its origin skips. */
 const MIRRORED_SKIP_MAX = 1_000_000;
 
@@ -58,7 +56,12 @@ export async function purge(
     const { first, count } = purgedPrefix(channel, asked);
     operation = { kind: "expire", channel: name, incarnation, first, byOperator: true };
     purged = count;
-  } else if (isLarge(channel, asked)) purged = await removeInSlices(deps, channel, asked);
+    await expireInSteps(deps, channel, first);
+  } else {
+    const { count, rest } = await purgeInSteps(deps, channel, asked);
+    operation = { ...operation, ...rest };
+    purged = count;
+  }
   const [outcome] = await commit(deps, [operation, ...markOfUnused(deps, channel, asked)]);
   if (isRefusal(outcome!)) return errorOf(outcome, () => ApiErrors.streamNotFound);
   const reason = await whyNotDurable(deps, name);
@@ -110,42 +113,69 @@ function isLarge({ last, stream: { contents } }: StreamChannel, { filter, before
   return false;
 }
 
-/**
- * Removes what the purge would, oldest first and a slice per operation, and returns how many messages that was. The purge
- * operation that follows removes what was published meanwhile, and moves the consumers.
- */
-async function removeInSlices(
-  deps: CommitDependencies,
-  { name, incarnation, last, stream: { index } }: StreamChannel,
-  { filter, before, keep }: PurgeRequest,
-): Promise<number> {
+/** Returns the same purge with `before` in place of `keep`. Messages that are published meanwhile stay too. */
+async function withoutKeep(
+  deps: PurgeDependencies,
+  channel: StreamChannel,
+  asked: PurgeRequest,
+): Promise<PurgeRequest> {
+  const { filter, keep } = asked;
+  if (keep === 0) return asked;
   const isWanted = byteFilter(filter);
-  const end = Math.min(before || Infinity, last + 1);
-  const pauses = new Pauses(deps.clock);
-  /** Matching messages that are not removed yet: the newest `keep` of them may have to stay. */
-  let found: Sequence[] = [];
+  const newest: Sequence[] = [];
   let count = 0;
-  for (let next = 0; next < end;) {
-    let left = REMOVED_AT_ONCE;
-    const from = next;
-    next = end;
-    index!.visit(from, (sequence, subject) => {
-      if (sequence >= end) return false;
-      if (isWanted(subject.bytes)) found.push(sequence);
-      if (--left === 0) next = sequence + 1;
-      return left > 0;
-    });
-    if (found.length > keep) {
-      // A kept message may have been deleted meanwhile, and then an older one takes its place.
-      found = found.filter((sequence) => index!.has(sequence));
-      const removed = found.splice(0, Math.max(0, found.length - keep));
-      const [outcome] = await commit(deps, [
-        { kind: "remove messages", channel: name, incarnation, removed: runsOf(removed), exhausted: [] },
-      ]);
-      if (isRefusal(outcome!)) break;
-      count += removed.length;
-    }
+  await removeInSteps(deps, channel, {
+    removes(sequence, subject) {
+      if (isWanted(subject.bytes)) newest[count++ % keep] = sequence;
+      return false;
+    },
+  });
+  return { filter, keep: 0, before: count <= keep ? 1 : newest[count % keep]! };
+}
+
+/**
+ * Removes messages of an indexed stream in steps where one operation would stall the server. Returns their number, and
+ * the purge that removes the rest and moves the consumers.
+ */
+async function purgeInSteps(deps: PurgeDependencies, channel: StreamChannel, asked: PurgeRequest) {
+  const pending = manyPending(channel);
+  const isLong = isLarge(channel, asked);
+  if (!isLong && (pending === undefined || asked.filter !== ">")) return { count: 0, rest: asked };
+  const rest = await withoutKeep(deps, channel, asked);
+  const isWanted = byteFilter(rest.filter);
+  const count = await removeInSteps(deps, channel, {
+    before: Math.min(rest.before || Infinity, isLong ? Infinity : pending!.before),
+    stepSize: pending?.stepSize ?? STEP_SIZE,
+    removes: (_, subject) => isWanted(subject.bytes),
+  });
+  return { count, rest };
+}
+
+/** Removes the pending messages below `first` from a channel-backed stream in steps, if there are many. */
+async function expireInSteps(deps: PurgeDependencies, channel: StreamChannel, first: Sequence): Promise<void> {
+  const { name, incarnation, stream: { contents } } = channel;
+  const { before = 0, stepSize = 0 } = manyPending(channel) ?? {};
+  const pauses = new Pauses(deps.clock);
+  for (let next = contents.first + stepSize; next < Math.min(first, before); next += stepSize) {
+    const [outcome] = await commit(deps, [{
+      kind: "expire",
+      channel: name,
+      incarnation,
+      first: next,
+      byOperator: true,
+    }]);
+    if (isRefusal(outcome!)) return;
     await pauses.pause();
   }
-  return count;
+}
+
+/**
+ * A removal releases each pending delivery of its messages. If consumers have more than one operation may release,
+ * returns the sequence that they all precede, and how many messages one step may remove.
+ */
+function manyPending({ consumers }: StreamChannel): { before: Sequence; stepSize: number } | undefined {
+  const holders = [...consumers.values()].filter(({ sub }) => sub.pending.size > 0);
+  if (holders.reduce((sum, { sub }) => sum + sub.pending.size, 0) <= ATOMIC_MAX) return undefined;
+  const before = holders.reduce((last, { group }) => Math.max(last, group.lastSent), 0) + 1;
+  return { before, stepSize: Math.max(STEP_SIZE_MIN, Math.ceil(STEP_SIZE / holders.length)) };
 }

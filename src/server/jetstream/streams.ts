@@ -24,6 +24,7 @@ import {
 import { isLoading } from "../../protocol/load_operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { foldCase, overlap } from "../../protocol/subjects.ts";
+import type { Awaitable } from "../../protocol/units.ts";
 import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import { admitChannelRemoval, type Machine, needsIndex, refusalToCapture } from "../../streaming/mod.ts";
 import type { Outbound, Recorder } from "../replica/mod.ts";
@@ -35,6 +36,7 @@ import { whyNotDurable } from "./durability.ts";
 import { errorOf, refusalByAge } from "./errors.ts";
 import { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
+import { mayRemoveMany, removeExcess } from "./lowered_limits.ts";
 import { apiTime, type MessageStores } from "./stored_copy.ts";
 import { formsCycle, type Mirrors, mirrorsOf } from "./mirrors.ts";
 import { admitStream } from "./stream_admission.ts";
@@ -54,11 +56,12 @@ export interface StreamDependencies extends CommitDependencies, MessageStores, C
   readonly clusterName: string;
   readonly mirrors: Mirrors;
   readonly mutations: KeyedQueue;
-}
-
-interface RetentionDependencies {
   /** Resolves when the messages that interest retention has found removable so far are removed. */
   removeAcknowledged(): Promise<void>;
+  /** Resolves when retention has checked every message of a large stream; `undefined` if it is not doing that. */
+  sweepOf(channel: string): Promise<void> | undefined;
+  /** Resolves when this server receives the publishes to all subjects of the channel's stream. */
+  whenSubscribed(channel: string): Awaitable<void>;
 }
 
 /** The page sizes of a list of streams and a list of names. */
@@ -71,7 +74,7 @@ const EXACT_SIZES_MAX = 100_000;
 /** A key of `mutations` that no stream or consumer has. */
 const ALL_STREAMS = "";
 
-export function streamOperations(deps: StreamDependencies & RetentionDependencies): ApiOperations {
+export function streamOperations(deps: StreamDependencies): ApiOperations {
   // Requests that change a stream are decided one after the other, each on the state that the one before has committed. Only the
   // leader proposes them, so this is the order of the log. Names that differ in case compete for one folder.
   const queue = new KeyedQueue();
@@ -228,7 +231,7 @@ function sealedForOldNodes(config: StreamConfig, { stream }: StreamChannel): Str
   return { ...config, max_msgs, max_bytes, max_msgs_per_subject, discard, max_age: 0 };
 }
 
-async function update(deps: StreamDependencies & RetentionDependencies, request: ApiRequest): Promise<ApiReply> {
+async function update(deps: StreamDependencies, request: ApiRequest): Promise<ApiReply> {
   const config = await admitStream(deps, request, "update");
   if (isApiError(config)) return config;
   const present = findStream(deps.machine, request);
@@ -237,11 +240,28 @@ async function update(deps: StreamDependencies & RetentionDependencies, request:
   const previousRetention = present.stream.config.retention;
   const hasOldNodes = Math.max(versionOf(deps), present.stream.version) < STRICT_STREAMS_VERSION;
   const proposed = config.sealed && hasOldNodes ? sealedForOldNodes(config, present) : config;
-  const refusal = refusalToChange(present.stream.config, config) ?? await set(deps, proposed, present.name, false);
+  const refusal = refusalToChange(present.stream.config, config) ?? await enforceInSteps(deps, present, config) ??
+    await set(deps, proposed, present.name, false);
   if (refusal !== undefined) return refusal;
   deps.advisories.stream(config.name, "modify");
-  if (config.retention !== previousRetention) await deps.removeAcknowledged();
+  if (config.retention !== previousRetention) {
+    await Promise.all([deps.removeAcknowledged(), deps.sweepOf(present.name)]);
+  }
   return replyWhenDurable(deps, request);
+}
+
+/** Removes the messages above lowered limits if they are many. Returns why the update will be refused, and keeps them then. */
+async function enforceInSteps(
+  deps: StreamDependencies,
+  channel: StreamChannel,
+  config: StreamConfig,
+): Promise<ApiError | undefined> {
+  if (!mayRemoveMany(channel, config)) return undefined;
+  const overlapping = refusalToCapture(deps.machine.state, config, channel.name);
+  const refusal = refusalByAge(deps.journal) ?? refusalToReserve(deps, config) ??
+    (overlapping && errorOf(overlapping, invalidStream));
+  if (refusal === undefined) await removeExcess(deps, channel, config);
+  return refusal;
 }
 
 /** Commits the configuration. Returns why it was refused. Under limits, each request must count its predecessors. */
@@ -305,6 +325,7 @@ async function replyWhenDurable(deps: StreamDependencies, request: ApiRequest, m
   const name = findStream(deps.machine, request)?.name;
   const reason = name === undefined ? undefined : await whyNotDurable(deps, name, "configuration");
   if (reason !== undefined) return notStored(reason);
+  if (name !== undefined) await deps.whenSubscribed(name);
   return onStream(deps, request, async (channel) => ({ ...await infoOf(deps, channel), ...more }));
 }
 

@@ -21,7 +21,7 @@ const ROUND_INTERVAL: Millis = 100;
 /** The precision of the search for the next expiry time. */
 const PRECISION: Nanos = 10_000_000n;
 /** One round removes at most this many messages from an index. */
-const EXPIRED_AT_ONCE = 40_000;
+const EXPIRED_AT_ONCE = 20_000;
 const TIMER_KEY = "expire";
 
 /** A channel's due expiry, and the time of its next one; `Infinity` if that is not before the next scan. */

@@ -14,6 +14,7 @@ import {
   type Operation,
   type Original,
   type Publish,
+  type SetStream,
 } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
@@ -28,6 +29,8 @@ import { doInSlices } from "./time_slices.ts";
 
 /** A client's publish is applied sooner than this after it got its timestamp. */
 const RESTORED_AGE: Nanos = 10_000_000_000n;
+/** An update indexes up to this many messages without yielding. */
+const INDEXED_AT_ONCE = 10_000;
 
 export interface ApplierDependencies {
   readonly machine: Machine;
@@ -120,12 +123,26 @@ export class OperationApplier {
       // Later operations may depend on the failed one, as a subscription does on its channel.
       if (this.#failure !== undefined) return this.#postpone(operations.slice(i), this.#failure, outcomes);
       const start = i;
-      const isMessages = isPublishing(operations[i]!);
-      while (i < operations.length && isPublishing(operations[i]!) === isMessages) i++;
+      const isMessages = isPublishing(operations[i++]!);
+      while (i < operations.length && isPublishing(operations[i]!) === isMessages && !this.#isSlow(operations[i]!)) i++;
       const run = operations.slice(start, i);
-      const done = isMessages ? this.#applyPublishing(run, index, outcomes) : this.#applyRest(run, index, outcomes);
+      const done = isMessages ? this.#applyPublishing(run, index, outcomes) : this.#prepare(run, index, outcomes);
       if (isLater(done)) return done.then(() => this.#applyFrom(operations, i, index, outcomes));
     }
+  }
+
+  /** Whether the operation may have to index many messages. It then begins a run, so that it can be prepared. */
+  #isSlow(operation: Operation): operation is SetStream {
+    if (operation.kind !== "set stream") return false;
+    const stream = this.#machine.state.channels.get(operation.channel)?.stream;
+    return stream !== undefined && stream.index === undefined && stream.contents.size > INDEXED_AT_ONCE;
+  }
+
+  #prepare(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
+    const steps = this.#isSlow(run[0]!) ? this.#machine.prepare(run[0]) : undefined;
+    const prepared = steps && doInSlices(() => steps.next().done !== true, this.#clock);
+    if (isLater(prepared)) return prepared.then(() => this.#applyRest(run, index, outcomes));
+    return this.#applyRest(run, index, outcomes);
   }
 
   #postpone(rest: readonly Operation[], { message: text }: StoreFailed, outcomes: Outcome[]): void {
@@ -232,7 +249,7 @@ export class OperationApplier {
   #flushAndApply(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
     const flushed = this.#recorder.flushMessages();
     if (isLater(flushed)) return flushed.then((failures) => this.#applyMessages(run, index, outcomes, failures));
-    this.#applyMessages(run, index, outcomes, flushed);
+    return this.#applyMessages(run, index, outcomes, flushed);
   }
 
   #applyMessages(
@@ -240,7 +257,7 @@ export class OperationApplier {
     index: number,
     outcomes: Outcome[],
     failures: ReadonlyMap<string, StoreFailed>,
-  ): void {
+  ): Awaitable<void> {
     const now = this.#clock.now();
     const channels = new Set<string>();
     // Staged publishes are rolled back in reverse order.
@@ -262,6 +279,7 @@ export class OperationApplier {
     }
     this.#outbound.perform(this.#machine.takeEffects());
     if (channels.size > 0) this.#published(channels);
+    if (this.#machine.hasBacklog) return doInSlices(this.#recordBacklog, this.#clock);
   }
 
   /** Evicts a message that has been moved to another channel. */
@@ -304,7 +322,7 @@ export class OperationApplier {
     this.#outbound.perform(this.#machine.takeEffects());
     this.#revoke(run, outcomes, first, this.#outbound.takeRefused());
     const flush = () => this.#flushSubscriptions(run, outcomes, first);
-    const recorded = doInSlices(this.#recordCursors, this.#clock);
+    const recorded = doInSlices(this.#recordBacklog, this.#clock);
     const flushed = isLater(recorded) ? recorded.then(flush) : flush();
     const finish = () => this.#finishStreams(deletions, updated);
     const finished = isLater(flushed) ? flushed.then(finish) : finish();
@@ -312,8 +330,8 @@ export class OperationApplier {
     if (waiting !== undefined) return Promise.all(waiting).then(() => undefined);
   }
 
-  readonly #recordCursors = (): boolean => {
-    const hasMore = this.#machine.recordCursors();
+  readonly #recordBacklog = (): boolean => {
+    const hasMore = this.#machine.recordBacklog();
     this.#outbound.perform(this.#machine.takeEffects());
     return hasMore;
   };

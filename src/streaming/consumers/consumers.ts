@@ -9,6 +9,7 @@ import type { DeleteConsumer, SetConsumer, Start } from "../../protocol/operatio
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import { overlap } from "../../protocol/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import { SubjectPatterns } from "../contents/mod.ts";
 import {
   ackFloorOf,
   type AckState,
@@ -157,11 +158,10 @@ function startIn(channel: Channel, start: Start, config: ConsumerConfig): Start 
     if (channel.stream!.config.max_msgs_per_subject === 1) {
       return { kind: "sequence", sequence: index.first || channel.last + 1 };
     }
-    let first = index.size === 0 ? channel.last + 1 : channel.last;
-    for (const subject of index.subjectsOf(filters)) first = Math.min(first, subject.last);
-    return { kind: "sequence", sequence: first };
+    const first = index.firstOfLasts(new SubjectPatterns(filters));
+    return { kind: "sequence", sequence: first || (index.size === 0 ? channel.last + 1 : channel.last) };
   }
-  const last = Math.max(...(filters.length === 0 ? [">"] : filters).map((filter) => index.lastOf(filter)));
+  const last = index.lastMatching(new SubjectPatterns(filters));
   return { kind: "sequence", sequence: last || index.first || channel.last + 1 };
 }
 

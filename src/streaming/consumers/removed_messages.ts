@@ -88,17 +88,16 @@ function reportPurged({ dispatch }: Consumer, next: Sequence): void {
 }
 
 /**
- * Writes the records of some cursors that a purge has moved, and returns whether more are left. Deliveries may happen between
+ * Writes the records of some cursors that a purge has moved. Deliveries may happen between
  * two calls, so each record states the consumer's current position. A crash before the last call leaves cursors before
  * purged messages, which dispatch skips; the purge has not been acknowledged then.
  */
-export function recordCursors(context: Context): boolean {
+export function recordCursors(context: Context): void {
   for (const consumer of context.unrecordedCursors.splice(-CURSORS_AT_ONCE)) {
     const { channel } = consumer.sub;
     const exists = context.state.channels.get(channel.name) === channel;
     if (exists && channel.consumers.get(consumer.name) === consumer) recordCursor(context, consumer);
   }
-  return context.unrecordedCursors.length > 0;
 }
 
 function recordCursor(context: Context, consumer: Consumer): void {

@@ -10,7 +10,7 @@ import { matches } from "../../protocol/subjects.ts";
 import { decodeText } from "../../protocol/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { DeletedSequences } from "./deleted_sequences.ts";
-import { MessageSizes } from "./message_sizes.ts";
+import { endOfPage, MessageSizes } from "./message_sizes.ts";
 import type { RemovedMessage, StoredRange, StreamContents, SubjectMessages } from "./stream_contents.ts";
 import type { SubjectPatterns } from "./subject_patterns.ts";
 
@@ -184,6 +184,13 @@ export class ChannelContents implements StreamContents, SubjectMessages {
 
   removeBefore(sequence: Sequence): void {
     if (sequence > this.#start) this.#advanceTo(Math.min(sequence, this.#end));
+  }
+
+  /** Removes the oldest messages, a page of sizes at a time, as long as more than `bytes` remain afterwards. */
+  removePagesAbove(bytes: number): void {
+    while (this.#start < this.#end && this.bytes - this.#sizes.sumOfPage(this.#start) > bytes) {
+      this.removeBefore(endOfPage(this.#start));
+    }
   }
 
   /** Removes all messages. The next one gets the sequence `next`, which must be beyond the end. */

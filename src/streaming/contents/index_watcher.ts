@@ -7,6 +7,10 @@ export interface IndexWatcher {
   added(sequence: Sequence, subject: ByteRun): void;
   /** The number of consumers that it notifies. */
   readonly size?: number;
+  /** Returns the number of messages that {@link restored} checks one by one. */
+  countTracked?(): number;
+  /** Whether {@link restored} cannot replace the calls of {@link removing} that a rollback may have to undo. */
+  readonly needsEachRemoval?: boolean;
   /**
    * The message is about to be removed. A watcher that returns the number of consumers that this concerns may get
    * {@link restored} in place of the further calls for a large removal.

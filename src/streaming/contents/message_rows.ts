@@ -200,6 +200,18 @@ export class MessageRows {
     else this.#compact(place);
   }
 
+  /** Removes all rows of a subject, appends their sequences to `removed`, and returns the sum of their sizes. */
+  removeSubject(subject: number, removed: Sequence[] | undefined): number {
+    let bytes = 0;
+    this.#pages = this.#pages.flatMap((page) => {
+      const rest = page.without(subject, removed);
+      bytes += rest.bytes;
+      return rest.page ?? [];
+    });
+    for (const sequence of this.#far.keys()) if (!this.find(sequence)) this.#far.delete(sequence);
+    return bytes;
+  }
+
   /**
    * Scans at most `most` rows backwards from before `sequence` for a message of `subject`. Returns the sequence at
    * which the scan stopped, which becomes the current row and may have another subject. Returns 0 if the scan ran out

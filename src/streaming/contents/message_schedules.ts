@@ -129,6 +129,10 @@ export class MessageSchedules implements IndexWatcher {
     }
   }
 
+  get needsEachRemoval(): boolean {
+    return this.size > 0;
+  }
+
   added(): void {}
 
   removing(sequence: Sequence): void {

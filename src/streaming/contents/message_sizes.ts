@@ -23,6 +23,11 @@ export class MessageSizes {
     return page === undefined ? 0 : page.base + (page.offsets?.[sequence % PAGE_SIZE] ?? 0);
   }
 
+  /** Includes the sizes in this sequence's page that were freed. */
+  sumOfPage(sequence: Sequence): number {
+    return this.#pages.get(pageOf(sequence))?.sum ?? 0;
+  }
+
   /** Returns the previous size. */
   set(sequence: Sequence, size: number): number {
     const number = pageOf(sequence);
@@ -70,6 +75,11 @@ export class MessageSizes {
     }
     return sum;
   }
+}
+
+/** Returns the first sequence of the next page. */
+export function endOfPage(sequence: Sequence): Sequence {
+  return (pageOf(sequence) + 1) * PAGE_SIZE;
 }
 
 function pageOf(sequence: Sequence): number {

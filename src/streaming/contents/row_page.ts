@@ -198,6 +198,31 @@ export class Page {
     return part;
   }
 
+  /**
+   * Returns the page without the rows of `subject`, or `undefined` if no row is left, and the sum of the removed sizes.
+   * The removed sequences are appended to `removed`. This page does not change.
+   */
+  without(subject: number, removed: Sequence[] | undefined): { page: Page | undefined; bytes: number } {
+    const { cells, used } = this;
+    let count = 0;
+    for (let at = SUBJECT; at < used * CELLS; at += CELLS) if (cells[at] === subject) count++;
+    if (count === 0) return { page: this, bytes: 0 };
+    const page = new Page(this.base, this.left - count);
+    const offsets = page.#offsets = new Uint32Array(this.left - count);
+    let bytes = 0;
+    for (let row = 0, at = 0; row < used; row++, at += CELLS) {
+      const own = cells[at + SUBJECT]!;
+      if (own === subject) {
+        bytes += cells[at + SIZE]!;
+        removed?.push(this.sequenceAt(row));
+      } else if (own !== 0) {
+        offsets[page.used] = this.sequenceAt(row) - this.base;
+        page.#write(page.used++, own, cells[at + SIZE]!, cells[at + NEXT]!);
+      }
+    }
+    return { page: page.left === 0 ? undefined : page, bytes };
+  }
+
   /** Appends the live rows in `[from, to)` to another page. */
   copyTo(into: Page, from = 0, to = Infinity): void {
     const { cells } = this;

@@ -201,3 +201,13 @@ Deno.test("an estimate of a channel's older messages has their exact total", () 
   contents.removeBefore(2_000);
   assert.equal(contents.bytes, 77);
 });
+
+for (const [name, create] of Object.entries(IMPLEMENTATIONS)) {
+  Deno.test(`${name}: a byte limit keeps the newest messages that fit, across pages`, () => {
+    const contents = filled(create(), 3_000);
+    for (const count of [2_999, 2_489, 2_488, 953, 952, 1]) {
+      limit(contents, { ...UNLIMITED, max_bytes: 50 * count + 49 * (count % 2) });
+      assert.deepEqual([contents.size, contents.first, contents.bytes], [count, 3_001 - count, 50 * count]);
+    }
+  });
+}

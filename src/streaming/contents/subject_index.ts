@@ -25,13 +25,22 @@ const ROWS = 512;
  * subject's chain costs about as much per message as scanning {@link CHAIN_COST} rows.
  */
 const FIRST_SCAN = 1_024;
-/** Matching this many rows takes a few milliseconds. */
+/** Matching this many rows takes a few milliseconds, or a quarter of them if all names must be read. */
 const COUNTED_AT_ONCE = 131_072;
 const CHAIN_COST = 16;
 /** A consumer counts its messages again in the time of this many reported removals. */
 const RECOUNT_COST = 256;
 /** From this size on, replacing the index is cheaper than removing every message. */
 const CLEARED_FROM = 4_096;
+
+interface BulkRemoval {
+  /** The reports beyond one per message. */
+  reports: number;
+  /** The result of {@link IndexWatcher.countTracked}, once it is needed. */
+  tracked?: number;
+  /** The watcher that no longer gets reports. */
+  muted?: IndexWatcher;
+}
 
 export class SubjectIndex implements StreamContents {
   readonly #seed: number;
@@ -40,8 +49,7 @@ export class SubjectIndex implements StreamContents {
   table: SubjectTable;
   readonly watchers = new Set<IndexWatcher>();
   ending = new MessageExpiries();
-  /** During a bulk removal: the reports beyond one per message, and the watcher that no longer gets any. */
-  #bulk: { reports: number; muted?: IndexWatcher } | undefined;
+  #bulk: BulkRemoval | undefined;
   isComplete = true;
   readonly fixedSubject = undefined;
   size = 0;
@@ -143,8 +151,11 @@ export class SubjectIndex implements StreamContents {
   }
 
   lastOf(pattern: string): Sequence {
-    if (!hasWildcard(pattern)) return this.subject(pattern)?.last ?? 0;
-    const patterns = new SubjectPatterns([pattern]);
+    return hasWildcard(pattern) ? this.lastMatching(new SubjectPatterns([pattern])) : this.subject(pattern)?.last ?? 0;
+  }
+
+  /** Returns the last message whose subject matches, or 0. */
+  lastMatching(patterns: SubjectPatterns): Sequence {
     let last = this.#rows.findLast(FIRST_SCAN, (id) => this.table.matches(patterns, id));
     if (last === 0) { for (const subject of this.subjectsOf(patterns)) last = Math.max(last, subject.last); }
     return last;
@@ -199,7 +210,7 @@ export class SubjectIndex implements StreamContents {
   ): void {
     const { table } = this;
     let scanned = 0;
-    let nextTry = patterns.queries === undefined && !patterns.isLiteral ? Infinity : FIRST_SCAN;
+    let nextTry = patterns.readsAllNames || patterns.matchesAll ? Infinity : FIRST_SCAN;
     this.#rows.visit(from, (sequence, id) => {
       if (sequence > to) return false;
       if (++scanned > nextTry) {
@@ -227,18 +238,38 @@ export class SubjectIndex implements StreamContents {
     return this.#rows.count(from, this.#rowFilter(patterns));
   }
 
+  countSubjects(patterns: SubjectPatterns): number {
+    const { table } = this;
+    if (patterns.isLiteral) return [...this.subjectsOf(patterns)].length;
+    if (table.allMatch(patterns)) return table.size;
+    let count = 0;
+    for (let id = 0; (id = table.nextMatch(patterns, id)) > 0;) count++;
+    return count;
+  }
+
+  /** Returns the earliest message that is the last of a matching subject, or 0. */
+  firstOfLasts(patterns: SubjectPatterns): Sequence {
+    let first = 0;
+    // With short histories, such a message is near the start.
+    if (this.table.size * CHAIN_COST > this.size) {
+      this.visitMatching(patterns, 0, Infinity, (sequence) => this.nextTo(sequence) > 0 || (first = sequence, false));
+    } else for (const { last } of this.subjectsOf(patterns)) first = Math.min(first || last, last);
+    return first;
+  }
+
   prepareCount(patterns: SubjectPatterns, from: Sequence): Sequence {
     if (this.size <= COUNTED_AT_ONCE || this.table.allMatch(patterns)) return 0;
     if (this.#fewMatching(patterns, FIRST_SCAN) !== undefined) return 0;
-    return this.#rows.cacheCounts(from, this.#rowFilter(patterns), COUNTED_AT_ONCE);
+    return this.#rows.cacheCounts(from, this.#rowFilter(patterns), COUNTED_AT_ONCE / (patterns.readsAllNames ? 4 : 1));
   }
 
   #rowFilter(patterns: SubjectPatterns): RowFilter {
     return { key: patterns.patterns.join(" "), accepts: this.table.matcher(patterns) };
   }
 
-  /** Returns the matching messages in any order, or `undefined` if there are more than `most`. */
+  /** Returns the matching messages in any order, or `undefined` if there are more than `most` or that is slow. */
   #fewMatching(patterns: SubjectPatterns, most: number): Float64Array | undefined {
+    if (patterns.readsAllNames && this.table.size > FIRST_SCAN) return undefined;
     const subjects: Subject[] = [];
     let count = 0;
     for (const subject of this.subjectsOf(patterns)) {
@@ -300,7 +331,8 @@ export class SubjectIndex implements StreamContents {
       if (watcher === bulk?.muted) continue;
       const consumers = watcher.removing(sequence, new Subject(this, id)) ?? 0;
       if (bulk === undefined || consumers <= 1) continue;
-      if ((bulk.reports += consumers - 1) > RECOUNT_COST * (watcher.size ?? 1)) bulk.muted ??= watcher;
+      const surplus = (bulk.reports += consumers - 1) - RECOUNT_COST * (watcher.size ?? 1);
+      if (surplus > 0 && surplus > (bulk.tracked ??= watcher.countTracked?.() ?? 0)) bulk.muted ??= watcher;
     }
     if (sequence !== rows.first) this.removals?.push(sequence);
     const count = table.count(id) - 1;
@@ -324,7 +356,7 @@ export class SubjectIndex implements StreamContents {
   }
 
   removeBefore(sequence: Sequence): void {
-    if (sequence > this.last && this.size >= CLEARED_FROM) return this.#clear();
+    if (sequence > this.last && this.size >= CLEARED_FROM) return this.#replaceBy(new SubjectIndex(this.#seed));
     if (this.size > 0 && sequence - this.first > RECOUNT_COST) this.#inBulk(() => this.#removeEachBefore(sequence));
     else this.#removeEachBefore(sequence);
   }
@@ -357,14 +389,44 @@ export class SubjectIndex implements StreamContents {
    * all consumers count again, they do that instead.
    */
   #inBulk(remove: () => void): void {
-    const bulk: { reports: number; muted?: IndexWatcher } = this.#bulk = { reports: 0 };
+    const bulk: BulkRemoval = this.#bulk = { reports: 0 };
     remove();
     this.#bulk = undefined;
     bulk.muted?.restored();
   }
 
-  #clear(): void {
-    this.adopt(new SubjectIndex(this.#seed));
+  /**
+   * Removes the messages of a subject, or all messages, if that is faster than removing them one by one. Returns a
+   * function that undoes it, or `undefined` if nothing was removed.
+   */
+  removeInBulk(name: ByteRun | undefined): (() => void) | undefined {
+    const subject = name && this.subject(name);
+    const count = name === undefined ? this.size : subject?.count ?? 0;
+    if (count < CLEARED_FROM || count * CHAIN_COST < this.size) return undefined;
+    if (this.watchers.values().some(({ needsEachRemoval }) => needsEachRemoval)) return undefined;
+    if (count < this.size) return this.#removeSubject(subject!);
+    const previous = new SubjectIndex();
+    previous.adopt(this);
+    this.#replaceBy(new SubjectIndex(this.#seed));
+    return () => this.#replaceBy(previous);
+  }
+
+  #removeSubject({ id, count }: Subject): () => void {
+    const previous = this.share();
+    this.bytes -= this.#rows.removeSubject(id, this.removals);
+    this.size -= count;
+    this.table.delete(id);
+    for (const watcher of this.watchers) watcher.restored();
+    return () => {
+      const rebuilt = new SubjectIndex(this.#seed);
+      previous.visit(0, (sequence, { bytes }, size) => (rebuilt.add(sequence, bytes, size), true));
+      rebuilt.ending = this.ending;
+      this.#replaceBy(rebuilt);
+    };
+  }
+
+  #replaceBy(other: SubjectIndex): void {
+    this.adopt(other);
     for (const watcher of this.watchers) watcher.restored();
   }
 

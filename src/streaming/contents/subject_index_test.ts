@@ -128,3 +128,33 @@ Deno.test("a filtered count of many messages is prepared in steps, and stays exa
   assert.equal(index.countMatching(patterns, 100), (count - 100) / 10 - steps);
   assert.equal(index.prepareCount(patterns, 100), 0);
 });
+
+for (
+  const [what, name, others] of [["one subject", "a.b", 7], ["the only subject", "a.b", 0], [
+    "all",
+    undefined,
+    7,
+  ]] as const
+) {
+  Deno.test(`a bulk removal of ${what} matches a plain list, and can be undone after further changes`, () => {
+    const index = new SubjectIndex();
+    // The gap is too wide for a link in a row, and one page holds nothing else.
+    const list = Array.from({ length: 9_000 }, (_, i) => ({
+      sequence: i + 1 + (i >= 8_990 ? 2 ** 33 : 0),
+      name: others > 0 && i % others === 0 && (i < 4_000 || i > 8_500) ? NAMES[i % 2 * 2]! : "a.b",
+      size: i % 100,
+    }));
+    for (const { sequence, name, size } of list) index.add(sequence, name, size);
+    index.removals = [];
+    const bytes = new TextEncoder().encode(name);
+    const undo = index.removeInBulk(name && { bytes, start: 0, end: bytes.length })!;
+    const kept = list.filter((each) => name !== undefined && each.name !== name);
+    const added = { sequence: 2 ** 34, name: "a.b", size: 1 };
+    index.add(added.sequence, added.name, added.size);
+    compare(index, [...kept, added]);
+    assert.equal(index.removals.length, kept.length === 0 ? 0 : list.length - kept.length);
+    index.remove(added.sequence);
+    undo();
+    compare(index, list);
+  });
+}

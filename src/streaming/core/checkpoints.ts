@@ -31,6 +31,8 @@ const MESSAGES_BETWEEN = 16_384;
 /** One checkpoint restates the gaps between this many messages. */
 const RESTATED_AT_ONCE = 50_000;
 const RUNS_PER_RECORD = 50_000;
+/** After a publish that removes more messages than this, {@link recordRemovals} lists them in steps of a quarter. */
+const REMOVALS_AT_ONCE = 20_000;
 /** What a record costs besides its text, and what all may take before they are restated, in bytes. */
 const RECORD_OVERHEAD = 40;
 const SLACK = 8_192;
@@ -66,7 +68,22 @@ export function checkpointRemovals(context: Context, channel: Channel): void {
 
 /** Writes a checkpoint if enough messages were published since the last one. */
 export function checkpointIfDue(context: Context, channel: Channel): void {
-  if (channel.last - (channel.stream!.checkpoints.latest?.last ?? 0) >= MESSAGES_BETWEEN) checkpoint(context, channel);
+  const { contents: { removals }, checkpoints: { latest } } = channel.stream!;
+  if (removals !== undefined && removals.length > REMOVALS_AT_ONCE) context.unrecordedRemovals.add(channel);
+  else if (channel.last - (latest?.last ?? 0) >= MESSAGES_BETWEEN) checkpoint(context, channel);
+}
+
+/** Writes one record of a checkpoint that lists many removals. */
+export function recordRemovals(context: Context): void {
+  const [channel] = context.unrecordedRemovals;
+  if (channel === undefined) return;
+  const { contents: { removals = [], first } } = channel.stream!;
+  if (removals.length > REMOVALS_AT_ONCE / 4 && isQuiescent(channel.stream!)) {
+    const runs = runsOfRemovals(removals.splice(-REMOVALS_AT_ONCE / 4), first || Infinity);
+    return append(context, channel, `${CONTINUED} 0 0${encodeRuns(runs)}`);
+  }
+  context.unrecordedRemovals.delete(channel);
+  checkpoint(context, channel);
 }
 
 /** Whether a checkpoint would state only what is applied and known. */
@@ -129,7 +146,7 @@ function restate({ stream, last }: Channel, most: number): Sequence[] {
 
 function runsOfRemovals(removals: readonly Sequence[], first: Sequence): Sequence[] {
   const runs: Sequence[] = [];
-  for (const sequence of Float64Array.from(removals).sort()) {
+  for (const sequence of new Float64Array(removals).sort()) {
     if (sequence < first) continue;
     if (runs.length > 0 && runs[runs.length - 1] === sequence - 1) runs[runs.length - 1] = sequence;
     else runs.push(sequence, sequence);
@@ -147,18 +164,21 @@ function write(context: Context, channel: Channel, lists: readonly (readonly Seq
       bodies.push(encodeRuns(runs.slice(i, i + 2 * RUNS_PER_RECORD)));
     }
   }
-  const emit = (number: number, text: string | undefined) =>
-    context.emit({ kind: "metadata", channel: channel.name, key: PREFIX + number, text });
   const { last, first, bytes } = log.latest = stateOf(channel);
   const final = [last, first, bytes].map((number) => number.toString(RADIX)).join(" ") + (bodies.pop() ?? "");
-  for (const text of [...bodies.map((body) => `${CONTINUED} 0 0${body}`), final]) {
-    emit(log.next++, text);
-    log.weight += text.length + RECORD_OVERHEAD;
-  }
+  for (const text of [...bodies.map((body) => `${CONTINUED} 0 0${body}`), final]) append(context, channel, text);
   if (log.restating?.from !== Infinity) return;
-  while (log.oldest < log.restating.replacesBefore) emit(log.oldest++, undefined);
+  while (log.oldest < log.restating.replacesBefore) {
+    context.emit({ kind: "metadata", channel: channel.name, key: PREFIX + log.oldest++, text: undefined });
+  }
   log.baseWeight = log.weight -= log.restating.replacedWeight;
   log.restating = undefined;
+}
+
+function append(context: Context, { name, stream }: Channel, text: string): void {
+  const log = stream!.checkpoints;
+  context.emit({ kind: "metadata", channel: name, key: PREFIX + log.next++, text });
+  log.weight += text.length + RECORD_OVERHEAD;
 }
 
 function encodeRuns(runs: readonly Sequence[]): string {

@@ -90,6 +90,10 @@ export class ConsumerIndex implements IndexWatcher {
     return count;
   }
 
+  countTracked(): number {
+    return this.#entries.keys().reduce((sum, { sub }) => sum + sub.pending.size, 0);
+  }
+
   restored(): void {
     for (const { consumer, selection } of this.#entries.values()) {
       selection.recount();

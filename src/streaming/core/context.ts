@@ -1,6 +1,7 @@
 /** The context that the machine's functions share: the state, the leader flag and the effect queue. */
-import type { Publish } from "../../protocol/operations.ts";
+import type { Operation, Publish } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
+import type { SubjectIndex } from "../contents/mod.ts";
 import type { Effect } from "./effects.ts";
 import type { Rollup, StagedPublish } from "./staged_publish.ts";
 import { RecentPublishes } from "./recent_publishes.ts";
@@ -49,6 +50,10 @@ export class Context {
   readonly withFreshAcks: Subscription[] = [];
   /** Standalone: consumers whose cursors a purge has moved, and whose records are yet to be written. */
   readonly unrecordedCursors: Consumer[] = [];
+  /** Standalone: streams with more removals than one checkpoint should list. */
+  readonly unrecordedRemovals = new Set<Channel>();
+  /** The indexes that were built in advance for these operations. */
+  readonly builtIndexes = new WeakMap<Operation, SubjectIndex>();
   #effects: Effect[] = [];
   /** The last effect, if it is one whose list of sequences may still grow. */
   #run:

@@ -21,6 +21,7 @@ export {
   isQuiescent,
   latestCheckpoint,
   readCheckpoints,
+  recordRemovals,
   restateAll,
 } from "./checkpoints.ts";
 export { markAckOfExhausted, markExhausted, mayHaveExhausted } from "./consumer_exhaustion.ts";

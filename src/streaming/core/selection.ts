@@ -193,11 +193,12 @@ export class Selection {
   /** Counts from the subject table where possible, which is smaller than the stream. */
   #countAll(): number {
     if (this.#areAllCurrent(0)) return this.#index.countMatching(this.#filters, 0);
-    let count = 0;
-    for (const subject of this.#index.subjectsOf(this.#filters)) {
-      if (subject.last <= this.#lastOnlyUpTo) count++;
-      else return this.#count(0, Infinity);
-    }
+    // Each subject counts once, and so does each later message that is not its subject's first.
+    let count = this.#index.countSubjects(this.#filters);
+    this.#index.visitMatching(this.#filters, this.#lastOnlyUpTo + 1, Infinity, (sequence) => {
+      if (this.#index.subjectAt(sequence)!.first < sequence) count++;
+      return true;
+    });
     return count;
   }
 

@@ -17,22 +17,25 @@ Deno.test("a selection finds and counts a consumer's messages under random addit
   const scenario = fc.record({
     filters: fc.constantFrom(...FILTERS),
     begun: fc.array(fc.constantFrom(...SUBJECTS), { maxLength: 10 }),
+    later: fc.array(fc.constantFrom(...SUBJECTS), { maxLength: 4 }),
     isLastOnly: fc.boolean(),
     steps: fc.array(step, { maxLength: 40 }),
   });
   fc.assert(
-    fc.property(scenario, ({ filters, begun, isLastOnly, steps }) => {
+    fc.property(scenario, ({ filters, begun, later, isLastOnly, steps }) => {
       const index = new SubjectIndex();
       let list = begun.map((subject, i) => ({ sequence: i + 1, subject }));
       for (const { sequence, subject } of list) index.add(sequence, subject, 1);
       const upTo = isLastOnly ? begun.length : 0;
+      // A consumer's selection may be built after further publishes.
+      for (const subject of later) index.add(list.push({ sequence: list.length + 1, subject }), subject, 1);
       const selection = new Selection(index, filters, upTo);
       index.watchers.add({
         added: (sequence, subject) => selection.wants(subject) && selection.added(sequence),
         removing: (sequence, subject) => void (selection.wants(subject.bytes) && selection.removing(sequence, subject)),
         restored: () => selection.recount(),
       });
-      let last = begun.length;
+      let last = list.length;
       for (const { kind, subject, place } of steps) {
         if (kind === "add") {
           index.add(++last, subject, 1);

@@ -69,7 +69,8 @@ export function findRemovable(channel: Channel, candidates?: Iterable<Sequence>)
   return gone.sort((a, b) => a - b);
 }
 
-function isNeeded(channel: Channel, sequence: Sequence, subject: Subject): boolean {
+/** Whether retention keeps the message. */
+export function isNeeded(channel: Channel, sequence: Sequence, subject: Subject): boolean {
   const { stream } = channel;
   const takers = consumersMatching(channel, subject.bytes).filter((each) =>
     each.config.direct !== true && selectionOf(each)!.takes(sequence, subject)

@@ -19,8 +19,16 @@ export {
   startIdling,
   stopIdling,
 } from "./channel.ts";
+export { needsIndex } from "./index_building.ts";
 export { removedRanges } from "./index_snapshot.ts";
-export { findRemovable, isOfInterest, removeAcked, restoreExhausted, retainArrival } from "./interest_retention.ts";
+export {
+  findRemovable,
+  isNeeded,
+  isOfInterest,
+  removeAcked,
+  restoreExhausted,
+  retainArrival,
+} from "./interest_retention.ts";
 export { deleteMessage, forgetDeleted, isRetained, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
 export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
 export { firstRefusalOfBatch } from "./batch_check.ts";
@@ -37,7 +45,7 @@ export { restoreStreamFrom, StreamSnapshot, writeStream } from "./stream_snapsho
 export { readSummary, resume, type StreamSummary, summaryOf } from "./stream_summary.ts";
 export {
   encodeStreamRecord,
-  needsIndex,
+  prepareSetStream,
   refusalToCapture,
   restoreStream,
   setStream,

@@ -7,7 +7,7 @@ import type { Channel, Context } from "../core/mod.ts";
 import { forgetDeleted } from "./message_deletion.ts";
 import { trim } from "./retention.ts";
 import { encodeStreamRecord } from "./streams.ts";
-import { ChannelContents, type SubjectIndex } from "../contents/mod.ts";
+import { ChannelContents, type SubjectIndex, SubjectPatterns } from "../contents/mod.ts";
 
 export function purge(context: Context, operation: Purge): Outcome {
   const { channel: name, incarnation, filter, before, keep, advances } = operation;
@@ -24,7 +24,7 @@ export function purge(context: Context, operation: Purge): Outcome {
   if (filter === ">" && keep === 0) index.removeBefore(end);
   else {
     const matching = matchingBefore(index, filter, end);
-    index.removeAll(matching.subarray(0, Math.max(0, matching.length - keep)));
+    index.removeAll(matching.slice(0, Math.max(0, matching.length - keep)));
   }
   const count = size - index.size;
   if (count > 0) trim(context, channel!, true);
@@ -67,10 +67,8 @@ function advance(context: Context, channel: Channel, next: Sequence): Outcome {
 }
 
 /** Returns the sequences in ascending order. */
-function matchingBefore(index: SubjectIndex, filter: string, end: Sequence): Float64Array {
+function matchingBefore(index: SubjectIndex, filter: string, end: Sequence): Sequence[] {
   const sequences: Sequence[] = [];
-  for (const subject of index.subjects(filter)) {
-    for (let each = subject.first; each > 0 && each < end; each = index.nextTo(each)) sequences.push(each);
-  }
-  return Float64Array.from(sequences).sort();
+  index.visitMatching(new SubjectPatterns([filter]), 0, end - 1, (sequence) => sequences.push(sequence) > 0);
+  return sequences;
 }

@@ -5,7 +5,13 @@ import type { MessageParts } from "../../protocol/message_headers.ts";
 import { STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, Context, Stream, StreamLimits } from "../core/mod.ts";
-import type { RemovedMessage, StreamContents, SubjectMessages } from "../contents/mod.ts";
+import {
+  ChannelContents,
+  type RemovedMessage,
+  type StreamContents,
+  SubjectIndex,
+  type SubjectMessages,
+} from "../contents/mod.ts";
 
 /** A message that is about to be added to a stream. */
 export interface Arrival {
@@ -27,9 +33,8 @@ export function goneAt(ttl: string | undefined, time: Millis): Millis | undefine
   return lifetime === undefined ? undefined : Math.min(time + lifetime, NEVER);
 }
 
-export interface Removed extends RemovedMessage {
-  readonly sequence: Sequence;
-}
+/** What a rollback needs: a removed message, or a function that undoes a bulk removal. */
+export type Removed = RemovedMessage & { readonly sequence: Sequence } | (() => void);
 
 /** The bytes that nats-server counts for a message besides its subject, headers and data. */
 const FILE_OVERHEAD = 30;
@@ -81,6 +86,10 @@ export function take(
   { subject: name, size, rollup }: Arrival,
   removed?: Removed[],
 ): void {
+  if (rollup !== undefined && contents instanceof SubjectIndex) {
+    const undo = contents.removeInBulk(rollup === "all" ? undefined : name);
+    if (undo !== undefined) removed?.push(undo);
+  }
   const subject = contents.add(sequence, name, size);
   if (rollup === "all") { while (contents.size > 1) remove(contents, contents.first, removed); }
   limitSubject(contents, rollup === "sub" ? 1 : limits.max_msgs_per_subject, subject, removed);
@@ -105,6 +114,7 @@ function limitSubject(contents: StreamContents, most: number, subject: SubjectMe
 function limitStream(contents: StreamContents, limits: StreamLimits, removed?: Removed[]): void {
   const { max_msgs: maxMessages, max_bytes: maxBytes } = limits;
   if (removed === undefined && maxMessages > 0) removeOldest(contents, contents.size - maxMessages);
+  if (maxBytes > 0 && contents instanceof ChannelContents) contents.removePagesAbove(maxBytes);
   while ((maxMessages > 0 && contents.size > maxMessages) || (maxBytes > 0 && contents.bytes > maxBytes)) {
     remove(contents, contents.first, removed);
   }

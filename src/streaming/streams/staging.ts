@@ -175,8 +175,9 @@ export class Staging {
     for (const { added, removed } of this.#changes.toReversed()) {
       contents.remove(added);
       index!.ending.delete(added);
-      for (const { sequence, name, size } of removed.toReversed()) {
-        if (sequence !== added) index!.putBack(sequence, name, size);
+      for (const each of removed.toReversed()) {
+        if (typeof each === "function") each();
+        else if (each.sequence !== added) index!.putBack(each.sequence, each.name, each.size);
       }
     }
     this.stream.schedules?.undo(this.#scheduleChanges);

@@ -31,24 +31,25 @@ import {
   type Stream,
   streamsOf,
 } from "../core/mod.ts";
+import { addIndex, buildIndex, needsIndex, seedOf } from "./index_building.ts";
 import { isStrict, limit, trim } from "./retention.ts";
 import { enableSchedules } from "./schedules.ts";
+import type { Steps } from "./snapshot_pieces.ts";
 
 export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
-  const { state, settings } = context;
+  const { state } = context;
   const channel = state.channels.get(operation.channel);
   if (channel === undefined) return refused(Text.channelBeingDeleted);
   const previous = channel.stream?.config;
-  const config = operation.config === "" ? previous : JSON.parse(operation.config) as StreamConfig;
+  const { config, version } = settingOf(context, channel, operation);
   if (config === undefined) return refused(ApiErrors.streamNotFound.description);
-  const proposed = settings.clustered === false ? OPERATIONS_VERSION : operation.version ?? JETSTREAM_VERSION;
-  const version = Math.max(proposed, channel.stream?.version ?? 0);
   const refusal = refusalToSet(state, channel, config, version);
   if (refusal !== undefined) return refusal;
   if (channel.stream === undefined) channel.stream = createStream(channel, config, operation.created, version);
   else {
     if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
-    for (const subject of previous!.subjects) streamsOf(state, channel.stream.account).subjects.delete(subject);
+    const { subjects } = streamsOf(state, channel.stream.account);
+    for (const subject of new Set(previous!.subjects).difference(new Set(config.subjects))) subjects.delete(subject);
     // The bytes are counted again after the operation, under the new configuration.
     countUsage(state, channel.stream, 0);
     channel.stream.config = config;
@@ -63,42 +64,27 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   return { kind: "done" };
 }
 
+/** Builds the index that {@link setStream} would, in steps. No operation may be applied before this one. */
+export function* prepareSetStream(context: Context, operation: SetStream): Steps {
+  const channel = context.state.channels.get(operation.channel);
+  if (channel === undefined) return;
+  const { config, version } = settingOf(context, channel, operation);
+  if (config === undefined || !needsIndex(channel, config, version)) return;
+  context.builtIndexes.set(operation, yield* buildIndex(context, channel, operation));
+}
+
+function settingOf({ settings }: Context, { stream }: Channel, operation: SetStream) {
+  const config = operation.config === "" ? stream?.config : JSON.parse(operation.config) as StreamConfig;
+  const proposed = settings.clustered === false ? OPERATIONS_VERSION : operation.version ?? JETSTREAM_VERSION;
+  return { config, version: Math.max(proposed, stream?.version ?? 0) };
+}
+
 function enforceLimits(context: Context, channel: Channel): void {
   const stream = channel.stream!;
   // Nodes of earlier releases trim a sealed index, and the index is replicated.
   if (stream.config.sealed && (isStrict(stream) || stream.index === undefined)) return;
   limit(stream.contents, stream.config);
   trim(context, channel);
-}
-
-/** Whether an update turns a channel-backed stream into an indexed one. */
-export function needsIndex({ name, stream }: Channel, config: StreamConfig, version: number): boolean {
-  if (stream === undefined || stream.index !== undefined) return false;
-  // Sealing sets `discard: new`, which has no effect on a stream that takes no messages.
-  const isSealed = config.sealed && version >= STRICT_STREAMS_VERSION;
-  return channelOf(isSealed ? { ...config, discard: "old" } : config) !== name;
-}
-
-/** Nodes of a cluster take the first sequence and the sizes from the operation, because their own may differ. */
-function addIndex(context: Context, channel: Channel, { first = 0, size = 0, sizes = [] }: SetStream): void {
-  const { name, last } = channel;
-  const stream = channel.stream!;
-  const { contents, deletions } = stream;
-  const index = new SubjectIndex(seedOf(stream.created));
-  const subject = { bytes: new TextEncoder().encode(name), start: 0, end: 0 };
-  subject.end = subject.bytes.length;
-  const isStandalone = context.settings.clustered === false;
-  for (
-    let each = isStandalone ? contents.first || last + 1 : Math.max(1, first || channel.expiredBefore);
-    each <= last;
-    each++
-  ) {
-    if (!deletions.has(each)) {
-      index.add(each, subject, isStandalone ? contents.sizeAt(each) : sizes[each - first] || size);
-    }
-  }
-  channel.stream = { ...stream, index, contents: index };
-  for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer changed", consumer });
 }
 
 function refusalToSet(state: State, channel: Channel, config: StreamConfig, version: number): Refusal | undefined {
@@ -132,7 +118,8 @@ export function refusalToCapture(state: State, config: StreamConfig, own: string
   ) {
     return refused(ApiErrors.subjectOverlap.description);
   }
-  if (isAccountChannel(own) || state.channels.size === state.streams.size) return undefined;
+  const isOwnPlain = state.channels.has(own) && state.channels.get(own)!.stream === undefined;
+  if (isAccountChannel(own) || state.channels.size === state.streams.size + Number(isOwnPlain)) return undefined;
   const captured = SubjectMap.of(subjects, true);
   for (const { name: channel, stream } of state.channels.values()) {
     if (stream !== undefined || channel === own || channel.startsWith(STREAM_CHANNEL_PREFIX)) continue;
@@ -182,11 +169,6 @@ function newStream(
     checkpoints: new CheckpointLog(),
     recorded: undefined,
   };
-}
-
-/** The hash seed of the subjects and message ids. Only clients that may read the stream's info know its creation time. */
-function seedOf(created: Nanos): number {
-  return Number(created % 0xffffffffn);
 }
 
 /** The stream's metadata record, in a store or a snapshot. */

@@ -99,8 +99,11 @@ async function manySubjects({ servers, client, figures, size }: Run): Promise<vo
   const subjects = (prefix: string) => Array.from({ length: size }, (_, i) => `${prefix}.${i}.*`);
   await client.createStream("A", { subjects: subjects("A") });
   figures.cost("create a stream", await servers.costOf(() => client.createStream("B", { subjects: subjects("B") })));
-  const create = () => client.createConsumer("B", "C", { filter_subjects: subjects("B") });
+  const update = () => client.updateStream("B", { subjects: [...subjects("B").slice(1), "C"] });
+  figures.cost("replace one subject", await servers.costOf(update));
+  const create = () => client.createConsumer("A", "C", { filter_subjects: subjects("A") });
   figures.cost("create a consumer with as many filters", await servers.costOf(create));
+  figures.cost("delete both", await servers.costOf(() => client.api("STREAM.DELETE.A")));
 }
 
 async function connections(run: Run): Promise<void> {
@@ -130,6 +133,6 @@ export const ASSET_WORKLOADS: readonly Workload[] = [
   { name: "watchers", unit: "KV watchers", size: 100, run: watchers },
   { name: "naks", unit: "pending messages", size: 10_000, run: delayedNaks },
   { name: "purges", unit: "messages, 300 idle consumers", size: 20_000, run: purgeWithConsumers },
-  { name: "subjects", unit: "subjects", size: 300, run: manySubjects },
+  { name: "subjects", unit: "subjects", size: 1_000, run: manySubjects },
   { name: "connections", unit: "connections", size: 1_000, run: connections },
 ];

@@ -36,6 +36,11 @@ export class Client {
     return this.api(`STREAM.CREATE.${name}`, { name, subjects: [`${name}.>`], num_replicas: this.replicas, ...config });
   }
 
+  async updateStream(name: string, changes: object): Promise<object> {
+    const { config } = await this.api<{ config: object }>(`STREAM.INFO.${name}`);
+    return await this.api(`STREAM.UPDATE.${name}`, { ...config, ...changes });
+  }
+
   /** Creates a stream with the settings of a KV bucket. */
   createBucket(name: string, config: object = {}): Promise<object> {
     const bucket = { max_msgs_per_subject: 1, discard: "new", allow_rollup_hdrs: true, allow_direct: true };

@@ -24,7 +24,7 @@ function keyOf(i: number): string {
   return `B.site${device % 10}.device${device}.key${i % 10}`;
 }
 
-function header(name: string, value: string): MsgHdrs {
+export function header(name: string, value: string): MsgHdrs {
   const all = headers();
   all.set(name, value);
   return all;

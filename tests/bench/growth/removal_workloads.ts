@@ -1,0 +1,49 @@
+/** Workloads in which one request removes most of a large stream. */
+import { eventually } from "../../support/deadline.ts";
+import { header } from "./message_workloads.ts";
+import type { Run, Workload } from "./workload.ts";
+
+const SUBJECTS = 1_000;
+
+/** Fills a new stream, and measures `request` until at most `left` messages remain. */
+async function removal(run: Run, row: string, config: object, left: number, request: () => Promise<unknown>) {
+  const { servers, client, figures, size } = run;
+  await client.createStream("S", config);
+  if ("retention" in config) await client.createConsumer("S", "C");
+  await client.publish(size, (i) => `S.${i % 2 === 0 ? "half" : i % (2 * SUBJECTS)}`);
+  const remove = async () => {
+    await request();
+    await eventually(async () => (await client.state("S")).messages <= left || undefined, "the removal");
+  };
+  figures.cost(row, await servers.costOf(remove));
+  await client.api("STREAM.DELETE.S");
+}
+
+async function lowerLimits(run: Run): Promise<void> {
+  const lower = (limit: object, left: number) =>
+    removal(run, `lower ${Object.keys(limit)[0]}`, {}, left, () => run.client.updateStream("S", limit));
+  await lower({ max_msgs: 10 }, 10);
+  await lower({ max_bytes: 1_000 }, 10);
+  await lower({ max_msgs_per_subject: 1 }, SUBJECTS + 1);
+  await lower({ max_age: 1e9, duplicate_window: 1e9 }, 0);
+}
+
+async function rollups(run: Run): Promise<void> {
+  const rollUp = (scope: string, left: number) =>
+    removal(run, `roll up ${scope}`, { allow_rollup_hdrs: true }, left, () => {
+      return run.client.publish(1, () => "S.half", { headers: () => header("Nats-Rollup", scope) });
+    });
+  await rollUp("all", 1);
+  await rollUp("sub", run.size / 2 + 1);
+}
+
+async function lostInterest(run: Run): Promise<void> {
+  const { client } = run;
+  await removal(run, "delete the consumer", { retention: "interest" }, 0, () => client.api("CONSUMER.DELETE.S.C"));
+}
+
+export const REMOVAL_WORKLOADS: readonly Workload[] = [
+  { name: "limits", unit: "messages", size: 100_000, run: lowerLimits },
+  { name: "rollups", unit: "messages", size: 100_000, run: rollups },
+  { name: "interest", unit: "messages", size: 100_000, run: lostInterest },
+];

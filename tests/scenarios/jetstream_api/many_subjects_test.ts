@@ -1,0 +1,43 @@
+/** Requests with many subjects or filters, which the server handles in steps. */
+import assert from "node:assert/strict";
+import { fill, range } from "./large_streams.ts";
+import { sequencesOf, TestConsumer } from "./test_consumer.ts";
+import { standalone, virtualTest } from "./virtual_jetstream.ts";
+
+virtualTest("a stream takes each publish once as soon as its subjects are confirmed", standalone, async (servers) => {
+  const { client } = servers;
+  const subjects = (rest: string) => range(1, 1_000).map((i) => `s.${i}.${rest}`);
+  await client.createStream({ name: "S", subjects: subjects("*") });
+  assert.equal((await client.json("s.1000.x")).seq, 1);
+  assert.equal((await client.api("STREAM.UPDATE.S", { name: "S", subjects: subjects(">").slice(1) })).error, undefined);
+  assert.equal((await client.json("s.1000.x")).seq, 2);
+  assert.equal(await client.request("s.1.x"), undefined);
+  assert.equal(await client.countIn("S"), 2);
+  await client.api("STREAM.DELETE.S");
+  assert.equal(await client.request("s.1000.x"), undefined);
+});
+
+virtualTest("many wildcard filters find their messages among many subjects", standalone, async (servers) => {
+  const { client, clock } = servers;
+  await client.createStream({ name: "S", subjects: ["s.>"], allow_direct: true, max_msgs_per_subject: 1 });
+  await fill(servers, 21_000, (i) => `s.${i + 1}.x`);
+  const wanted = range(1, 42).map((i) => i * 500);
+  const filters = wanted.map((each) => `s.${each}.*`);
+  const consumer = await TestConsumer.create(servers, "S", "c", { filter_subjects: filters });
+  assert.equal((await consumer.api("INFO")).num_pending, 42);
+  assert.deepEqual(sequencesOf(await consumer.fetch()), wanted);
+  const last = await TestConsumer.create(servers, "S", "d", {
+    filter_subjects: filters.slice(0, 40),
+    deliver_policy: "last",
+  });
+  assert.deepEqual(sequencesOf(await last.fetch()), [20_000]);
+
+  const get = async (request: object) => {
+    const replies = client.send("$JS.API.DIRECT.GET.S", request);
+    await clock.until(() => (replies.at(-1)?.status ?? "") !== "", 5_000, "the end of the batch");
+    return replies.map(({ status, headers }) => status || Number(/Nats-Sequence: (\d+)/.exec(headers)![1]));
+  };
+  assert.deepEqual(await get({ multi_last: filters }), [...wanted, "204 EOB"]);
+  assert.deepEqual(await get({ multi_last: filters, up_to_seq: 1_200 }), [500, 1_000, "204 EOB"]);
+  assert.deepEqual(await get({ multi_last: [...filters, "s.*.x"] }), ["413 Too Many Results"]);
+});
