@@ -16,8 +16,12 @@ export const FLOW_SUBJECTS = "$JS.FC.>";
 
 const encoder = new TextEncoder();
 
-/** A mirror holds a window of messages in memory, where a small one takes far more than its bytes. */
-const MIRRORED_WEIGHT = 2_048;
+/**
+ * A mirror holds a window of messages in memory, where a small one takes far more than its bytes, so each counts at least
+ * this much. A mirror on this server needs no window for latency, and handles all of it in a few turns.
+ */
+const REMOTE_MIRROR_WEIGHT = 2_048;
+const LOCAL_MIRROR_WEIGHT = 32_768;
 
 export class PushReceivers implements Receivers {
   readonly #bus: MessageBus;
@@ -64,10 +68,15 @@ export class PushReceivers implements Receivers {
   send(message: OutgoingMessage, now: Millis): boolean {
     if (!this.isActive() || this.#isStalled || !message.sendTo(this.lastSubject)) return false;
     this.#sentAt = now;
-    const { flow_control: isControlled, direct, sourcing } = this.#consumer.config;
-    const weight = direct === true || sourcing === true ? Math.max(message.size, MIRRORED_WEIGHT) : message.size;
-    if (isControlled === true && this.#window.sent(weight)) this.#requestFlowReply();
+    if (this.#consumer.config.flow_control !== true) return true;
+    if (this.#window.sent(Math.max(message.size, this.#leastWeight))) this.#requestFlowReply();
     return true;
+  }
+
+  get #leastWeight(): number {
+    const { direct, sourcing } = this.#consumer.config;
+    if (direct !== true && sourcing !== true) return 0;
+    return this.#bus.isHeardAfar?.(this.lastSubject) === false ? LOCAL_MIRROR_WEIGHT : REMOTE_MIRROR_WEIGHT;
   }
 
   /** Asks for acks once no more messages can follow. Without a new delivery it asks again only at the next heartbeat. */

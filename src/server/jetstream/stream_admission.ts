@@ -1,5 +1,5 @@
 /** Validates a request that creates or updates a stream against the cluster and the other streams, before it is proposed. */
-import { type Clock, yieldAfter } from "../../ports/clock.ts";
+import { type Clock, sleep } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import {
   type ApiError,
@@ -49,7 +49,7 @@ export async function admitStream(
   };
   const unlimited = read(Infinity);
   if (isApiError(unlimited)) return unlimited;
-  if (unlimited.subjects.length > MANY_SUBJECTS) await yieldAfter(clock, Infinity);
+  if (unlimited.subjects.length > MANY_SUBJECTS) await sleep(clock, 1);
   const isDefaultWindow = !new JsonFields(given).whole("duplicate_window");
   const requested = withinWindowLimit(deps.serverLimits ?? {}, unlimited, isDefaultWindow);
   if (isApiError(requested)) return requested;
@@ -67,7 +67,7 @@ export async function admitStream(
     if (clock.now() >= deadline) {
       return journal.describe!().members.length >= config.num_replicas ? ApiErrors.notLeader : refusal;
     }
-    await new Promise<void>((resolve) => void clock.wakeAt(clock.now() + VOTERS_POLL_INTERVAL, resolve));
+    await sleep(clock, VOTERS_POLL_INTERVAL);
   }
   const hasOldNodes = (journal.operationsVersion ?? Infinity) < STRICT_STREAMS_VERSION;
   const setting = hasOldNodes ? settingOfNewerRelease(config, configOf(name)) : undefined;

@@ -249,12 +249,8 @@ export class SubjectIndex implements StreamContents {
 
   /** Returns the earliest message that is the last of a matching subject, or 0. */
   firstOfLasts(patterns: SubjectPatterns): Sequence {
-    let first = 0;
-    // With short histories, such a message is near the start.
-    if (this.table.size * CHAIN_COST > this.size) {
-      this.visitMatching(patterns, 0, Infinity, (sequence) => this.nextTo(sequence) > 0 || (first = sequence, false));
-    } else for (const { last } of this.subjectsOf(patterns)) first = Math.min(first || last, last);
-    return first;
+    if (!patterns.isLiteral) return this.table.firstOfLasts(patterns);
+    return [...this.subjectsOf(patterns)].reduce((first, { last }) => Math.min(first || last, last), 0);
   }
 
   prepareCount(patterns: SubjectPatterns, from: Sequence): Sequence {

@@ -28,6 +28,10 @@ function compare(index: SubjectIndex, list: readonly Known[]): void {
   for (const pattern of PATTERNS) {
     const matching = list.filter(({ name }) => matches(pattern, name));
     assert.equal(index.lastOf(pattern), matching.at(-1)?.sequence ?? 0);
+    const lasts = new Map(matching.map(({ name, sequence }) => [name, sequence]));
+    const compiled = new SubjectPatterns([pattern]);
+    assert.equal(index.firstOfLasts(compiled), lasts.size === 0 ? 0 : Math.min(...lasts.values()));
+    assert.equal(index.countSubjects(compiled), lasts.size);
     const from = list[Math.floor(list.length / 2)]?.sequence ?? 0;
     assert.equal(index.firstOf(pattern, from), matching.find(({ sequence }) => sequence >= from)?.sequence ?? 0);
     const counts = Array.from(index.subjects(pattern), ({ name, count }) => `${name} ${count}`).sort();
@@ -158,3 +162,15 @@ for (
     compare(index, list);
   });
 }
+
+Deno.test("the earliest last message is found among many matching subjects", () => {
+  const index = new SubjectIndex();
+  let last = 0;
+  for (let i = 0; i < 3_000; i++) index.add(++last, `${i % 2}.${i}`, 1);
+  for (let i = 0; i < 2_900; i++) index.add(++last, `${i % 2}.${i}`, 1);
+  assert.deepEqual(["0.*", "1.*", ">"].map((each) => index.firstOfLasts(new SubjectPatterns([each]))), [
+    2_901,
+    2_902,
+    2_901,
+  ]);
+});

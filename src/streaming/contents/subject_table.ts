@@ -128,6 +128,21 @@ export class SubjectTable {
     return 0;
   }
 
+  /** Returns the earliest message that is the last of a matching subject, or 0. */
+  firstOfLasts(patterns: SubjectPatterns): Sequence {
+    let first = Infinity;
+    let id = 0;
+    for (let found = 0; found < HASHED_FROM; found++) {
+      if ((id = this.nextMatch(patterns, id)) === 0) return found === 0 ? 0 : first;
+      first = Math.min(first, this.last(id));
+    }
+    // Many subjects match, so comparing the sequences first is cheaper.
+    while (++id <= this.#highest) {
+      if (this.count(id) > 0 && this.last(id) < first && this.matches(patterns, id)) first = this.last(id);
+    }
+    return first;
+  }
+
   matches(patterns: SubjectPatterns, id: number): boolean {
     const queries = this.#tokens && patterns.queries;
     return (queries === undefined || this.#tokens!.mayMatch(queries, id)) && patterns.matches(this.name(id));

@@ -11,6 +11,8 @@ import type { IndexWatcher, Subject, SubjectIndex } from "../contents/mod.ts";
 
 /** Up to this number of consumers, comparing every filter is cheaper than a lookup in the tree. */
 const SCAN_MAX = 8;
+/** A consumer with more filters is a candidate for every subject, because adding them to the tree would stall. */
+const TREE_FILTERS_MAX = 1_000;
 
 interface Entry {
   readonly consumer: Consumer;
@@ -45,7 +47,8 @@ export class ConsumerIndex implements IndexWatcher {
   /** No filter means all subjects. */
   add(consumer: Consumer, selection: Selection, filters: readonly string[]): void {
     this.delete(consumer);
-    const entry = { consumer, selection, filters: filters.length === 0 ? [">"] : filters };
+    const isWide = filters.length === 0 || filters.length > TREE_FILTERS_MAX;
+    const entry = { consumer, selection, filters: isWide ? [">"] : filters };
     this.#entries.set(consumer, entry);
     for (const filter of entry.filters) this.#tree.add(filter, entry);
   }

@@ -73,5 +73,5 @@ export class FilterTree<T> {
 }
 
 function tokensOf(filter: string): string[] {
-  return latin1(encoder.encode(filter)).split(".");
+  return (/[^ -~]/.test(filter) ? latin1(encoder.encode(filter)) : filter).split(".");
 }

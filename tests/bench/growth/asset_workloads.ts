@@ -1,5 +1,5 @@
 /** Workloads that grow in streams, consumers, subjects or connections. */
-import { eventually } from "../../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 import { RawNatsClient } from "../../support/raw_nats_client.ts";
 import { repeat } from "./client.ts";
 import type { Run, Workload } from "./workload.ts";
@@ -82,6 +82,19 @@ async function delayedNaks({ servers, client, figures, size }: Run): Promise<voi
   figures.cost("NAK and redeliver", await servers.costOf(redeliver));
 }
 
+async function manyPending({ servers, client, figures, size }: Run): Promise<void> {
+  await client.createStream("S");
+  await client.publish(size, () => "S.x");
+  let last = "";
+  for (const policy of ["explicit", "all"]) {
+    await client.createConsumer("S", policy, { ack_policy: policy, max_ack_pending: -1, ack_wait: 3_600e9 });
+    await client.pull("S", policy, size, ({ reply }) => last = reply!);
+  }
+  const ack = () => client.connection.request(last, "+ACK", { timeout: TEST_TIMEOUT });
+  figures.cost("ack all at once", await servers.costOf(ack));
+  figures.cost("purge", await servers.costOf(() => client.api("STREAM.PURGE.S")));
+}
+
 async function purgeWithConsumers({ servers, client, figures, size }: Run): Promise<void> {
   await client.createStream("S");
   await repeat(300, (i) => client.createConsumer("S", `C${i}`), 4);
@@ -132,6 +145,7 @@ export const ASSET_WORKLOADS: readonly Workload[] = [
   { name: "consumers", unit: "filtered consumers", size: 1_000, run: consumers },
   { name: "watchers", unit: "KV watchers", size: 100, run: watchers },
   { name: "naks", unit: "pending messages", size: 10_000, run: delayedNaks },
+  { name: "pending", unit: "pending messages", size: 10_000, run: manyPending },
   { name: "purges", unit: "messages, 300 idle consumers", size: 20_000, run: purgeWithConsumers },
   { name: "subjects", unit: "subjects", size: 1_000, run: manySubjects },
   { name: "connections", unit: "connections", size: 1_000, run: connections },

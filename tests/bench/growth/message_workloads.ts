@@ -107,6 +107,23 @@ async function keys(run: Run): Promise<void> {
   figures.cost("purge all", await servers.costOf(() => client.api("STREAM.PURGE.B")));
 }
 
+async function searches({ servers, client, figures, size }: Run): Promise<void> {
+  const filters = (count: number) => Array.from({ length: count }, (_, i) => `B.*.device${i * 100}.key1`);
+  const create = async (row: string, name: string, config: object) =>
+    figures.cost(row, await servers.costOf(() => client.createConsumer("B", name, config)));
+  await client.createBucket("B", { max_msgs_per_subject: 2 });
+  await client.publish(size, (i) => keyOf(i % (size * 0.9)));
+  await create("consumer with 90 wildcard filters", "many", { filter_subjects: filters(90) });
+  await create("consumer of the last values", "last", { filter_subject: "B.>", deliver_policy: "last_per_subject" });
+  const get = () => client.getBatch("B", { multi_last: filters(90) }, 90);
+  figures.cost("multi_last with 90 wildcard filters", await servers.costOf(get));
+  const mirror = async () => {
+    await client.createStream("M", { subjects: [], mirror: { name: "B" } });
+    await eventually(async () => (await client.state("M")).messages === size || undefined, "the mirror");
+  };
+  figures.cost("a mirror catches up", await servers.costOf(mirror));
+}
+
 async function replicatedKeys({ servers, client, figures, size }: Run): Promise<void> {
   await client.createBucket("B");
   figures.cost("fill", await servers.costOf(() => client.publish(size, keyOf)));
@@ -153,6 +170,7 @@ export const MESSAGE_WORKLOADS: readonly Workload[] = [
   { name: "work queue", unit: "messages", size: 100_000, run: workQueue },
   { name: "subject limit", unit: "messages", size: 100_000, run: subjectLimit },
   { name: "keys", unit: "keys", size: 100_000, run: keys },
+  { name: "searches", unit: "messages", size: 100_000, run: searches },
   { name: "replicated keys", unit: "keys", size: 100_000, nodes: 3, run: replicatedKeys },
   { name: "ids", unit: "messages with ID and TTL", size: 100_000, run: messageIds },
   { name: "replicated ids", unit: "messages with ID and TTL", size: 100_000, nodes: 3, run: messageIds },

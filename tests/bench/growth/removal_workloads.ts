@@ -1,4 +1,4 @@
-/** Workloads in which one request removes most of a large stream. */
+/** Workloads in which one request changes much of a large stream. */
 import { eventually } from "../../support/deadline.ts";
 import { header } from "./message_workloads.ts";
 import type { Run, Workload } from "./workload.ts";
@@ -42,8 +42,17 @@ async function lostInterest(run: Run): Promise<void> {
   await removal(run, "delete the consumer", { retention: "interest" }, 0, () => client.api("CONSUMER.DELETE.S.C"));
 }
 
+async function oneSubject({ servers, client, figures, size }: Run): Promise<void> {
+  const update = (changes: object) => servers.costOf(() => client.updateStream("S", changes));
+  await client.createStream("S", { subjects: ["S"] });
+  await client.publish(size * 1.5, () => "S");
+  figures.cost("lower max_bytes by a third", await update({ max_bytes: (await client.state("S")).bytes / 1.5 }));
+  figures.cost("add a subject", await update({ subjects: ["S", "T"] }));
+}
+
 export const REMOVAL_WORKLOADS: readonly Workload[] = [
   { name: "limits", unit: "messages", size: 100_000, run: lowerLimits },
+  { name: "one subject", unit: "messages", size: 100_000, run: oneSubject },
   { name: "rollups", unit: "messages", size: 100_000, run: rollups },
   { name: "interest", unit: "messages", size: 100_000, run: lostInterest },
 ];

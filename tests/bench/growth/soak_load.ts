@@ -5,6 +5,8 @@ import { sleep } from "./usage.ts";
 
 /** The load is sent in bursts, this many milliseconds apart. */
 const TICK = 250;
+/** The concurrent short-lived clients. In 30 minutes they fill each node's list of closed connections. */
+const VISITORS = 10;
 const KEYS = 1_000;
 const VALUE = new Uint8Array(1_024);
 /** The server deletes the consumer of a client that has left after this many nanoseconds. */
@@ -35,7 +37,7 @@ export class SoakLoad {
     await Promise.all([
       this.#every(TICK, () => this.#put(burst)),
       this.#every(TICK, () => this.#work(Math.ceil(burst / 4))),
-      this.#every(2 * TICK, () => this.#visit()),
+      ...Array.from({ length: VISITORS }, () => this.#every(2 * TICK, () => this.#visit())),
     ]);
     await sleep(3 * INACTIVE_THRESHOLD / 1e6);
     const [bucket, queue] = [await this.client.state("B"), await this.client.state("Q")];
