@@ -2,7 +2,7 @@
  * Reads and sends what the machine decided to deliver, and handles acks. A stored message is sent as it is; a
  * redelivered one gets two fields appended.
  */
-import type { Clock } from "../../ports/clock.ts";
+import { type Clock, SLICE_TIME, yieldAfter } from "../../ports/clock.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
@@ -20,6 +20,8 @@ type Deliver = Extract<Effect, { kind: "deliver" }>;
 /** MsgProto field 6 (redelivered) set, and the tag of field 7 (redeliveryCount). */
 const REDELIVERED = [0x30, 0x01, 0x38] as const;
 const REDELIVERY_BYTES = REDELIVERED.length + 5;
+/** A longer redelivery yields to other work after this many messages. */
+const SENT_AT_ONCE = 2_048;
 
 export class Deliverer {
   readonly #machine: Machine;
@@ -202,10 +204,12 @@ export class Deliverer {
   /** Sends the effect's messages from position `i`. Adjacent sequences are read in one call, up to the read limit. */
   #deliverFrom(effect: Deliver, i: number): Awaitable<void> {
     const { sequences } = effect;
+    const end = Math.min(sequences.length, i + SENT_AT_ONCE);
     while (i < sequences.length) {
+      if (i >= end) return yieldAfter(this.#clock, SLICE_TIME).then(() => this.#deliverFrom(effect, i));
       const from = sequences[i]!;
       let last = i;
-      while (last + 1 < sequences.length && sequences[last + 1] === sequences[last]! + 1) last++;
+      while (last + 1 < end && sequences[last + 1] === sequences[last]! + 1) last++;
       const before = this.outBytes;
       const run = this.#sendRun(effect, i, from, sequences[last]!);
       if (isLater(run)) return run.then((next) => next === i ? undefined : this.#deliverFrom(effect, next));

@@ -9,10 +9,10 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { IndexWatcher } from "./index_watcher.ts";
 import { MessageExpiries } from "./message_ttl.ts";
 import { MessageRows } from "./message_rows.ts";
-import type { RowFilter } from "./row_page.ts";
 import type { RemovedMessage, StreamContents } from "./stream_contents.ts";
 import { Subject } from "./subject.ts";
 import { SubjectPatterns } from "./subject_patterns.ts";
+import { CHAIN_COST, countMatching, lastMatching, prepareCount, visitMatching } from "./subject_search.ts";
 import { SubjectTable } from "./subject_table.ts";
 
 /**
@@ -20,14 +20,6 @@ import { SubjectTable } from "./subject_table.ts";
  */
 const STEPS = 16;
 const ROWS = 512;
-/**
- * A search by pattern scans this many rows before it considers looking up the matching subjects instead. Following a
- * subject's chain costs about as much per message as scanning {@link CHAIN_COST} rows.
- */
-const FIRST_SCAN = 1_024;
-/** Matching this many rows takes a few milliseconds, or a quarter of them if all names must be read. */
-const COUNTED_AT_ONCE = 131_072;
-const CHAIN_COST = 16;
 /** A consumer counts its messages again in the time of this many reported removals. */
 const RECOUNT_COST = 256;
 /** From this size on, replacing the index is cheaper than removing every message. */
@@ -44,8 +36,8 @@ interface BulkRemoval {
 
 export class SubjectIndex implements StreamContents {
   readonly #seed: number;
-  #rows = new MessageRows();
-  /** For {@link Subject}. */
+  /** The rows and the table are public for {@link Subject} and the searches, which only read them. */
+  rows = new MessageRows();
   table: SubjectTable;
   readonly watchers = new Set<IndexWatcher>();
   ending = new MessageExpiries();
@@ -65,14 +57,14 @@ export class SubjectIndex implements StreamContents {
   /** Returns a read-only view of the current messages and subjects, unaffected by later changes. */
   share(): SubjectIndex {
     const shared = new SubjectIndex();
-    shared.#rows = this.#rows.share();
+    shared.rows = this.rows.share();
     shared.table = this.table.share();
     shared.size = this.size;
     return shared;
   }
 
   liveRecords(): Pick<StreamContents, "has"> {
-    const rows = this.#rows.share();
+    const rows = this.rows.share();
     return { has: (sequence) => rows.find(sequence) };
   }
 
@@ -83,7 +75,7 @@ export class SubjectIndex implements StreamContents {
     numbers.set([this.size, this.bytes]);
     numbers.set(pairs, 2);
     yield pieceOf(numbers);
-    yield* this.#rows.pieces();
+    yield* this.rows.pieces();
     yield* this.table.pieces();
   }
 
@@ -92,7 +84,7 @@ export class SubjectIndex implements StreamContents {
     const numbers = pieces.numbers();
     const rows = MessageRows.fromPieces(pieces);
     this.table = SubjectTable.fromPieces(pieces);
-    this.#rows = rows;
+    this.rows = rows;
     this.size = numbers[0]!;
     this.bytes = numbers[1]!;
     for (let i = 2; i < numbers.length; i += 2) this.ending.add(numbers[i]!, numbers[i + 1]!, this);
@@ -100,7 +92,7 @@ export class SubjectIndex implements StreamContents {
 
   /** Takes over the data of an index that is not used afterwards. */
   adopt(other: SubjectIndex): void {
-    this.#rows = other.#rows;
+    this.rows = other.rows;
     this.table = other.table;
     this.ending = other.ending;
     this.size = other.size;
@@ -116,12 +108,12 @@ export class SubjectIndex implements StreamContents {
   }
 
   get first(): Sequence {
-    return this.#rows.first;
+    return this.rows.first;
   }
 
   /** No message follows this sequence, which may itself be removed. */
   get last(): Sequence {
-    return this.#rows.last;
+    return this.rows.last;
   }
 
   get subjectCount(): number {
@@ -151,26 +143,19 @@ export class SubjectIndex implements StreamContents {
   }
 
   lastOf(pattern: string): Sequence {
-    return hasWildcard(pattern) ? this.lastMatching(new SubjectPatterns([pattern])) : this.subject(pattern)?.last ?? 0;
-  }
-
-  /** Returns the last message whose subject matches, or 0. */
-  lastMatching(patterns: SubjectPatterns): Sequence {
-    let last = this.#rows.findLast(FIRST_SCAN, (id) => this.table.matches(patterns, id));
-    if (last === 0) { for (const subject of this.subjectsOf(patterns)) last = Math.max(last, subject.last); }
-    return last;
+    return hasWildcard(pattern) ? lastMatching(this, new SubjectPatterns([pattern])) : this.subject(pattern)?.last ?? 0;
   }
 
   has(sequence: Sequence): boolean {
-    return this.#rows.find(sequence);
+    return this.rows.find(sequence);
   }
 
   retains(sequence: Sequence): boolean {
-    return this.#rows.find(sequence);
+    return this.rows.find(sequence);
   }
 
   needsRecord(sequence: Sequence): boolean {
-    return this.#rows.find(sequence);
+    return this.rows.find(sequence);
   }
 
   gaps(from: Sequence, to: Sequence, most: number): Sequence[] {
@@ -181,7 +166,7 @@ export class SubjectIndex implements StreamContents {
       next = sequence + 1;
       return next <= to && gaps.length < most;
     };
-    this.#rows.visit(from, passTo);
+    this.rows.visit(from, passTo);
     passTo(to + 1);
     return gaps;
   }
@@ -198,90 +183,25 @@ export class SubjectIndex implements StreamContents {
     return first;
   }
 
-  /**
-   * Visits the matching messages in `[from, to]` in order, until `visitor` returns `false`. It scans the rows, and turns to
-   * the subjects' chains once those are cheaper than the scan has been, so it costs about as much as the better of the two.
-   */
-  visitMatching(
-    patterns: SubjectPatterns,
-    from: Sequence,
-    to: Sequence,
-    visitor: (sequence: Sequence) => boolean,
-  ): void {
-    const { table } = this;
-    let scanned = 0;
-    let nextTry = patterns.readsAllNames || patterns.matchesAll ? Infinity : FIRST_SCAN;
-    this.#rows.visit(from, (sequence, id) => {
-      if (sequence > to) return false;
-      if (++scanned > nextTry) {
-        const few = this.#fewMatching(patterns, nextTry / CHAIN_COST);
-        few?.filter((each) => each >= sequence && each <= to).sort().every((each) => visitor(each));
-        if (few !== undefined) return false;
-        nextTry *= 4;
-      }
-      return !table.matches(patterns, id) || visitor(sequence);
-    });
+  visitMatching(patterns: SubjectPatterns, from: Sequence, to: Sequence, visitor: (each: Sequence) => boolean): void {
+    visitMatching(this, patterns, from, to, visitor);
   }
 
-  /** Counts the matching messages from `from` on. A repeated call only reads the rows near those that have changed. */
   countMatching(patterns: SubjectPatterns, from: Sequence): number {
-    const { table } = this;
-    if (from > this.last) return 0;
-    if (table.allMatch(patterns)) return from <= this.first ? this.size : this.#rows.count(from);
-    if (from <= this.first && (patterns.isLiteral || table.size < this.size / CHAIN_COST)) {
-      let count = 0;
-      for (const subject of this.subjectsOf(patterns)) count += subject.count;
-      return count;
-    }
-    const few = this.#fewMatching(patterns, FIRST_SCAN);
-    if (few !== undefined) return few.filter((sequence) => sequence >= from).length;
-    return this.#rows.count(from, this.#rowFilter(patterns));
-  }
-
-  countSubjects(patterns: SubjectPatterns): number {
-    const { table } = this;
-    if (patterns.isLiteral) return [...this.subjectsOf(patterns)].length;
-    if (table.allMatch(patterns)) return table.size;
-    let count = 0;
-    for (let id = 0; (id = table.nextMatch(patterns, id)) > 0;) count++;
-    return count;
-  }
-
-  /** Returns the earliest message that is the last of a matching subject, or 0. */
-  firstOfLasts(patterns: SubjectPatterns): Sequence {
-    if (!patterns.isLiteral) return this.table.firstOfLasts(patterns);
-    return [...this.subjectsOf(patterns)].reduce((first, { last }) => Math.min(first || last, last), 0);
+    return countMatching(this, patterns, from);
   }
 
   prepareCount(patterns: SubjectPatterns, from: Sequence): Sequence {
-    if (this.size <= COUNTED_AT_ONCE || this.table.allMatch(patterns)) return 0;
-    if (this.#fewMatching(patterns, FIRST_SCAN) !== undefined) return 0;
-    return this.#rows.cacheCounts(from, this.#rowFilter(patterns), COUNTED_AT_ONCE / (patterns.readsAllNames ? 4 : 1));
-  }
-
-  #rowFilter(patterns: SubjectPatterns): RowFilter {
-    return { key: patterns.patterns.join(" "), accepts: this.table.matcher(patterns) };
-  }
-
-  /** Returns the matching messages in any order, or `undefined` if there are more than `most` or that is slow. */
-  #fewMatching(patterns: SubjectPatterns, most: number): Float64Array | undefined {
-    if (patterns.readsAllNames && this.table.size > FIRST_SCAN) return undefined;
-    const subjects: Subject[] = [];
-    let count = 0;
-    for (const subject of this.subjectsOf(patterns)) {
-      if ((count += subject.count) > most) return undefined;
-      subjects.push(subject);
-    }
-    return Float64Array.from(subjects.flatMap(({ sequences }) => sequences));
+    return prepareCount(this, patterns, from);
   }
 
   /** Visits messages from `from` on, in order, until `visitor` returns `false`. */
   visit(from: Sequence, visitor: (sequence: Sequence, subject: Subject, size: number) => boolean): void {
-    this.#rows.visit(from, (sequence, id, size) => visitor(sequence, new Subject(this, id), size));
+    this.rows.visit(from, (sequence, id, size) => visitor(sequence, new Subject(this, id), size));
   }
 
   visitSequences(from: Sequence, visitor: (sequence: Sequence) => boolean): void {
-    this.#rows.visit(from, visitor);
+    this.rows.visit(from, visitor);
   }
 
   add(sequence: Sequence, name: string | ByteRun, size: number): Subject {
@@ -300,7 +220,7 @@ export class SubjectIndex implements StreamContents {
     else this.#setNext(table.last(id), sequence);
     table.setLast(id, sequence);
     table.setCount(id, count + 1);
-    this.#rows.push(sequence, id, size);
+    this.rows.push(sequence, id, size);
     this.size++;
     this.bytes += size;
   }
@@ -308,17 +228,16 @@ export class SubjectIndex implements StreamContents {
   /** Returns the messages in ascending order. */
   sequences(): Sequence[] {
     const sequences: Sequence[] = [];
-    this.#rows.visit(0, (sequence) => sequences.push(sequence) > 0);
+    this.rows.visit(0, (sequence) => sequences.push(sequence) > 0);
     return sequences;
   }
 
   sizeAt(sequence: Sequence): number {
-    return this.#rows.find(sequence) ? this.#rows.size : 0;
+    return this.rows.find(sequence) ? this.rows.size : 0;
   }
 
   remove(sequence: Sequence): RemovedMessage | undefined {
-    const rows = this.#rows;
-    const { table } = this;
+    const { rows, table } = this;
     if (!rows.find(sequence)) return undefined;
     const { subject: id, size, next } = rows;
     const name = table.name(id);
@@ -409,7 +328,7 @@ export class SubjectIndex implements StreamContents {
 
   #removeSubject({ id, count }: Subject): () => void {
     const previous = this.share();
-    this.bytes -= this.#rows.removeSubject(id, this.removals);
+    this.bytes -= this.rows.removeSubject(id, this.removals);
     this.size -= count;
     this.table.delete(id);
     for (const watcher of this.watchers) watcher.restored();
@@ -433,8 +352,8 @@ export class SubjectIndex implements StreamContents {
     const count = table.count(id);
     const before = count === 0 || sequence < table.first(id) ? 0 : this.lastBefore(id, sequence);
     const next = before > 0 ? this.nextTo(before) : count === 0 ? 0 : table.first(id);
-    this.#rows.putBack(sequence, id, size);
-    this.#rows.next = next;
+    this.rows.putBack(sequence, id, size);
+    this.rows.next = next;
     if (before > 0) this.#setNext(before, sequence);
     else table.setFirst(id, sequence);
     if (next === 0) table.setLast(id, sequence);
@@ -445,17 +364,17 @@ export class SubjectIndex implements StreamContents {
   }
 
   subjectAt(sequence: Sequence): Subject | undefined {
-    return this.#rows.find(sequence) ? new Subject(this, this.#rows.subject) : undefined;
+    return this.rows.find(sequence) ? new Subject(this, this.rows.subject) : undefined;
   }
 
   /** Returns the next message of the same subject, or 0. */
   nextTo(sequence: Sequence): Sequence {
-    return this.#rows.find(sequence) ? this.#rows.next : 0;
+    return this.rows.find(sequence) ? this.rows.next : 0;
   }
 
   #setNext(sequence: Sequence, next: Sequence): void {
-    this.#rows.find(sequence);
-    this.#rows.next = next;
+    this.rows.find(sequence);
+    this.rows.next = next;
   }
 
   /**
@@ -463,7 +382,7 @@ export class SubjectIndex implements StreamContents {
    * chain forwards and scanning rows backwards from `sequence`, because either end may be near.
    */
   lastBefore(id: number, sequence: Sequence): Sequence {
-    const rows = this.#rows;
+    const rows = this.rows;
     let before = this.table.first(id);
     if (before >= sequence) return 0;
     for (let reached = sequence;;) {

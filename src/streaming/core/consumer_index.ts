@@ -18,13 +18,17 @@ interface Entry {
   readonly consumer: Consumer;
   readonly selection: Selection;
   readonly filters: readonly string[];
+  /** The newest message that has arrived for the consumer; `undefined` while the entry is not among the arrivals. */
+  newest: Sequence | undefined;
 }
 
 export class ConsumerIndex implements IndexWatcher {
   readonly #entries = new Map<Consumer, Entry>();
+  /** The entries as a list, until they change. */
+  #all: readonly Entry[] | undefined;
   readonly #tree = new FilterTree<Entry>();
-  /** Consumers with new messages, and the newest of these messages. */
-  readonly #arrivals = new Map<Consumer, Sequence>();
+  /** Consumers with new messages. */
+  readonly #arrivals = new Set<Entry>();
   /** Pending or undeliverable messages that left the index. A removal may still be rolled back. */
   #removals: [Consumer, Sequence][] = [];
 
@@ -48,8 +52,9 @@ export class ConsumerIndex implements IndexWatcher {
   add(consumer: Consumer, selection: Selection, filters: readonly string[]): void {
     this.delete(consumer);
     const isWide = filters.length === 0 || filters.length > TREE_FILTERS_MAX;
-    const entry = { consumer, selection, filters: isWide ? [">"] : filters };
+    const entry = { consumer, selection, filters: isWide ? [">"] : filters, newest: undefined };
     this.#entries.set(consumer, entry);
+    this.#all = undefined;
     for (const filter of entry.filters) this.#tree.add(filter, entry);
   }
 
@@ -58,7 +63,8 @@ export class ConsumerIndex implements IndexWatcher {
     if (entry === undefined) return;
     for (const filter of entry.filters) this.#tree.remove(filter, entry);
     this.#entries.delete(consumer);
-    this.#arrivals.delete(consumer);
+    this.#all = undefined;
+    this.#arrivals.delete(entry);
   }
 
   /** The consumers with a filter that matches the subject. */
@@ -71,11 +77,16 @@ export class ConsumerIndex implements IndexWatcher {
   }
 
   added(sequence: Sequence, subject: ByteRun): void {
-    for (const { consumer, selection } of this.#candidates(subject)) {
-      if (!selection.wants(subject)) continue;
-      selection.added(sequence);
-      this.#arrivals.set(consumer, sequence);
+    for (const entry of this.#candidates(subject)) {
+      if (!entry.selection.wants(subject)) continue;
+      entry.selection.added(sequence);
+      this.#arrived(entry, sequence);
     }
+  }
+
+  #arrived(entry: Entry, newest: Sequence): void {
+    if (entry.newest === undefined) this.#arrivals.add(entry);
+    entry.newest = newest;
   }
 
   removing(sequence: Sequence, subject: Subject): number {
@@ -98,10 +109,11 @@ export class ConsumerIndex implements IndexWatcher {
   }
 
   restored(): void {
-    for (const { consumer, selection } of this.#entries.values()) {
+    for (const entry of this.#entries.values()) {
+      const { consumer, selection } = entry;
       selection.recount();
       consumer.dispatch.keys?.invalidate();
-      this.#arrivals.set(consumer, this.#arrivals.get(consumer) ?? 0);
+      this.#arrived(entry, entry.newest ?? 0);
       for (const tracked of [consumer.sub.pending, consumer.dispatch.undeliverable]) {
         for (const sequence of tracked.keys()) this.#removals.push([consumer, sequence]);
       }
@@ -113,8 +125,13 @@ export class ConsumerIndex implements IndexWatcher {
    * consumer is returned again until `last`, the end of the stream, has reached its newest message.
    */
   takeArrivals(last: Sequence): Consumer[] {
-    const consumers = [...this.#arrivals.keys()];
-    for (const [consumer, newest] of this.#arrivals) if (newest <= last) this.#arrivals.delete(consumer);
+    const consumers: Consumer[] = [];
+    for (const entry of this.#arrivals) {
+      consumers.push(entry.consumer);
+      if (entry.newest! > last) continue;
+      this.#arrivals.delete(entry);
+      entry.newest = undefined;
+    }
     return consumers;
   }
 
@@ -125,7 +142,7 @@ export class ConsumerIndex implements IndexWatcher {
     return removals;
   }
 
-  #candidates(subject: ByteRun): Iterable<Entry> {
-    return this.size <= SCAN_MAX ? this.#entries.values() : this.#tree.match(subject);
+  #candidates(subject: ByteRun): readonly Entry[] {
+    return this.size <= SCAN_MAX ? this.#all ??= [...this.#entries.values()] : this.#tree.match(subject);
   }
 }

@@ -7,6 +7,8 @@ class Node<T> extends TokenNode<Node<T>> {
   /** The values of the filters that end here: most filters have only one, which needs no set. */
   #first: T | undefined;
   #others: Set<T> | undefined;
+  /** All values, until they change. */
+  #list: readonly T[] | undefined;
 
   get isEmpty(): boolean {
     return this.isLeaf && this.#first === undefined && !this.#others?.size;
@@ -14,18 +16,22 @@ class Node<T> extends TokenNode<Node<T>> {
 
   add(value: T): void {
     if (value === this.#first || this.#others?.has(value)) return;
+    this.#list = undefined;
     if (this.#first === undefined) this.#first = value;
     else (this.#others ??= new Set()).add(value);
   }
 
   delete(value: T): void {
+    this.#list = undefined;
     if (value === this.#first) this.#first = undefined;
     else this.#others?.delete(value);
   }
 
-  collect(found: Set<T>): void {
-    if (this.#first !== undefined) found.add(this.#first);
-    if (this.#others !== undefined) { for (const value of this.#others) found.add(value); }
+  collect(lists: (readonly T[])[]): void {
+    const first = this.#first;
+    if (this.#others?.size) {
+      lists.push(this.#list ??= first === undefined ? [...this.#others] : [first, ...this.#others]);
+    } else if (first !== undefined) lists.push([first]);
   }
 }
 
@@ -53,8 +59,8 @@ export class FilterTree<T> {
   }
 
   /** Returns each value once, however many of its filters match. */
-  match({ bytes, start, end }: ByteRun): Set<T> {
-    const found = new Set<T>();
+  match({ bytes, start, end }: ByteRun): readonly T[] {
+    const found: (readonly T[])[] = [];
     let level = [this.#root];
     for (const token of latin1(bytes, start, end).split(".")) {
       const next: Node<T>[] = [];
@@ -68,7 +74,7 @@ export class FilterTree<T> {
       if ((level = next).length === 0) break;
     }
     for (const node of level) node.collect(found);
-    return found;
+    return found.length < 2 ? found[0] ?? [] : [...new Set(found.flat())];
   }
 }
 

@@ -11,9 +11,10 @@ Deno.test("the filter tree finds the same filters as comparing each one", () => 
   const property = fc.property(fc.array(filter), fc.nat(5), tokens, (filters, removed, subjectTokens) => {
     const tree = new FilterTree<number>();
     filters.forEach((each, i) => tree.add(each, i));
-    filters.slice(0, removed).forEach((each, i) => tree.remove(each, i));
     const bytes = new TextEncoder().encode(subjectTokens.join("."));
     const subject = { bytes, start: 0, end: bytes.length };
+    tree.match(subject);
+    filters.slice(0, removed).forEach((each, i) => tree.remove(each, i));
     const expected = filters.flatMap((each, i) => i >= removed && byteFilter(each)(subject) ? [i] : []);
     assert.deepEqual([...tree.match(subject)].sort((a, b) => a - b), expected);
   });

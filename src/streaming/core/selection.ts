@@ -5,7 +5,7 @@ import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { ConsumerIndex } from "./consumer_index.ts";
 import type { Channel, Consumer, Stream } from "./state.ts";
-import { type Subject, SubjectIndex, SubjectPatterns } from "../contents/mod.ts";
+import { countSubjects, type Subject, SubjectIndex, SubjectPatterns } from "../contents/mod.ts";
 
 export function filtersOf({ filter_subject: one, filter_subjects: several = [] }: ConsumerConfig): readonly string[] {
   return one === undefined ? several : [one];
@@ -194,7 +194,7 @@ export class Selection {
   #countAll(): number {
     if (this.#areAllCurrent(0)) return this.#index.countMatching(this.#filters, 0);
     // Each subject counts once, and so does each later message that is not its subject's first.
-    let count = this.#index.countSubjects(this.#filters);
+    let count = countSubjects(this.#index, this.#filters);
     this.#index.visitMatching(this.#filters, this.#lastOnlyUpTo + 1, Infinity, (sequence) => {
       if (this.#index.subjectAt(sequence)!.first < sequence) count++;
       return true;
