@@ -65,7 +65,7 @@ export function natsPage(
 const LONG_LISTS = new Set(["account_details", "stream_detail", "consumer_detail"]);
 
 /** Serializes a page in slices. */
-async function pageOfPieces(pieces: Iterable<string>, callback: string | null, clock: Clock): Promise<Page> {
+export async function pageOfPieces(pieces: Iterable<string>, callback: string | null, clock: Clock): Promise<Page> {
   const pauses = new Pauses(clock);
   let text = "";
   for (const piece of pieces) {

@@ -1,6 +1,6 @@
 /** Serves one server's monitoring pages, including those of the embedded NATS server, from start-up to shutdown. */
 import { BUILD, type Options, VERSION } from "../config/mod.ts";
-import { jsonPage, type Page } from "../protocol/json_page.ts";
+import { jsonPage, jsonPieces, type Page } from "../protocol/json_page.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import {
   errorPage,
@@ -13,12 +13,13 @@ import {
   StartupProblems,
   statusFile,
   statusPage,
+  STREAMING_LISTS,
   streamingPage,
 } from "../server/mod.ts";
 import type { PausablePart } from "../disk_stall/mod.ts";
 import { emptyState } from "../streaming/mod.ts";
 import { limitsPage } from "./channel_limits.ts";
-import { assetHealthPage, natsPage } from "./jetstream_pages.ts";
+import { assetHealthPage, natsPage, pageOfPieces } from "./jetstream_pages.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { Host } from "./running_server.ts";
 
@@ -152,7 +153,10 @@ export class Monitoring {
   #streamingPage(path: string, query: URLSearchParams): Awaitable<Page | undefined> {
     if (path === "/streaming/healthz") return this.#healthPage(query);
     if (path === "/streaming/statusz") return statusPage(query, this.#monitored(), this.#memory);
-    return streamingPage(path, query, this.#monitored());
+    const { clock } = this.#host.system;
+    const render = (value: object, callback: string | null) =>
+      pageOfPieces(jsonPieces(value, STREAMING_LISTS), callback, clock);
+    return streamingPage(path, query, this.#monitored(), render);
   }
 
   /** Maps subscribed subjects to client addresses, for the first 1,024 connections. */

@@ -26,29 +26,40 @@ export function pageOfJson(body: string, callback: string | null, status = 200):
 }
 
 /**
- * Yields the body of `jsonPage(value, null)` in pieces, so that the caller can pause between them. The arrays under the
- * keys `lists` are serialized element by element. `margin` begins each line after the first.
+ * Yields the body of `jsonPage(value, null)` in pieces, so that the caller can pause between them. The values under the
+ * keys `lists` are serialized element by element: arrays, or objects of arrays. An element's `toJSON` is called only then.
+ * `margin` begins each line after the first.
  */
 export function* jsonPieces(given: unknown, lists: ReadonlySet<string>, margin = "\n"): Generator<string> {
-  const value = given instanceof Object && "toJSON" in given ? (given.toJSON as () => unknown)() : given;
-  if (!(value instanceof Object)) return yield indented(value, margin);
-  const isList = ([key, field]: [string, unknown]) => lists.has(key) && Array.isArray(field) && field.length > 0;
+  const value = given instanceof Object && "toJSON" in given && typeof given.toJSON === "function"
+    ? given.toJSON() as unknown
+    : given;
+  const isList = (key: string) => lists.has(key);
+  if (value instanceof Object && Object.keys(value).some(isList)) yield* fieldPieces(value, isList, lists, margin);
+  else yield indented(value, margin);
+}
+
+function* fieldPieces(
+  value: object,
+  isList: (key: string) => boolean,
+  lists: ReadonlySet<string>,
+  margin: string,
+): Generator<string> {
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);
-  if (!fields.some(isList)) return yield indented(value, margin);
   const inner = `${margin}  `;
   for (const [i, [key, field]] of fields.entries()) {
     yield `${i === 0 ? "{" : ","}${inner}${indented(key, "")}: `;
-    if (!isList([key, field])) {
-      yield indented(field, inner);
-      continue;
+    if (!isList(key) || !(field instanceof Object)) yield indented(field, inner);
+    else if (!Array.isArray(field)) yield* fieldPieces(field, () => true, lists, inner);
+    else {
+      for (const [k, element] of field.entries()) {
+        yield `${k === 0 ? "[" : ","}${inner}  `;
+        yield* jsonPieces(element, lists, `${inner}  `);
+      }
+      yield field.length === 0 ? "[]" : `${inner}]`;
     }
-    for (const [k, element] of (field as unknown[]).entries()) {
-      yield `${k === 0 ? "[" : ","}${inner}  `;
-      yield* jsonPieces(element, lists, `${inner}  `);
-    }
-    yield `${inner}]`;
   }
-  yield `${margin}}`;
+  yield fields.length === 0 ? "{}" : `${margin}}`;
 }
 
 /** JSON strings contain no line breaks, so each one is part of the layout. */

@@ -17,10 +17,18 @@ Deno.test("a page in pieces equals the whole page, and no piece holds two elemen
 });
 
 Deno.test("the elements of a list may be texts, or be built when they are serialized", () => {
-  const page = { rows: [{ toJSON: () => ({ names: ["a<", "b"], none: null }) }, { names: [{ toJSON: () => 1 }] }] };
+  const page = {
+    rows: [
+      { toJSON: () => ({ names: ["a<", "b"], none: null }) },
+      { names: [{ toJSON: () => 1 }] },
+      { names: { toJSON: ["c"], empty: [] } },
+      { names: {} },
+      { names: undefined },
+    ],
+  };
   const pieces = [...jsonPieces(page, new Set(["rows", "names"]))];
   assert.equal(pieces.join(""), jsonPage(page, null).body);
-  assert.ok(pieces.includes('"b"'));
+  assert.ok(pieces.includes('"b"') && pieces.includes('"c"'));
 });
 
 Deno.test("JSON is indented by two spaces, has no final newline, and is escaped as in Go", () => {

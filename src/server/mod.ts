@@ -19,6 +19,7 @@ export {
   StartupProblems,
   statusFile,
   statusPage,
+  STREAMING_LISTS,
   streamingPage,
   subjectLines,
 } from "./monitoring/mod.ts";

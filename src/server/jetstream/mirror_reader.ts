@@ -133,6 +133,11 @@ export class MirrorReader {
     this.#subscription = bus.subscribe(inbox, (message) => this.#receive(session, message));
   }
 
+  startAfter(delay: Millis): void {
+    const { clock } = this.#deps;
+    this.#timer = clock.wakeAt(clock.now() + delay, () => void this.start());
+  }
+
   stop(): void {
     this.#epoch++;
     this.#timer?.();
@@ -145,13 +150,12 @@ export class MirrorReader {
     this.stop();
     this.error = error;
     const epoch = this.#epoch;
-    const { clock } = this.#deps;
     this.#sink.whenStored(() => {
       if (epoch !== this.#epoch) return;
       const hasProgressed = this.#sink.position > this.#lastPosition;
       const delay = hasProgressed ? 0 : this.#retryAfter;
       this.#retryAfter = hasProgressed ? RETRY_FIRST : Math.min(2 * delay, RETRY_LAST);
-      this.#timer = clock.wakeAt(clock.now() + delay, () => void this.start());
+      this.startAfter(delay);
     });
   }
 

@@ -79,8 +79,9 @@ export class MirrorWriter implements MessageSink {
     this.#reader = new MirrorReader(deps, origin, identity, this);
   }
 
-  start(): void {
-    void this.#reader.start();
+  start(delay: Millis = 0): void {
+    if (delay === 0) void this.#reader.start();
+    else this.#reader.startAfter(delay);
   }
 
   stop(): void {

@@ -1,8 +1,13 @@
 /** Runs the mirrors and sources of all streams while this server leads. */
 import { sourceKey, type StreamConfig, type StreamSource } from "../../protocol/jetstream/mod.ts";
+import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Machine } from "../../streaming/mod.ts";
 import { hasCycle, originsOf } from "./mirror_cycles.ts";
 import { consumerIdentity, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
+
+/** The sources of a stream start in groups, so that their requests and retries do not all fall into one turn. */
+const STARTED_AT_ONCE = 50;
+const START_INTERVAL: Millis = 20;
 
 export class Mirrors {
   readonly #deps: WriterDependencies;
@@ -41,12 +46,12 @@ export class Mirrors {
       this.#removing.set(writer.consumerName, writer);
       writer.remove(() => this.#removing.delete(writer.consumerName));
     }
-    for (const [consumerName, origin] of wanted) {
+    for (const [i, [consumerName, origin]] of [...wanted].entries()) {
       this.#removing.get(consumerName)?.stop();
       this.#removing.delete(consumerName);
       const writer = new MirrorWriter(this.#deps, channel, origin);
       writers.set(sourceKey(origin), writer);
-      writer.start();
+      writer.start(Math.floor(i / STARTED_AT_ONCE) * START_INTERVAL);
     }
     if (writers.size === 0) this.#writers.delete(channel);
     else this.#writers.set(channel, writers);

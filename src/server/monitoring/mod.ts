@@ -8,7 +8,7 @@ export { healthOf } from "./health.ts";
 export { MessageTimes } from "./message_times.ts";
 export { metricsPage } from "./metrics.ts";
 export { NATS_PAGES } from "./nats_metrics.ts";
-export { errorPage, type LimitsPage, type Monitored, streamingPage } from "./pages.ts";
+export { errorPage, type LimitsPage, type Monitored, STREAMING_LISTS, streamingPage } from "./pages.ts";
 export { Rates } from "./rates.ts";
 export { type StartupProblem, StartupProblems } from "./startup_problems.ts";
 export { statusPage } from "./status.ts";

@@ -83,8 +83,20 @@ export interface LimitsPage {
   readonly channels?: Readonly<Record<string, Omit<LimitsPage, "max_channels" | "channels">>>;
 }
 
-/** The page for `path`, or `undefined` when it is none of these. */
-export function streamingPage(path: string, query: URLSearchParams, server: Monitored): Page | undefined {
+/** Turns a page's object into the response. Its subscriptions are read when they are serialized. */
+export type Render<Result> = (value: object, callback: string | null) => Result;
+
+/** The keys under which `clientsz` and `channelsz` have long lists. */
+export const STREAMING_LISTS: ReadonlySet<string> = new Set(["clients", "channels", "subscriptions"]);
+
+/** The page for `path`, or `undefined` when it is none of these. `render` gets the pages that list subscriptions. */
+export function streamingPage<Result = Page>(
+  path: string,
+  query: URLSearchParams,
+  server: Monitored,
+  render?: Render<Result>,
+): Page | Result | undefined {
+  const renderList: Render<Page | Result> = render !== undefined && wantsSubscriptions(query) ? render : jsonPage;
   switch (path) {
     case "/streaming":
       return indexPage();
@@ -93,9 +105,9 @@ export function streamingPage(path: string, query: URLSearchParams, server: Moni
     case "/streaming/storez":
       return jsonPage(storez(server), query.get("callback"));
     case "/streaming/clientsz":
-      return clientsz(query, server);
+      return clientsz(query, server, renderList);
     case "/streaming/channelsz":
-      return channelsz(query, server);
+      return channelsz(query, server, renderList);
     case "/streaming/subsz":
       return subsz(query, server);
     case "/streaming/clusterz":
@@ -174,14 +186,14 @@ function wantsSubscriptions(query: URLSearchParams): boolean {
   return wholeNumber(query.get("subs")) === 1;
 }
 
-function clientsz(query: URLSearchParams, server: Monitored): Page {
+function clientsz<Result>(query: URLSearchParams, server: Monitored, render: Render<Result>): Page | Result {
   const id = query.get("client");
   const callback = query.get("callback");
   const withSubscriptions = wantsSubscriptions(query);
   if (id !== null && id !== "") {
     const client = server.streaming.clients.get(id);
     if (client === undefined) return errorPage(404, `Client ${id} not found`);
-    return jsonPage(clientObject(client, withSubscriptions, server), callback);
+    return render(clientObject(client, withSubscriptions, server), callback);
   }
   const page = paging(query);
   const clients = pageOf(server.streaming.clients, page).map((client) =>
@@ -190,7 +202,7 @@ function clientsz(query: URLSearchParams, server: Monitored): Page {
   const { offset, limit } = page;
   const count = clients.length;
   const total = server.streaming.clients.size;
-  return jsonPage({ ...head(server), now: localTime(server.now), offset, limit, count, total, clients }, callback);
+  return render({ ...head(server), now: localTime(server.now), offset, limit, count, total, clients }, callback);
 }
 
 function clientObject(client: Client, withSubscriptions: boolean, server: Monitored): Record<string, unknown> {
@@ -206,18 +218,18 @@ function byChannel({ subscriptions }: Client, server: Monitored): Record<string,
   const found = Map.groupBy(subscriptions, ({ channel }) => channel.name);
   const names = [...found.keys()].sort(byBytes);
   return Object.fromEntries(
-    names.map((name) => [name, found.get(name)!.map((subscription) => subscriptionObject(subscription, server))]),
+    names.map((name) => [name, listOf(found.get(name)!, server)]),
   );
 }
 
-function channelsz(query: URLSearchParams, server: Monitored): Page {
+function channelsz<Result>(query: URLSearchParams, server: Monitored, render: Render<Result>): Page | Result {
   const name = query.get("channel");
   const callback = query.get("callback");
   const withSubscriptions = wantsSubscriptions(query);
   if (name !== null && name !== "") {
     const channel = server.streaming.channels.get(name);
     if (channel === undefined) return errorPage(404, `Channel ${name} not found`);
-    return jsonPage(channelObject(channel, withSubscriptions, server), callback);
+    return render(channelObject(channel, withSubscriptions, server), callback);
   }
   const page = paging(query);
   const channels = pageOf(server.streaming.channels, page);
@@ -228,7 +240,7 @@ function channelsz(query: URLSearchParams, server: Monitored): Page {
     ? { channels: channels.map((channel) => channelObject(channel, true, server)) }
     : { names: channels.map((channel) => channel.name) };
   const body = { ...head(server), now: localTime(server.now), offset, limit, count, total };
-  return jsonPage(count === 0 ? body : { ...body, ...list }, callback);
+  return render(count === 0 ? body : { ...body, ...list }, callback);
 }
 
 function channelObject(channel: Channel, withSubscriptions: boolean, server: Monitored): Record<string, unknown> {
@@ -241,15 +253,19 @@ function channelObject(channel: Channel, withSubscriptions: boolean, server: Mon
     first_seq: messages?.first ?? 0,
     last_seq: messages?.last ?? 0,
     subs_count: subscriptions.length,
-    ...(withSubscriptions && subscriptions.length > 0
-      ? { subscriptions: subscriptions.map((subscription) => subscriptionObject(subscription, server)) }
-      : {}),
+    ...(withSubscriptions && subscriptions.length > 0 ? { subscriptions: listOf(subscriptions, server) } : {}),
   };
+}
+
+function listOf(subscriptions: readonly Subscription[], server: Monitored): object[] {
+  return subscriptions.map((subscription) => ({ toJSON: () => subscriptionObject(subscription, server) }));
 }
 
 function subscriptionObject(subscription: Subscription, server: Monitored): Record<string, unknown> {
   const { group, channel } = subscription;
-  const condition = conditionOf(subscription, server.stores.get(channel.name)?.messages.first ?? 0, server.leader);
+  const first = server.stores.get(channel.name)?.messages.first ?? 0;
+  // A subscription can end while a long page is serialized.
+  const exists = server.streaming.channels.get(channel.name)?.subscriptions.get(subscription.id) === subscription;
   return {
     client_id: ownerOf(subscription),
     inbox: subscription.inbox,
@@ -263,7 +279,7 @@ function subscriptionObject(subscription: Subscription, server: Monitored): Reco
     last_sent: group?.placeholder === subscription ? group.lastSent : subscription.lastSent,
     pending_count: subscription.pending.size,
     is_stalled: subscription.pending.size >= subscription.maxInFlight,
-    condition: conditionPage(condition, server.monotonic),
+    ...(exists && { condition: conditionPage(conditionOf(subscription, first, server.leader), server.monotonic) }),
   };
 }
 

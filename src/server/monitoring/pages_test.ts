@@ -68,6 +68,7 @@ Deno.test("only subs=1 lists subscriptions", () => {
 Deno.test("a member of a group is shown with its own last sequence, an empty durable group with its last owner", () => {
   const group = { name: "dur:group", lastSent: 9, placeholder: undefined as unknown };
   const member = {
+    id: 1,
     clientId: "me",
     formerClientId: "",
     inbox: "in",
@@ -108,6 +109,21 @@ Deno.test("a member of a group is shown with its own last sequence, an empty dur
   Object.assign(member, { clientId: "", formerClientId: "me", offline: true, pending: new Map() });
   group.placeholder = member;
   assert.deepEqual([shown().client_id, shown().last_sent, shown().is_stalled], ["me", 9, false]);
+});
+
+Deno.test("a subscription that ends while its page is serialized is shown without a condition", () => {
+  const driver = new MachineDriver();
+  driver.connect();
+  driver.create();
+  const [ended] = [driver.sub(), driver.sub()];
+  const monitored = monitoredServer({ streaming: driver.machine.state });
+  const query = new URLSearchParams("channel=foo&subs=1");
+  const value = streamingPage("/streaming/channelsz", query, monitored, (value) => value);
+  driver.unsubscribe(ended!);
+  assert.deepEqual(JSON.parse(JSON.stringify(value)).subscriptions.map((each: object) => "condition" in each), [
+    false,
+    true,
+  ]);
 });
 
 Deno.test("subscriptions of all channels are found by state, channel, client and part of a name", () => {
