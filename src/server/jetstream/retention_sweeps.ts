@@ -1,6 +1,7 @@
 /** Checks every message of large work queues and interest streams in steps, one stream at a time. */
 import { NotCommitted } from "../../ports/journal.ts";
-import { type Channel, isNeeded, removesAcked } from "../../streaming/mod.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import { type Channel, cursorOf, isNeeded, removesAcked } from "../../streaming/mod.ts";
 import { removeInSteps } from "./stepwise_removal.ts";
 import type { StreamDependencies } from "./streams.ts";
 
@@ -41,6 +42,7 @@ export class RetentionSweeps {
       const sweep = this.#current = { channel, end, isCancelled: false };
       try {
         await removeInSteps(this.#deps, channel, {
+          before: endOfRemovable(channel),
           beginStep: () => !sweep.isCancelled && removesAcked(channel) && channel.stream!.contents.isComplete,
           removes: (sequence, subject) => !isNeeded(channel, sequence, subject),
         });
@@ -53,4 +55,10 @@ export class RetentionSweeps {
     this.#current = undefined;
     this.#isRunning = false;
   }
+}
+
+/** A work queue keeps the messages that no consumer has reached, so its backlog need not be checked. */
+function endOfRemovable({ stream, consumers }: Channel): Sequence {
+  if (stream?.config.retention !== "workqueue") return Infinity;
+  return consumers.values().reduce((last, each) => Math.max(last, cursorOf(each)), 0) + 1;
 }

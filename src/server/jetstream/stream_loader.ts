@@ -97,6 +97,7 @@ export class StreamLoader {
       const unused = state.channels.get(channelNameFor(state, storedAs(config)));
       if (unused !== undefined) await this.#delete(unused);
       await fill(load);
+      await this.#deps.whenSubscribed(state.streams.get(config.name)?.name ?? "");
       advisories.stream(config.name, "create");
       return undefined;
     } catch (error) {
