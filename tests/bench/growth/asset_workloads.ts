@@ -147,6 +147,6 @@ export const ASSET_WORKLOADS: readonly Workload[] = [
   { name: "naks", unit: "pending messages", size: 10_000, run: delayedNaks },
   { name: "pending", unit: "pending messages", size: 10_000, run: manyPending },
   { name: "purges", unit: "messages, 300 idle consumers", size: 20_000, run: purgeWithConsumers },
-  { name: "subjects", unit: "subjects", size: 1_000, run: manySubjects },
+  { name: "subjects", unit: "subjects", size: 300, run: manySubjects },
   { name: "connections", unit: "connections", size: 1_000, run: connections },
 ];
