@@ -3,6 +3,8 @@ export { RUNTIME_ENVIRONMENT } from "../src/system/runtime_environment.ts";
 /**
  * V8 starts with a 16 MiB young generation. The server allocates many short-lived objects, and with the default size a
  * busy node spends a fifth of its CPU time collecting them. The server also requests collections, when it is idle or near
- * its memory limit. Without `--expose-gc` the runtime turns each request into two full, compacting collections.
+ * its memory limit. Without `--expose-gc` the runtime turns each request into two full, compacting collections. The
+ * runtime runs V8's marking tasks back to back without handling input, so marking is left to its other threads and to
+ * allocation.
  */
-export const ENGINE_FLAGS = ["--v8-flags=--min-semi-space-size=16,--expose-gc"] as const;
+export const ENGINE_FLAGS = ["--v8-flags=--min-semi-space-size=16,--no-incremental-marking-task,--expose-gc"] as const;

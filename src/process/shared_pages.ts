@@ -13,8 +13,8 @@ export type Pages<Result = Page> = (
   address?: string,
 ) => Awaitable<Result | undefined>;
 
-/** A page with its body encoded. */
-export type SharedPage = Omit<Page, "body"> & { readonly body: Uint8Array | "" };
+/** A page with its body encoded: in chunks if it is large. */
+export type SharedPage = Omit<Page, "body"> & { readonly body: Uint8Array | readonly Uint8Array[] | "" };
 
 /** A page that takes longer is followed by a pause. */
 const CHEAP: Millis = 5;
@@ -22,8 +22,8 @@ const CHEAP: Millis = 5;
 const PAUSES = 4;
 const PAUSE_MAX: Millis = 1_000;
 
-/** The length of a body that takes milliseconds to copy. */
-const LARGE = 1024 * 1024;
+/** Copying this many bytes takes about a millisecond. */
+const CHUNK_BYTES = 512 * 1024;
 
 const encoder = new TextEncoder();
 
@@ -70,14 +70,19 @@ export class SharedPages {
     }
   }
 
-  /** Encoding and sending a large body both copy it, so each gets a turn of its own. */
-  async #encoded(body: string): Promise<Uint8Array> {
-    if (body.length < LARGE) return encoder.encode(body);
+  /** Encoding and sending a body both copy it, so a large one is split. */
+  async #encoded(body: string): Promise<Uint8Array | Uint8Array[]> {
+    if (body.length < 2 * CHUNK_BYTES) return encoder.encode(body);
     const pauses = new Pauses(this.#clock);
-    await pauses.pause();
-    const bytes = encoder.encode(body);
-    await pauses.pause();
-    return bytes;
+    const chunks: Uint8Array[] = [];
+    for (let at = 0; at < body.length;) {
+      await pauses.pause();
+      const chunk = new Uint8Array(CHUNK_BYTES);
+      const { read, written } = encoder.encodeInto(body.slice(at, at + CHUNK_BYTES + 1), chunk);
+      chunks.push(chunk.subarray(0, written));
+      at += read;
+    }
+    return chunks;
   }
 
   #forgetPauses(): void {

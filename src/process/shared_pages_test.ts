@@ -63,3 +63,13 @@ Deno.test("a failing page fails every waiting request, and is retried for the ne
   await clock.settle();
   assert.equal(await next, undefined);
 });
+
+Deno.test("a large page is encoded in chunks that split no character", async () => {
+  const clock = new VirtualClock();
+  const body = "a".repeat(512 * 1024 - 1) + "😀é".repeat(200_000);
+  const shared = new SharedPages(() => ({ status: 200, headers: {}, body }), clock);
+  const [page] = await Promise.all([shared.page("/", new URLSearchParams()), clock.advance(10)]);
+  const chunks = page!.body as Uint8Array[];
+  assert.equal(chunks.length, 4);
+  assert.ok(chunks.map((chunk) => new TextDecoder().decode(chunk)).join("") === body);
+});

@@ -21,8 +21,8 @@ export interface HttpRequest {
 export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
-  /** For a HEAD request only the length is sent. */
-  readonly body: string | Uint8Array;
+  /** For a HEAD request only the length is sent. Chunks are copied one at a time, as the client takes them. */
+  readonly body: string | Uint8Array | readonly Uint8Array[];
 }
 
 export interface HttpOptions extends Address {
@@ -106,7 +106,10 @@ async function textOf({ body }: Request, most: number): Promise<string | undefin
 function toResponse(method: string, { status, headers, body }: HttpResponse): Response {
   // An empty string would get a default content type.
   if (body === "" || status === 204 || status === 304) return new Response(null, { status, headers });
-  if (method !== "HEAD") return new Response(body as string | Uint8Array<ArrayBuffer>, { status, headers });
-  const length = typeof body === "string" ? new TextEncoder().encode(body).length : body.length;
-  return new Response(null, { status, headers: { ...headers, "Content-Length": `${length}` } });
+  const isWhole = typeof body === "string" || body instanceof Uint8Array;
+  if (isWhole && method !== "HEAD") return new Response(body as string | Uint8Array<ArrayBuffer>, { status, headers });
+  const chunks = !isWhole ? body : [typeof body === "string" ? new TextEncoder().encode(body) : body];
+  const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+  const init = { status, headers: { ...headers, "Content-Length": `${length}` } };
+  return new Response(method === "HEAD" ? null : ReadableStream.from(chunks), init);
 }

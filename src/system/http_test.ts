@@ -93,3 +93,14 @@ Deno.test("a port in use is EADDRINUSE", () =>
       code: "EADDRINUSE",
     });
   }));
+
+Deno.test("a body in chunks arrives whole, for each client that shares it", () => {
+  const body = ["a", "b"].map((text) => new TextEncoder().encode(text.repeat(600_000)));
+  return serving({}, () => ({ status: 200, headers: {}, body }), async (port) => {
+    for (const method of ["GET", "GET", "HEAD"]) {
+      const response = await fetch(`http://127.0.0.1:${port}/`, { method, headers: { "Accept-Encoding": "identity" } });
+      assert.equal(response.headers.get("Content-Length"), "1200000");
+      assert.ok(await response.text() === (method === "HEAD" ? "" : "a".repeat(600_000) + "b".repeat(600_000)));
+    }
+  });
+});
