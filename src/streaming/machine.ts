@@ -66,6 +66,7 @@ import {
   postpone,
   recordCursors,
   releaseRemoved,
+  releaseSome,
   skipMissing,
 } from "./consumers/mod.ts";
 import type { StoredId } from "./contents/mod.ts";
@@ -322,14 +323,19 @@ export class Machine {
     return isQuiescent(channel.stream!);
   }
 
-  /** Standalone: whether {@link apply} has left records to {@link recordBacklog}. */
+  /** Whether {@link apply} has left work to {@link reduceBacklog}. */
   get hasBacklog(): boolean {
-    const { unrecordedCursors, unrecordedRemovals } = this.#changing.unreplicated;
-    return unrecordedCursors.length + unrecordedRemovals.size > 0;
+    const { unrecordedCursors, unrecordedRemovals, unreleased } = this.#changing.unreplicated;
+    return unrecordedCursors.length + unrecordedRemovals.size + unreleased.size > 0;
   }
 
-  /** Records some cursors that a purge has moved, or some removals of a rollup. Returns whether more are left. */
-  recordBacklog(): boolean {
+  /** Releases and records a part of what a large removal has changed. Returns whether more is left. */
+  reduceBacklog(): boolean {
+    const { unreleased } = this.#changing.unreplicated;
+    const [channel] = unreleased;
+    if (channel !== undefined && unreleased.delete(channel) && this.state.channels.get(channel.name) === channel) {
+      releaseSome(this.#changing.channel(channel), channel);
+    }
     recordCursors(this.#changing.unreplicated);
     recordRemovals(this.#changing.unreplicated);
     return this.hasBacklog;

@@ -163,20 +163,21 @@ export class MirrorReader {
    * Stops permanently and deletes the durable consumer, which would make the origin retain messages, unless the user
    * created it. `stop` cancels the deletion.
    */
-  remove(done: () => void): void {
+  remove(done: () => void, delay: Millis): void {
     const isEphemeral = this.#session?.consumer.isDurable === false;
     this.stop();
     if (isEphemeral || this.#origin.consumer !== undefined || !this.#isAddressable) return done();
     const epoch = this.#epoch;
     const { clock } = this.#deps;
-    const deadline = clock.now() + REMOVAL_TIMEOUT;
+    const deadline = clock.now() + delay + REMOVAL_TIMEOUT;
     const attempt = async () => {
       const isDecided = await this.#api.deleteConsumer();
       if (epoch !== this.#epoch) return;
       if (isDecided || clock.now() > deadline) return done();
       this.#timer = clock.wakeAt(clock.now() + RETRY_LAST, () => void attempt());
     };
-    void attempt();
+    if (delay === 0) void attempt();
+    else this.#timer = clock.wakeAt(clock.now() + delay, () => void attempt());
   }
 
   get #isAddressable(): boolean {

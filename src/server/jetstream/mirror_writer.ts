@@ -89,10 +89,10 @@ export class MirrorWriter implements MessageSink {
     this.#reader.stop();
   }
 
-  /** Stops and deletes the consumer on the origin. */
-  remove(done: () => void): void {
+  /** Stops and deletes the consumer on the origin after `delay`. */
+  remove(done: () => void, delay: Millis = 0): void {
     this.#isStopped = true;
-    this.#reader.remove(done);
+    this.#reader.remove(done, delay);
   }
 
   push(message: OriginMessage): void {

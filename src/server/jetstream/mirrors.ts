@@ -5,9 +5,9 @@ import type { Channel, Machine } from "../../streaming/mod.ts";
 import { hasCycle, originsOf } from "./mirror_cycles.ts";
 import { consumerIdentity, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
 
-/** The sources of a stream start in groups, so that their requests and retries do not all fall into one turn. */
-const STARTED_AT_ONCE = 50;
-const START_INTERVAL: Millis = 20;
+/** The sources of a stream start and end in groups, so that their requests and retries do not all fall into one turn. */
+const GROUP_SIZE = 50;
+const GROUP_INTERVAL: Millis = 20;
 
 export class Mirrors {
   readonly #deps: WriterDependencies;
@@ -40,18 +40,19 @@ export class Mirrors {
     if (!this.#isLeading) return;
     const wanted = this.#wantedOrigins(channel);
     const writers = this.#writers.get(channel) ?? new Map<string, MirrorWriter>();
+    let removed = 0;
     for (const [key, writer] of writers) {
       if (wanted.delete(writer.consumerName)) continue;
       writers.delete(key);
       this.#removing.set(writer.consumerName, writer);
-      writer.remove(() => this.#removing.delete(writer.consumerName));
+      writer.remove(() => this.#removing.delete(writer.consumerName), delayOf(removed++));
     }
     for (const [i, [consumerName, origin]] of [...wanted].entries()) {
       this.#removing.get(consumerName)?.stop();
       this.#removing.delete(consumerName);
       const writer = new MirrorWriter(this.#deps, channel, origin);
       writers.set(sourceKey(origin), writer);
-      writer.start(Math.floor(i / STARTED_AT_ONCE) * START_INTERVAL);
+      writer.start(delayOf(i));
     }
     if (writers.size === 0) this.#writers.delete(channel);
     else this.#writers.set(channel, writers);
@@ -76,6 +77,10 @@ export class Mirrors {
     if (stream === undefined || stream.config.sealed || !stream.contents.knowsSequences) return new Map();
     return new Map(originsOf(stream.config).map((origin) => [consumerIdentity(stream, origin, domain).name, origin]));
   }
+}
+
+function delayOf(position: number): Millis {
+  return Math.floor(position / GROUP_SIZE) * GROUP_INTERVAL;
 }
 
 /** Returns the local mirrors of a stream. */

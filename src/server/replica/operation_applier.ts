@@ -279,7 +279,7 @@ export class OperationApplier {
     }
     this.#outbound.perform(this.#machine.takeEffects());
     if (channels.size > 0) this.#published(channels);
-    if (this.#machine.hasBacklog) return doInSlices(this.#recordBacklog, this.#clock);
+    if (this.#machine.hasBacklog) return doInSlices(this.#reduceBacklog, this.#clock);
   }
 
   /** Evicts a message that has been moved to another channel. */
@@ -322,7 +322,7 @@ export class OperationApplier {
     this.#outbound.perform(this.#machine.takeEffects());
     this.#revoke(run, outcomes, first, this.#outbound.takeRefused());
     const flush = () => this.#flushSubscriptions(run, outcomes, first);
-    const recorded = doInSlices(this.#recordBacklog, this.#clock);
+    const recorded = doInSlices(this.#reduceBacklog, this.#clock);
     const flushed = isLater(recorded) ? recorded.then(flush) : flush();
     const finish = () => this.#finishStreams(deletions, updated);
     const finished = isLater(flushed) ? flushed.then(finish) : finish();
@@ -330,8 +330,8 @@ export class OperationApplier {
     if (waiting !== undefined) return Promise.all(waiting).then(() => undefined);
   }
 
-  readonly #recordBacklog = (): boolean => {
-    const hasMore = this.#machine.recordBacklog();
+  readonly #reduceBacklog = (): boolean => {
+    const hasMore = this.#machine.reduceBacklog();
     this.#outbound.perform(this.#machine.takeEffects());
     return hasMore;
   };

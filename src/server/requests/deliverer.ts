@@ -12,7 +12,7 @@ import { withoutHeaders } from "../../protocol/message_headers.ts";
 import { AckOffsets } from "../../protocol/publish_request.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { writeVarint } from "../../protocol/varint.ts";
-import { type Effect, isRetained, type Machine, type Subscription } from "../../streaming/mod.ts";
+import { DELIVERY_BATCH, type Effect, isRetained, type Machine, type Subscription } from "../../streaming/mod.ts";
 import type { MessageReader, Outbound, Recorder } from "../replica/mod.ts";
 
 type Deliver = Extract<Effect, { kind: "deliver" }>;
@@ -20,8 +20,6 @@ type Deliver = Extract<Effect, { kind: "deliver" }>;
 /** MsgProto field 6 (redelivered) set, and the tag of field 7 (redeliveryCount). */
 const REDELIVERED = [0x30, 0x01, 0x38] as const;
 const REDELIVERY_BYTES = REDELIVERED.length + 5;
-/** A longer redelivery yields to other work after this many messages. */
-const SENT_AT_ONCE = 2_048;
 
 export class Deliverer {
   readonly #machine: Machine;
@@ -204,12 +202,10 @@ export class Deliverer {
   /** Sends the effect's messages from position `i`. Adjacent sequences are read in one call, up to the read limit. */
   #deliverFrom(effect: Deliver, i: number): Awaitable<void> {
     const { sequences } = effect;
-    const end = Math.min(sequences.length, i + SENT_AT_ONCE);
     while (i < sequences.length) {
-      if (i >= end) return yieldAfter(this.#clock, SLICE_TIME).then(() => this.#deliverFrom(effect, i));
       const from = sequences[i]!;
       let last = i;
-      while (last + 1 < end && sequences[last + 1] === sequences[last]! + 1) last++;
+      while (last + 1 < sequences.length && sequences[last + 1] === sequences[last]! + 1) last++;
       const before = this.outBytes;
       const run = this.#sendRun(effect, i, from, sequences[last]!);
       if (isLater(run)) return run.then((next) => next === i ? undefined : this.#deliverFrom(effect, next));
@@ -221,6 +217,8 @@ export class Deliverer {
       const caughtUp = isMuch ? this.#bus.caughtUp?.(inboxBytes) : undefined;
       if (caughtUp !== undefined) return caughtUp.then(() => this.#deliverFrom(effect, i));
     }
+    // A long redelivery comes as many full effects at once, and other work runs between them.
+    if (effect.counts !== undefined && sequences.length >= DELIVERY_BATCH) return yieldAfter(this.#clock, SLICE_TIME);
   }
 
   /** Sends the messages `from` to `to`, which begin at position `at`. Returns the next position, or `at` to stop. */

@@ -42,7 +42,8 @@ export function nextDeliveries(context: Context, consumer: Consumer, limit: numb
   if (!sub.initialised || !channel.stream!.contents.knowsSequences) return [];
   channel.first = Math.max(first, channel.expiredBefore);
   resumeKeyOrder(context, consumer);
-  releaseBefore(context, consumer, channel.first);
+  // The machine's backlog releases many messages in steps.
+  if (!context.unreleased.has(channel)) releaseBefore(context, consumer, channel.first);
   if (dispatch.keys?.awaitsFirstCommit === true) return [];
   if (dispatch.keys !== undefined) queueByKey(context, consumer, dispatch.keys, limit);
   const sequences: Sequence[] = [];

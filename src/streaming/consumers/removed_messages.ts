@@ -1,6 +1,6 @@
 /**
- * Invariant: a message that has left its stream is not ack-pending, so it never counts against `max_ack_pending`. Only
- * the leader releases such messages; followers learn of that like of any ack.
+ * Invariant: once an operation has its outcome, a message that it removed is not ack-pending, so it does not count against
+ * `max_ack_pending`. Only the leader releases such messages; followers learn of that like of any ack.
  */
 import type { Operation } from "../../protocol/operations.ts";
 import { covers } from "../../protocol/subjects.ts";
@@ -24,6 +24,7 @@ import { forgetRedeliveries, release, storeRecord } from "../stan/mod.ts";
 
 /** The records of this many cursors take about a millisecond. */
 const CURSORS_AT_ONCE = 100;
+const RELEASED_AT_ONCE = 2_000;
 
 /** Brings the consumers of a stream up to date with an operation that has just been applied. */
 export function releaseRemoved(context: Context, operation: Operation): void {
@@ -36,19 +37,23 @@ export function releaseRemoved(context: Context, operation: Operation): void {
   for (const rollup of context.appliedRollups.length > 0 ? context.appliedRollups.splice(0) : []) {
     reportRollup(channel, rollup);
   }
-  if (stream.index !== undefined) {
-    for (const [consumer, sequence] of consumerIndexOf(channel)?.takeRemovals() ?? []) {
-      if (consumers.get(consumer.name) === consumer && !isRetained(stream, sequence)) {
-        evict(context, consumer, sequence);
-      }
-    }
-    return;
-  }
+  if (stream.index !== undefined) return releaseSome(context, channel);
   const first = stream.contents.isComplete ? stream.contents.first || channel.last + 1 : channel.expiredBefore;
   for (const consumer of consumers.values()) {
     releaseBefore(context, consumer, first);
     if (deleted !== undefined && !isRetained(stream, deleted)) evict(context, consumer, deleted);
   }
+}
+
+/** Releases pending messages that have left an indexed stream. If they are many, the rest joins the machine's backlog. */
+export function releaseSome(context: Context, channel: Channel): void {
+  const removals = consumerIndexOf(channel)?.takeRemovals(RELEASED_AT_ONCE) ?? [];
+  for (const [consumer, sequence] of removals) {
+    if (channel.consumers.get(consumer.name) === consumer && !isRetained(channel.stream!, sequence)) {
+      evict(context, consumer, sequence);
+    }
+  }
+  if (removals.length === RELEASED_AT_ONCE) context.unreleased.add(channel);
 }
 
 /** A purge moves the cursors of the consumers that it concerns past the purged messages, as clients expect. */

@@ -135,11 +135,9 @@ export class ConsumerIndex implements IndexWatcher {
     return consumers;
   }
 
-  /** Returns the pending messages that may have left the stream since the last call. */
-  takeRemovals(): readonly (readonly [Consumer, Sequence])[] {
-    const removals = this.#removals;
-    if (removals.length > 0) this.#removals = [];
-    return removals;
+  /** Returns up to `most` pending messages that may have left the stream, each once and in order. */
+  takeRemovals(most: number): readonly (readonly [Consumer, Sequence])[] {
+    return this.#removals.splice(0, most);
   }
 
   #candidates(subject: ByteRun): readonly Entry[] {

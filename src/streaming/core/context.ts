@@ -52,6 +52,8 @@ export class Context {
   readonly unrecordedCursors: Consumer[] = [];
   /** Standalone: streams with more removals than one checkpoint should list. */
   readonly unrecordedRemovals = new Set<Channel>();
+  /** Indexed streams whose consumers may still have removed messages pending. */
+  readonly unreleased = new Set<Channel>();
   /** The indexes that were built in advance for these operations. */
   readonly builtIndexes = new WeakMap<Operation, SubjectIndex>();
   #effects: Effect[] = [];

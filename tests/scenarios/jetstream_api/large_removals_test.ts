@@ -124,3 +124,12 @@ for (const [where, start] of [["standalone", standalone], ["in a cluster", three
     assert.deepEqual(await sequencesIn(servers), [MANY - 1, MANY]);
   });
 }
+
+virtualTest("a rollup has released many pending messages when it is acknowledged", threeNodes, async (servers) => {
+  await servers.client.createStream({ ...STREAM, allow_rollup_hdrs: true });
+  await fill(servers, MANY, subjectOf);
+  const { consumer } = await withPending(servers, "c", MANY);
+  await servers.client.json("s.h", "state", ["Nats-Rollup: all"]);
+  assert.equal((await consumer.api("INFO")).num_ack_pending, 0);
+  assert.deepEqual(sequencesOf(await consumer.fetch()), [MANY + 1]);
+});

@@ -41,3 +41,19 @@ virtualTest("many wildcard filters find their messages among many subjects", sta
   assert.deepEqual(await get({ multi_last: filters, up_to_seq: 1_200 }), [500, 1_000, "204 EOB"]);
   assert.deepEqual(await get({ multi_last: [...filters, "s.*.x"] }), ["413 Too Many Results"]);
 });
+
+virtualTest("every group of a stream's sources starts, and removes its consumers", standalone, async (servers) => {
+  const { client, clock } = servers;
+  const names = range(1, 55).map((i) => `Q${i}`);
+  for (const name of names) {
+    await client.createStream({ name, subjects: [`${name}.*`], retention: "workqueue" });
+    await client.json(`${name}.x`, "x");
+  }
+  await client.createStream({ name: "S", sources: names.map((name) => ({ name })) });
+  await clock.advance(500);
+  assert.equal(await client.countIn("S"), 55);
+  assert.equal((await client.api("INFO")).consumers, 55);
+  await client.api("STREAM.DELETE.S");
+  await clock.advance(500);
+  assert.equal((await client.api("INFO")).consumers, 0);
+});
