@@ -20,6 +20,7 @@ const TRIM_INTERVAL = 30;
 
 /** How long V8 may take to free what it has collected, in milliseconds. */
 const FREEING = 100;
+const MARKING_TRIGGER_BYTES = 130 * 1024 * 1024;
 
 /** Runs until the returned function is called. Each collection takes some tens of milliseconds. */
 export function returnIdleMemory(): () => void {
@@ -93,15 +94,33 @@ export class ReturnPlan {
 }
 
 /**
- * Collects garbage and makes the C library release its free memory, as far as the system allows. With
- * `last-resort`, V8 also releases the pages that it keeps in reserve, about 20 MB.
+ * - `incremental`: collects the young generation, and starts a full collection that runs beside the server.
+ * - `regular`: a full collection that stops the server for 20 to 40 ms.
+ * - `last-resort`: V8 also releases the pages that it keeps in reserve, about 20 MB.
  */
-export async function returnMemory(flavor: "young" | "regular" | "last-resort" = "regular"): Promise<void> {
-  const isMinor = flavor === "young" && "gc" in globalThis;
-  await collect(isMinor ? { type: "minor" } : { type: "major", flavor: flavor === "young" ? "regular" : flavor });
+export type Collection = "incremental" | "regular" | "last-resort";
+
+/** Collects garbage and makes the C library release its free memory, as far as the system allows. */
+export async function returnMemory(collection: Collection = "regular"): Promise<void> {
+  if (collection === "incremental") {
+    await collect({ type: "minor" });
+    startMarking();
+  } else await collect({ type: "major", flavor: collection });
   // V8 frees buffers on another thread.
   await new Promise((resolve) => setTimeout(resolve, FREEING));
   trim();
+}
+
+/**
+ * V8 has no call that starts incremental marking, but starts it when buffers have grown by 64 to 128 MB, depending on
+ * its version. The buffer is never touched, so it takes no physical memory.
+ */
+function startMarking(): void {
+  try {
+    new ArrayBuffer(MARKING_TRIGGER_BYTES);
+  } catch {
+    // The address space is limited.
+  }
 }
 
 type Collector = (

@@ -8,8 +8,8 @@ import { ownMemory } from "./process.ts";
 const MB = 1024 * 1024;
 /** With this limit or more, nothing is done. */
 const ENOUGH = 512 * MB;
-/** With more memory left than this, the young generation is collected, because a full collection takes 20 to 40 ms. */
-const HEADROOM = 52 * MB;
+/** With less memory left than this, an incremental collection may finish too late. */
+const HEADROOM = 36 * MB;
 /** The interval of the checks in milliseconds. A busy server allocates a few megabytes in that time. */
 const INTERVAL = 100;
 /** With a fixed `M_MMAP_THRESHOLD` of <malloc.h>, the C library releases larger buffers at once. */
@@ -25,7 +25,7 @@ export function keepWithin(limit: number): () => void {
     const used = ownMemory();
     if (isReturning || !plan.isDue(used)) return;
     isReturning = true;
-    await returnMemory(limit - used > HEADROOM ? "young" : "regular");
+    await returnMemory(limit - used > HEADROOM ? "incremental" : "regular");
     plan.returned(ownMemory());
     isReturning = false;
   }, INTERVAL);
