@@ -19,6 +19,9 @@ export interface PublishOptions {
   readonly window?: number;
 }
 
+/** The server has replied with an error. */
+export class Refused extends Error {}
+
 export class Client {
   private constructor(readonly connection: NatsConnection, readonly replicas: number) {}
 
@@ -98,8 +101,8 @@ export class Client {
     if (count !== expected) throw new Error(`${filter} has ${count} subjects instead of ${expected}`);
   }
 
-  /** Sends a batched direct get, and fails unless it returns `expected` messages. */
-  async getBatch(stream: string, request: object, expected: number): Promise<void> {
+  /** Sends a batched direct get, and fails unless it returns `expected` messages, if that is given. */
+  async getBatch(stream: string, request: object, expected?: number): Promise<void> {
     const inbox = createInbox();
     const replies = this.connection.subscribe(inbox);
     this.connection.publish(`$JS.API.DIRECT.GET.${stream}`, JSON.stringify(request), { reply: inbox });
@@ -108,7 +111,8 @@ export class Client {
       if (headers!.code !== 0) break;
       count++;
     }
-    if (count !== expected) throw new Error(`${JSON.stringify(request)} returned ${count} instead of ${expected}`);
+    if (count === (expected ?? count)) return;
+    throw new Error(`${JSON.stringify(request)} returned ${count} instead of ${expected}`);
   }
 
   /** Pulls `count` messages in batches. */
@@ -132,7 +136,7 @@ export class Client {
 
 function checked<T>(reply: Msg): T {
   const body = reply.json<T & { error?: { description: string } }>();
-  if (body.error !== undefined) throw new Error(body.error.description);
+  if (body.error !== undefined) throw new Refused(body.error.description);
   return body;
 }
 

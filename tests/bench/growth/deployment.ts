@@ -89,9 +89,9 @@ export class Deployment {
     return deployment;
   }
 
-  /** Connects to the first node, and waits until JetStream is available. */
-  async connect(): Promise<Client> {
-    const client = await Client.connect(this.nodes[0]!.port, this.nodes.length);
+  /** Waits until JetStream is available. */
+  async connect({ port }: Node = this.nodes[0]!): Promise<Client> {
+    const client = await Client.connect(port, this.nodes.length);
     this.fixture.finally(() => client.connection.close());
     await eventually(() => client.api("STREAM.NAMES", {}, 1_000).catch(() => undefined), "the start of JetStream");
     return client;

@@ -1,0 +1,127 @@
+/** The requests of the stall benchmark, in the order in which they are sent: first reads, then changes. */
+import type { AdminCommand } from "../../../src/protocol/administration.ts";
+import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
+import { header } from "../growth/message_workloads.ts";
+import { CHANNEL, type Session } from "./session.ts";
+
+type Request = (session: Session) => Promise<unknown>;
+
+/** The server's limit on the subjects, sources, filters or patterns of a request. */
+const LIST_MAX = 10_000;
+
+const PAGES = [
+  "/varz",
+  "/connz?subs=1&sort=subs",
+  "/subsz?subs=1",
+  "/accountz",
+  "/accstatz",
+  "/healthz",
+  "/jsz",
+  "/jsz?consumers=true&config=true",
+  "/metrics",
+  "/streaming/serverz",
+  "/streaming/storez",
+  "/streaming/clientsz?subs=1",
+  "/streaming/channelsz?subs=1",
+  "/streaming/subsz",
+  "/streaming/healthz",
+  ...["streams", "consumers", "channels", "subscriptions", "clients", "connections"]
+    .map((list) => `/streaming/statusz?list=${list}`),
+  "/streaming/statusz?list=consumers&stream=S",
+];
+
+function api(operation: string, request: object = {}): Request {
+  return ({ client }) => client.api(operation, request);
+}
+
+function admin(command: AdminCommand, request: object = {}): Request {
+  return (session) => session.admin(command, request);
+}
+
+function longList<T>(item: (i: number) => T): T[] {
+  return Array.from({ length: LIST_MAX }, (_, i) => item(i));
+}
+
+/** Creates a consumer, and deletes it again. */
+function consumer(config: object): Request {
+  return async ({ client }) => {
+    await client.createConsumer("S", "new", config);
+    await client.api("CONSUMER.DELETE.S.new");
+  };
+}
+
+/** Creates a stream, updates it and deletes it again. */
+function stream(config: object): Request {
+  return async ({ client }) => {
+    await client.createStream("new", config);
+    await client.updateStream("new", { max_msgs: 1 });
+    await client.api("STREAM.DELETE.new");
+  };
+}
+
+function rollUp(scope: string): Request {
+  return ({ client }) => client.publish(1, () => "S.0.0", { headers: () => header("Nats-Rollup", scope) });
+}
+
+const READS: Readonly<Record<string, Request>> = {
+  ...Object.fromEntries(PAGES.map((path) => [path, (session: Session) => session.page(path)])),
+  "admin: channel.ls": admin("channel.ls"),
+  "admin: sub.ls": admin("sub.ls"),
+  "admin: client.ls": admin("client.ls"),
+  "admin: backup.state": admin("backup.state"),
+  "admin: browse subjects": admin("channel.messages", { channel: "S", view: "subjects" }),
+  "admin: browse messages": admin("channel.messages", { channel: "S", view: "messages", filter: "S.*.none" }),
+  "account info": api("INFO"),
+  "stream names": api("STREAM.NAMES"),
+  "stream names by subject": api("STREAM.NAMES", { subject: "*.x" }),
+  "stream list": api("STREAM.LIST"),
+  "stream info with deleted messages": api("STREAM.INFO.S", { deleted_details: true }),
+  "stream info with subjects": api("STREAM.INFO.S", { subjects_filter: ">", offset: 5 }),
+  "consumer names": api("CONSUMER.NAMES.S"),
+  "consumer list": api("CONSUMER.LIST.S"),
+  "consumer info": api("CONSUMER.INFO.S.C0"),
+  "get the last by wildcard": api("STREAM.MSG.GET.S", { last_by_subj: "S.*.*" }),
+  "get the next by wildcard": api("STREAM.MSG.GET.S", { seq: 1, next_by_subj: "S.*.none" }),
+  "get a batch of all messages": ({ client }) => client.getBatch("S", { seq: 1, batch: 1_000_000 }),
+  "multi_last with 10,000 patterns": ({ client }) => client.getBatch("S", { multi_last: longList((i) => `S.*.x${i}`) }),
+  "back up the stream": (session) => session.backUp("S"),
+};
+
+const CHANGES: Readonly<Record<string, Request>> = {
+  "stream with 10,000 subjects": stream({ subjects: longList((i) => `new.${i}.*`) }),
+  "stream with 10,000 sources": stream({ subjects: [], sources: longList((i) => ({ name: `absent${i}` })) }),
+  "consumer with a filter": consumer({ filter_subject: "S.new.*" }),
+  "consumer of the last values": consumer({ filter_subject: "S.>", deliver_policy: "last_per_subject" }),
+  "consumer with 10,000 filters": consumer({ filter_subjects: longList((i) => `S.new${i}.*`) }),
+  "publish": ({ client }) => client.publish(1, () => "S.0.0"),
+  "1,000 publishes at once": ({ client }) => client.publish(1_000, (i) => `S.0.${i}`),
+  "ack": ({ client, lastDelivery }) => client.connection.request(lastDelivery, "+ACK", { timeout: TEST_TIMEOUT }),
+  "delete a message": api("STREAM.MSG.DELETE.S", { seq: 5 }),
+  "pause the consumer": api("CONSUMER.PAUSE.S.C0", { pause_until: "2000-01-01T00:00:00Z" }),
+  "change the ack wait": (session) => session.updateConsumer({ ack_wait: 1_800e9 }),
+  "widen the filter": (session) =>
+    session.updateConsumer({ filter_subject: undefined, filter_subjects: ["S.0.>", "S.w"] }),
+  "change to interest retention": ({ client }) => client.updateStream("S", { retention: "interest" }),
+  "reset the consumer": api("CONSUMER.RESET.S.C0", { seq: 500_000 }),
+  "roll up a subject": rollUp("sub"),
+  "purge by filter": api("STREAM.PURGE.S", { filter: "S.*.1" }),
+  "delete the consumer": api("CONSUMER.DELETE.S.C0"),
+  "purge all but 10": api("STREAM.PURGE.S", { keep: 10 }),
+  "roll up all": rollUp("all"),
+  "delete the stream": api("STREAM.DELETE.S"),
+  "STAN: close": ({ stan }) => stan.close(),
+  "STAN: resume the durable": async (session) => {
+    const { length } = session.durable.received;
+    await session.resumeDurable();
+    await session.durable.take(length);
+  },
+  "admin: channel.purge": admin("channel.purge", { channel: CHANNEL, before: 100_001 }),
+  "STAN: unsubscribe": ({ durable }) => durable.unsubscribe(),
+  "close all connections": async ({ connections, node }) => {
+    for (const connection of connections) connection.close();
+    const isClosed = async () => (await node.page<{ connections: number }>("/varz"))!.connections < 10 || undefined;
+    await eventually(isClosed, "the end of the connections");
+  },
+};
+
+export const REQUESTS: Readonly<Record<string, Request>> = { ...READS, ...CHANGES };
