@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { NotCommitted, type Replica } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import type { Operation } from "../protocol/operations.ts";
@@ -8,6 +9,7 @@ import { SoloJournal } from "./solo_journal.ts";
 
 /** A replica that records its calls and applies as the test specifies. */
 class Noting {
+  readonly clock = new VirtualClock();
   readonly told: string[] = [];
   /** The results of the next calls of apply. Without one, a call completes at once. */
   readonly responses: (() => Awaitable<readonly Outcome[]>)[] = [];
@@ -30,7 +32,12 @@ const create: Operation = { kind: "create channel", channel: "foo" };
 const leave: Operation = { kind: "disconnect", clientId: "me" };
 
 async function started(replica: Noting, fatal: StoreFailed[] = [], batchesPublishes = false): Promise<SoloJournal> {
-  const journal = new SoloJournal({ firstIndex: 100, batchesPublishes, onFatal: (failure) => fatal.push(failure) });
+  const journal = new SoloJournal({
+    firstIndex: 100,
+    clock: replica.clock,
+    batchesPublishes,
+    onFatal: (failure) => fatal.push(failure),
+  });
   assert.equal(journal.mayServe, false);
   await journal.start(replica as unknown as Replica);
   return journal;

@@ -5,9 +5,10 @@ import { SoloJournal } from "../../server/solo_journal.ts";
 export const soloJournal: JournalPlugin = {
   check() {},
   wrap: (store) => store,
-  open({ gathers, onFatal }) {
+  open({ gathers, system, onFatal }) {
     return new SoloJournal({
       firstIndex: 1,
+      clock: system.clock,
       batchesPublishes: gathers,
       onFatal: (failure) => onFatal(failure.message, 1),
     });

@@ -265,6 +265,7 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
   const refusal = await (present === undefined ? deps.services.whileCreating(channel, name, propose) : propose());
   if (refusal !== undefined) return refusal;
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
+  else await deps.sweepOf(channel.name);
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
@@ -366,7 +367,9 @@ async function reset(
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   deps.services.restarted(consumer);
-  return { ...infoOf(deps, channel, asBegun({ ...consumer, begunAt: sequence - 1 })), reset_seq: sequence };
+  const info = infoOf(deps, channel, asBegun({ ...consumer, begunAt: sequence - 1 }));
+  await deps.sweepOf(channel.name);
+  return { ...info, reset_seq: sequence };
 }
 
 /** Deletes the consumer, unless its group currently has STAN members. */

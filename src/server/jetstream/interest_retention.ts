@@ -1,5 +1,5 @@
 /** Work-queue and interest retention. Only the leader tracks acks, so it proposes the deletions. */
-import { AtTurnEnd } from "../../ports/clock.ts";
+import { AtTurnEnd, Pauses } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
@@ -12,6 +12,8 @@ import type { StreamDependencies } from "./streams.ts";
 
 /** Bounds the size of a log entry. */
 const OPERATION_MAX = 100_000;
+/** Checking this many consumers for one message costs about as much as removing the message. */
+const CONSUMERS_PER_REMOVAL = 32;
 
 interface Candidates {
   /** Messages that a consumer has acknowledged, or is no longer interested in. */
@@ -27,6 +29,8 @@ export class AckedMessageRemover {
   readonly #round: AtTurnEnd;
   readonly #sweeps: RetentionSweeps;
   #candidates = new Map<Channel, Candidates>();
+  /** What the round in flight has not checked yet. */
+  #unchecked = new Map<Channel, Candidates>();
   /** How many more messages the next round may check for {@link lookAtAll}. */
   #budget = ATOMIC_MAX;
   #inFlight: Promise<void> | undefined;
@@ -54,9 +58,9 @@ export class AckedMessageRemover {
   lookAtAll(channel: Channel): void {
     const candidates = this.#of(channel);
     if (candidates === undefined || candidates.checksAll) return;
-    const { size } = channel.stream!.contents;
-    if (size > this.#budget) return this.#sweeps.request(channel);
-    this.#budget -= size;
+    const cost = channel.stream!.contents.size * costOfCheck(channel);
+    if (cost > this.#budget) return this.#sweeps.request(channel);
+    this.#budget -= cost;
     candidates.checksAll = true;
   }
 
@@ -69,6 +73,7 @@ export class AckedMessageRemover {
     this.#sweeps.cancel();
     this.#budget = ATOMIC_MAX;
     this.#candidates.clear();
+    this.#unchecked.clear();
     this.#round.cancel();
   }
 
@@ -76,12 +81,30 @@ export class AckedMessageRemover {
   async flush(): Promise<void> {
     while (this.#inFlight !== undefined) await this.#inFlight;
     if (this.#candidates.size === 0) return;
-    const candidates = this.#candidates;
+    this.#unchecked = this.#candidates;
     this.#candidates = new Map();
     this.#budget = ATOMIC_MAX;
-    this.#inFlight = this.#commit([...candidates].flatMap(([channel, each]) => this.#operationsOf(channel, each)));
+    this.#inFlight = this.#removeUnchecked();
     await this.#inFlight;
     this.#inFlight = undefined;
+  }
+
+  async #removeUnchecked(): Promise<void> {
+    for (const pauses = new Pauses(this.#deps.clock);; await pauses.pause()) {
+      await this.#commit([...this.#unchecked].flatMap(([channel, each]) => this.#step(channel, each)));
+      if (this.#unchecked.size === 0) return;
+    }
+  }
+
+  /** Checks as many candidates as a turn allows, and leaves the others in `#unchecked`. */
+  #step(channel: Channel, candidates: Candidates): Operation[] {
+    const most = Math.ceil(ATOMIC_MAX / costOfCheck(channel));
+    this.#unchecked.delete(channel);
+    if (candidates.done.size <= most || candidates.checksAll) return this.#operationsOf(channel, candidates);
+    const done = new Set(candidates.done.values().take(most));
+    for (const sequence of done) candidates.done.delete(sequence);
+    this.#unchecked.set(channel, { done: candidates.done, checksAll: false, exhausted: new Set() });
+    return this.#operationsOf(channel, { ...candidates, done });
   }
 
   async #commit(operations: readonly Operation[]): Promise<void> {
@@ -120,6 +143,11 @@ export class AckedMessageRemover {
     this.#round.schedule();
     return candidates;
   }
+}
+
+/** Returns the most that checking one message can cost, in removals. In a work queue, a message has one consumer. */
+function costOfCheck({ stream, consumers }: Channel): number {
+  return stream?.config.retention === "interest" ? Math.max(1, consumers.size / CONSUMERS_PER_REMOVAL) : 1;
 }
 
 /** Returns the messages to delete, ascending. */

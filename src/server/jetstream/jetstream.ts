@@ -263,6 +263,8 @@ export class AccountJetStream {
         return this.#advisories.message("ended", effect.consumer, { ...effect, reason: REMOVED_BY_LIMITS });
       case "done with":
         return this.#ackedRemover.done(effect.channel, effect.sequence);
+      case "interest lost":
+        return this.#ackedRemover.lookAtAll(effect.channel);
       case "exhausted":
         this.#ackedRemover.markExhausted(effect.consumer.sub.channel, effect.sequence);
         return this.#advisories.message("exhausted", effect.consumer, effect);

@@ -18,7 +18,14 @@ import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import { type Awaitable, millisFromNanos } from "../../protocol/units.ts";
-import { type Channel, firstRefusalOfBatch, isIndexed, type Machine, type Stream } from "../../streaming/mod.ts";
+import {
+  type Channel,
+  fanOutOf,
+  firstRefusalOfBatch,
+  isIndexed,
+  type Machine,
+  type Stream,
+} from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../requests/mod.ts";
 import type { Advisories } from "./advisories.ts";
@@ -195,9 +202,12 @@ export class StreamPublishes implements PlainReplies {
     );
   }
 
-  #propose({ name, stream }: Channel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
-    if (this.#deps.publisher.handlePlain(name, storedSubject(endpoint, message), message, isConditional)) return;
-    this.#refuse(stream!, endpoint, message, TOO_MANY_WAITING);
+  #propose(channel: Channel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
+    const subject = storedSubject(endpoint, message);
+    if (this.#deps.publisher.handlePlain(channel.name, subject, message, isConditional, fanOutOf(channel, subject))) {
+      return;
+    }
+    this.#refuse(channel.stream!, endpoint, message, TOO_MANY_WAITING);
   }
 
   /** Every message of a fast batch goes through the log, which has the batch's progress: see `fast_batches.ts`. */

@@ -15,14 +15,13 @@ export const ATOMIC_MAX = 4_000;
 /** One step of a larger removal visits this many messages, unless its time slice ends first. */
 export const STEP_SIZE = 2_000;
 /** A step reads the clock after this many messages. */
-const CLOCK_INTERVAL = 64;
+const CLOCK_INTERVAL = 8;
 
 export type RemovalDependencies = CommitDependencies & { readonly machine: Pick<Machine, "state"> };
 
 export interface RemovalRule {
   /** The scan covers the messages that are stored when it begins, and below this sequence. */
   readonly before?: Sequence;
-  readonly stepSize?: number;
   /** Called before each step, when the previous removal has been applied. Returns whether the scan continues. */
   beginStep?(): boolean;
   removes(sequence: Sequence, subject: Subject, size: number): boolean;
@@ -37,7 +36,7 @@ export async function removeInSteps(deps: RemovalDependencies, channel: Channel,
     if (deps.machine.state.channels.get(channel.name) !== channel || rule.beginStep?.() === false) break;
     const removed: Sequence[] = [];
     const from = next;
-    let left = rule.stepSize ?? STEP_SIZE;
+    let left = STEP_SIZE;
     next = end;
     channel.stream!.index!.visit(from, (sequence, subject, size) => {
       if (sequence >= end) return false;

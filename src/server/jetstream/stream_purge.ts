@@ -138,14 +138,11 @@ async function withoutKeep(
  * the purge that removes the rest and moves the consumers.
  */
 async function purgeInSteps(deps: PurgeDependencies, channel: StreamChannel, asked: PurgeRequest) {
-  const pending = manyPending(channel);
-  const isLong = isLarge(channel, asked);
-  if (!isLong && (pending === undefined || asked.filter !== ">")) return { count: 0, rest: asked };
+  if (!isLarge(channel, asked)) return { count: 0, rest: asked };
   const rest = await withoutKeep(deps, channel, asked);
   const isWanted = byteFilter(rest.filter);
   const count = await removeInSteps(deps, channel, {
-    before: Math.min(rest.before || Infinity, isLong ? Infinity : pending!.before),
-    stepSize: pending?.stepSize ?? STEP_SIZE,
+    before: rest.before || Infinity,
     removes: (_, subject) => isWanted(subject.bytes),
   });
   return { count, rest };

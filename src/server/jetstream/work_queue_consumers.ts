@@ -1,7 +1,7 @@
 /** The leader's checks of a work queue's new and updated consumers. */
 import { workQueueProblem } from "../../protocol/jetstream/consumer_request.ts";
 import { type ApiError, ApiErrors, type ConsumerConfig } from "../../protocol/jetstream/mod.ts";
-import { overlap } from "../../protocol/subjects.ts";
+import { allConsumersOf } from "../../streaming/mod.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
 /** As on nats-server, a stream at its consumer limit reports that first. */
@@ -18,13 +18,11 @@ export function refusalOfQueue(
  * The filters of a work queue's consumers stay disjoint after an update. This is checked before the commit, because nodes
  * of earlier releases apply every update.
  */
-export function refusalOfOverlap({ stream, consumers }: StreamChannel, config: ConsumerConfig): ApiError | undefined {
-  if (stream.config.retention !== "workqueue") return undefined;
+export function refusalOfOverlap(channel: StreamChannel, config: ConsumerConfig): ApiError | undefined {
+  if (channel.stream.config.retention !== "workqueue") return undefined;
   const filters = (each: ConsumerConfig) => each.filter_subjects ?? [each.filter_subject ?? ">"];
   const own = filters(config);
-  if (own.join(" ") === filters(consumers.get(config.name!)!.config).join(" ")) return undefined;
-  const others = [...consumers.values()].filter(({ name }) => name !== config.name).flatMap((each) =>
-    filters(each.config)
-  );
-  return own.some((a) => others.some((b) => overlap(a, b))) ? ApiErrors.consumerWorkQueueNotUnique : undefined;
+  const present = channel.consumers.get(config.name!)!;
+  if (own.join(" ") === filters(present.config).join(" ")) return undefined;
+  return allConsumersOf(channel).overlaps(own, present) ? ApiErrors.consumerWorkQueueNotUnique : undefined;
 }

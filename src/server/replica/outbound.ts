@@ -283,6 +283,7 @@ export class Outbound {
       case "removed unacknowledged":
       case "removed undeliverable":
       case "done with":
+      case "interest lost":
       case "exhausted":
         performers.onStreams(effect);
         break;

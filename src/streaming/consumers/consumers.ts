@@ -7,7 +7,6 @@ import { Text } from "../../protocol/errors.ts";
 import { type ApiError, ApiErrors, type ConsumerConfig, SECOND } from "../../protocol/jetstream/mod.ts";
 import type { DeleteConsumer, SetConsumer, Start } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
-import { overlap } from "../../protocol/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { firstOfLasts, lastMatching, SubjectPatterns } from "../contents/mod.ts";
 import {
@@ -15,6 +14,7 @@ import {
   type AckState,
   ackStateKey,
   ackWait,
+  allConsumersOf,
   applyStoredNumbers,
   armAtMost,
   type Channel,
@@ -46,6 +46,8 @@ import { releaseAllRemoved } from "./removed_messages.ts";
 const DONE: Outcome = { kind: "done" };
 /** The value for "no limit" in subscription records. */
 const UNLIMITED = 2 ** 31 - 1;
+/** If a consumer loses interest in more messages, the whole stream is checked in steps. */
+const RELEASED_SINGLY_MAX = 2_000;
 
 /**
  * Returns the group name for a consumer that a JetStream client creates. STAN clients join a durable consumer by using
@@ -82,6 +84,8 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   const lastOnlyUpTo = isByLastOfSubjects(channel, config) ? channel.last : 0;
   const consumer = attachConsumer(channel, group, sub, { name, config, created, delivered: 0, lastOnlyUpTo });
   consumer.since = now;
+  // Otherwise the next overlap check would look for this consumer among all.
+  if (channel.stream.config.retention === "workqueue") selectionOf(consumer);
   sub.initialised = context.leading;
   // As for a resumed member, the pending messages are redelivered first.
   if (context.leading) { for (const sequence of pendingInOrder(sub)) queueRedelivery(consumer, sequence, now); }
@@ -125,24 +129,19 @@ export function releaseInterest(context: Context, consumer: Consumer, last: Sequ
   if (!context.leading || channel.stream!.config.retention !== "interest") return;
   // The messages that wait for an earlier one of their key lie between the ack floor and the cursor.
   const lastSent = ordersByKey(consumer) ? ackFloorOf(consumer).sequence : consumer.group.lastSent;
-  const undelivered = selectionOf(consumer)?.after(lastSent, last - lastSent) ?? [];
+  const undelivered = selectionOf(consumer)?.after(lastSent, Math.min(last - lastSent, RELEASED_SINGLY_MAX + 1)) ?? [];
+  if (pending.size + undelivered.length > RELEASED_SINGLY_MAX) return context.emit({ kind: "interest lost", channel });
   for (const sequence of [...pending.keys(), ...consumer.dispatch.exhausted.keys(), ...undelivered]) {
     if (sequence <= last) context.emit({ kind: "done with", channel, sequence });
   }
 }
 
 /** In a work queue, at most one consumer may match each subject. */
-function conflictInQueue({ stream, consumers }: Channel, config: ConsumerConfig): ApiError | undefined {
-  if (stream!.config.retention !== "workqueue") return undefined;
+function conflictInQueue(channel: Channel, config: ConsumerConfig): ApiError | undefined {
+  if (channel.stream!.config.retention !== "workqueue" || channel.consumers.size === 0) return undefined;
   const filters = filtersOf(config);
-  for (const { config: other } of consumers.values()) {
-    const others = filtersOf(other);
-    if (filters.length === 0) return ApiErrors.consumerWorkQueueUnfiltered;
-    if (others.length === 0 || filters.some((filter) => others.some((each) => overlap(filter, each)))) {
-      return ApiErrors.consumerWorkQueueNotUnique;
-    }
-  }
-  return undefined;
+  if (filters.length === 0) return ApiErrors.consumerWorkQueueUnfiltered;
+  return allConsumersOf(channel).overlaps(filters, undefined) ? ApiErrors.consumerWorkQueueNotUnique : undefined;
 }
 
 function isByLastOfSubjects(channel: Channel, { deliver_policy: policy }: ConsumerConfig): boolean {

@@ -7,11 +7,11 @@ import { covers } from "../../protocol/subjects.ts";
 import { decodeText } from "../../protocol/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
+  allConsumersOf,
   awaitsKeys,
   type Channel,
   type Consumer,
   consumerIndexOf,
-  consumersMatching,
   type Context,
   filtersOf,
   isShared,
@@ -24,7 +24,7 @@ import { forgetRedeliveries, release, storeRecord } from "../stan/mod.ts";
 
 /** The records of this many cursors take about a millisecond. */
 const CURSORS_AT_ONCE = 100;
-const RELEASED_AT_ONCE = 2_000;
+const RELEASED_AT_ONCE = 500;
 
 /** Brings the consumers of a stream up to date with an operation that has just been applied. */
 export function releaseRemoved(context: Context, operation: Operation): void {
@@ -45,7 +45,7 @@ export function releaseRemoved(context: Context, operation: Operation): void {
   }
 }
 
-/** Releases pending messages that have left an indexed stream. If they are many, the rest joins the machine's backlog. */
+/** Releases pending messages that have left an indexed stream. If they are many, the rest is deferred. */
 export function releaseSome(context: Context, channel: Channel): void {
   const removals = consumerIndexOf(channel)?.takeRemovals(RELEASED_AT_ONCE) ?? [];
   for (const [consumer, sequence] of removals) {
@@ -80,11 +80,13 @@ function skipPurged(context: Context, channel: Channel, filter: string): void {
 /** A rollup changes only the reported positions, which saves a record per consumer. Dispatch skips what is removed. */
 function reportRollup(channel: Channel, { subject, sequence, first }: Rollup): void {
   const name = subject && decodeText(subject.bytes, subject.start, subject.end);
-  for (const consumer of subject ? consumersMatching(channel, subject) : channel.consumers.values()) {
+  const report = (consumer: Consumer) => {
     const own = filtersOf(consumer.config);
     const isCovered = own.length > 0 && own.every((each) => each === name);
     reportPurged(consumer, isCovered ? sequence : first);
-  }
+  };
+  if (subject === undefined) channel.consumers.forEach(report);
+  else allConsumersOf(channel).forEach(subject, report);
 }
 
 /** `next`: the first sequence that may still hold a message for the consumer. */

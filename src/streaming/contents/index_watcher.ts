@@ -9,8 +9,8 @@ export interface IndexWatcher {
   readonly size?: number;
   /** Returns the number of messages that {@link restored} checks one by one. */
   countTracked?(): number;
-  /** Whether {@link restored} cannot replace the calls of {@link removing} that a rollback may have to undo. */
-  readonly needsEachRemoval?: boolean;
+  /** All messages of the subject are about to be removed. {@link restored} follows, without calls of {@link removing}. */
+  removingSubject?(subject: Subject): void;
   /**
    * The message is about to be removed. A watcher that returns the number of consumers that this concerns may get
    * {@link restored} in place of the further calls for a large removal.

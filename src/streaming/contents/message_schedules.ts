@@ -4,6 +4,7 @@
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { IndexWatcher } from "./index_watcher.ts";
+import type { Subject } from "./subject.ts";
 import type { SubjectIndex } from "./subject_index.ts";
 
 /** `new`: it has not fired yet. `stopped`: a later message on its subject has superseded it, and it never fires. */
@@ -16,8 +17,8 @@ export interface Schedule {
   readonly due: Millis;
 }
 
-/** The former values of the changed schedules, in the order of the changes. */
-export type ScheduleChanges = [Sequence, Schedule | undefined][];
+/** The former values of the changed schedules, in the order of the changes. A function undoes the removal of all. */
+export type ScheduleChanges = ([Sequence, Schedule | undefined] | (() => void))[];
 
 const RECORD_BYTES = 17;
 
@@ -33,9 +34,9 @@ export class MessageSchedules implements IndexWatcher {
   #times: Millis[] = [];
   #sequences: Sequence[] = [];
   #states: number[] = [];
-  readonly #positions = new Map<Sequence, number>();
+  #positions = new Map<Sequence, number>();
   /** Local: the due times of schedules that have a later time in the heap, because the leader could not fire them. */
-  readonly #postponed = new Map<Sequence, Millis>();
+  #postponed = new Map<Sequence, Millis>();
 
   constructor(index: SubjectIndex, enabledAfter: Sequence) {
     this.#index = index;
@@ -76,7 +77,10 @@ export class MessageSchedules implements IndexWatcher {
   }
 
   undo(changes: ScheduleChanges): void {
-    for (const [sequence, before] of changes.toReversed()) this.set(sequence, before);
+    for (const change of changes.toReversed()) {
+      if (typeof change === "function") change();
+      else this.set(...change);
+    }
   }
 
   /** Hides a due schedule from {@link due} until the wall time `until`. The replicated state does not change. */
@@ -129,23 +133,24 @@ export class MessageSchedules implements IndexWatcher {
     }
   }
 
-  get needsEachRemoval(): boolean {
-    return this.size > 0;
-  }
-
   added(): void {}
 
   removing(sequence: Sequence): void {
     this.set(sequence, undefined);
   }
 
+  /** A schedule rolls up its subject, so only the subject's first message can be one. */
+  removingSubject({ first }: Subject): void {
+    this.set(first, undefined);
+  }
+
   /** The index is cleared without a call for each message. */
   restored(): void {
     if (this.#index.size > 0) return;
     this.#sequences.forEach((sequence, position) => this.#states[position]! > 0 && this.unrecorded?.add(sequence));
-    [this.#times, this.#sequences, this.#states] = [[], [], []];
-    this.#positions.clear();
-    this.#postponed.clear();
+    const before = [this.#times, this.#sequences, this.#states, this.#positions, this.#postponed] as const;
+    this.changes?.push(() => [this.#times, this.#sequences, this.#states, this.#positions, this.#postponed] = before);
+    [this.#times, this.#sequences, this.#states, this.#positions, this.#postponed] = [[], [], [], new Map(), new Map()];
   }
 
   #dueAt(position: number): Millis {

@@ -22,6 +22,8 @@ const STEPS = 16;
 const ROWS = 512;
 /** A consumer counts its messages again in the time of this many reported removals. */
 const RECOUNT_COST = 256;
+/** More reports than this would stall the server, whereas each consumer counts again only when it is read. */
+const REPORTS_MAX = 100_000;
 /** From this size on, replacing the index is cheaper than removing every message. */
 const CLEARED_FROM = 4_096;
 
@@ -246,7 +248,7 @@ export class SubjectIndex implements StreamContents {
       if (watcher === bulk?.muted) continue;
       const consumers = watcher.removing(sequence, new Subject(this, id)) ?? 0;
       if (bulk === undefined || consumers <= 1) continue;
-      const surplus = (bulk.reports += consumers - 1) - RECOUNT_COST * (watcher.size ?? 1);
+      const surplus = (bulk.reports += consumers - 1) - Math.min(RECOUNT_COST * (watcher.size ?? 1), REPORTS_MAX);
       if (surplus > 0 && surplus > (bulk.tracked ??= watcher.countTracked?.() ?? 0)) bulk.muted ??= watcher;
     }
     if (sequence !== rows.first) this.removals?.push(sequence);
@@ -272,8 +274,9 @@ export class SubjectIndex implements StreamContents {
 
   removeBefore(sequence: Sequence): void {
     if (sequence > this.last && this.size >= CLEARED_FROM) return this.#replaceBy(new SubjectIndex(this.#seed));
-    if (this.size > 0 && sequence - this.first > RECOUNT_COST) this.#inBulk(() => this.#removeEachBefore(sequence));
-    else this.#removeEachBefore(sequence);
+    this.inBulk(() => {
+      for (let { first } = this; first > 0 && first < sequence; first = this.first) this.remove(first);
+    });
   }
 
   endOfRemovalStep(sequence: Sequence, most: number): Sequence {
@@ -289,12 +292,8 @@ export class SubjectIndex implements StreamContents {
 
   followStore(): void {}
 
-  #removeEachBefore(sequence: Sequence): void {
-    for (let { first } = this; first > 0 && first < sequence; first = this.first) this.remove(first);
-  }
-
   removeAll(sequences: Iterable<Sequence>): void {
-    this.#inBulk(() => {
+    this.inBulk(() => {
       for (const sequence of sequences) this.remove(sequence);
     });
   }
@@ -303,7 +302,8 @@ export class SubjectIndex implements StreamContents {
    * Reporting each removal to each consumer costs the product of the two counts. Once that has cost as much as letting
    * all consumers count again, they do that instead.
    */
-  #inBulk(remove: () => void): void {
+  inBulk(remove: () => void): void {
+    if (this.#bulk !== undefined) return remove();
     const bulk: BulkRemoval = this.#bulk = { reports: 0 };
     remove();
     this.#bulk = undefined;
@@ -318,7 +318,6 @@ export class SubjectIndex implements StreamContents {
     const subject = name && this.subject(name);
     const count = name === undefined ? this.size : subject?.count ?? 0;
     if (count < CLEARED_FROM || count * CHAIN_COST < this.size) return undefined;
-    if (this.watchers.values().some(({ needsEachRemoval }) => needsEachRemoval)) return undefined;
     if (count < this.size) return this.#removeSubject(subject!);
     const previous = new SubjectIndex();
     previous.adopt(this);
@@ -326,7 +325,9 @@ export class SubjectIndex implements StreamContents {
     return () => this.#replaceBy(previous);
   }
 
-  #removeSubject({ id, count }: Subject): () => void {
+  #removeSubject(subject: Subject): () => void {
+    const { id, count } = subject;
+    for (const watcher of this.watchers) watcher.removingSubject?.(subject);
     const previous = this.share();
     this.bytes -= this.rows.removeSubject(id, this.removals);
     this.size -= count;

@@ -53,12 +53,13 @@ export function countMatching(index: SubjectIndex, patterns: SubjectPatterns, fr
   return index.rows.count(from, rowFilter(index, patterns));
 }
 
-export function countSubjects(index: SubjectIndex, patterns: SubjectPatterns): number {
+/** Counts the matching subjects that have a message after `after`. */
+export function countSubjects(index: SubjectIndex, patterns: SubjectPatterns, after: Sequence = 0): number {
   const { table } = index;
-  if (patterns.isLiteral) return [...index.subjectsOf(patterns)].length;
-  if (table.allMatch(patterns)) return table.size;
+  if (patterns.isLiteral) return [...index.subjectsOf(patterns)].filter(({ last }) => last > after).length;
+  if (after < index.first && table.allMatch(patterns)) return table.size;
   let count = 0;
-  for (let id = 0; (id = table.nextMatch(patterns, id)) > 0;) count++;
+  for (let id = 0; (id = table.nextMatch(patterns, id)) > 0;) if (table.last(id) > after) count++;
   return count;
 }
 

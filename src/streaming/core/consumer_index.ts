@@ -3,6 +3,7 @@
  * filters match, so that a publish or a removal costs nothing for the others.
  */
 import type { ByteRun } from "../../protocol/bytes.ts";
+import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { FilterTree } from "./filter_tree.ts";
 import type { Selection } from "./selection.ts";
@@ -13,11 +14,17 @@ import type { IndexWatcher, Subject, SubjectIndex } from "../contents/mod.ts";
 const SCAN_MAX = 8;
 /** A consumer with more filters is a candidate for every subject, because adding them to the tree would stall. */
 const TREE_FILTERS_MAX = 1_000;
+const LOOKUPS_MAX = 2 ** 29;
 
 interface Entry {
   readonly consumer: Consumer;
   readonly selection: Selection;
+  /** The filters in the tree. */
   readonly filters: readonly string[];
+  /** Whether `filters` stands for more filters than the tree takes, so that a match in the tree proves nothing. */
+  readonly isWide: boolean;
+  /** The number of the last lookup that found the entry, which several of its filters may match. */
+  lookup: number;
   /** The newest message that has arrived for the consumer; `undefined` while the entry is not among the arrivals. */
   newest: Sequence | undefined;
 }
@@ -29,8 +36,12 @@ export class ConsumerIndex implements IndexWatcher {
   readonly #tree = new FilterTree<Entry>();
   /** Consumers with new messages. */
   readonly #arrivals = new Set<Entry>();
+  #lookups = 0;
   /** Pending or undeliverable messages that left the index. A removal may still be rolled back. */
-  #removals: [Consumer, Sequence][] = [];
+  readonly #removals: [Consumer, Sequence][] = [];
+  /** Consumers whose removals were not reported, so that all their messages must be checked. */
+  readonly #unchecked = new Set<Consumer>();
+  #checking: Iterator<[Consumer, Sequence], void> | undefined;
 
   /** The consumer index that watches `index`; `undefined` until a consumer has been added. */
   static find(index: SubjectIndex): ConsumerIndex | undefined {
@@ -51,8 +62,9 @@ export class ConsumerIndex implements IndexWatcher {
   /** No filter means all subjects. */
   add(consumer: Consumer, selection: Selection, filters: readonly string[]): void {
     this.delete(consumer);
-    const isWide = filters.length === 0 || filters.length > TREE_FILTERS_MAX;
-    const entry = { consumer, selection, filters: isWide ? [">"] : filters, newest: undefined };
+    const isWide = filters.length > TREE_FILTERS_MAX;
+    const inTree = isWide || filters.length === 0 ? [">"] : filters;
+    const entry = { consumer, selection, filters: inTree, isWide, lookup: 0, newest: undefined };
     this.#entries.set(consumer, entry);
     this.#all = undefined;
     for (const filter of entry.filters) this.#tree.add(filter, entry);
@@ -67,21 +79,38 @@ export class ConsumerIndex implements IndexWatcher {
     this.#arrivals.delete(entry);
   }
 
-  /** The consumers with a filter that matches the subject. */
-  matching(subject: ByteRun): Consumer[] {
-    const consumers: Consumer[] = [];
-    for (const { consumer, selection } of this.#candidates(subject)) {
-      if (selection.wants(subject)) consumers.push(consumer);
-    }
-    return consumers;
+  /** Whether `test` holds for a consumer with a filter that matches the subject. */
+  some(subject: ByteRun, test: (consumer: Consumer, selection: Selection) => boolean): boolean {
+    return this.#some(subject, ({ consumer, selection }) => test(consumer, selection));
+  }
+
+  forEach(subject: ByteRun, visitor: (consumer: Consumer) => void): void {
+    this.#some(subject, ({ consumer }) => void visitor(consumer));
+  }
+
+  /** Returns an upper bound on the number of consumers that a message concerns, without visiting them. */
+  fanOut(subject: ByteRun): number {
+    return this.size <= SCAN_MAX ? this.size : this.#tree.match(subject).reduce((sum, { length }) => sum + length, 0);
+  }
+
+  /** Whether a consumer other than `except` has a filter that overlaps one of `filters`. */
+  overlaps(filters: readonly string[], except: Consumer | undefined): boolean {
+    let map: SubjectMap<true> | undefined;
+    const checked = new Set<Entry>();
+    const isOverlapping = (entry: Entry) => {
+      if (entry.consumer === except || checked.has(entry)) return false;
+      checked.add(entry);
+      return !entry.isWide ||
+        entry.selection.filters.some((each) => (map ??= SubjectMap.of(filters, true)).findOverlapping(each));
+    };
+    return filters.some((filter) => this.#tree.someOverlapping(filter, isOverlapping));
   }
 
   added(sequence: Sequence, subject: ByteRun): void {
-    for (const entry of this.#candidates(subject)) {
-      if (!entry.selection.wants(subject)) continue;
+    this.#some(subject, (entry) => {
       entry.selection.added(sequence);
       this.#arrived(entry, sequence);
-    }
+    });
   }
 
   #arrived(entry: Entry, newest: Sequence): void {
@@ -93,14 +122,13 @@ export class ConsumerIndex implements IndexWatcher {
     if (this.size === 0) return 0;
     let count = 0;
     const name = subject.bytes;
-    for (const { consumer, selection } of this.#candidates(name)) {
-      if (!selection.wants(name)) continue;
+    this.#some(name, ({ consumer, selection }) => {
       count++;
       selection.removing(sequence, subject);
       consumer.dispatch.keys?.removing(sequence, name);
       const isTracked = consumer.sub.pending.has(sequence) || consumer.dispatch.undeliverable.has(sequence);
       if (isTracked) this.#removals.push([consumer, sequence]);
-    }
+    });
     return count;
   }
 
@@ -111,12 +139,10 @@ export class ConsumerIndex implements IndexWatcher {
   restored(): void {
     for (const entry of this.#entries.values()) {
       const { consumer, selection } = entry;
-      selection.recount();
+      selection.invalidate();
       consumer.dispatch.keys?.invalidate();
       this.#arrived(entry, entry.newest ?? 0);
-      for (const tracked of [consumer.sub.pending, consumer.dispatch.undeliverable]) {
-        for (const sequence of tracked.keys()) this.#removals.push([consumer, sequence]);
-      }
+      if (consumer.sub.pending.size + consumer.dispatch.undeliverable.size > 0) this.#unchecked.add(consumer);
     }
   }
 
@@ -135,12 +161,44 @@ export class ConsumerIndex implements IndexWatcher {
     return consumers;
   }
 
-  /** Returns up to `most` pending messages that may have left the stream, each once and in order. */
+  /** Returns up to `most` pending messages that may have left the stream. */
   takeRemovals(most: number): readonly (readonly [Consumer, Sequence])[] {
-    return this.#removals.splice(0, most);
+    const removals = this.#removals.splice(0, most);
+    while (removals.length < most && (this.#checking !== undefined || this.#unchecked.size > 0)) {
+      const next = (this.#checking ??= this.#trackedByUnchecked()).next();
+      if (next.done) this.#checking = undefined;
+      else removals.push(next.value);
+    }
+    return removals;
   }
 
-  #candidates(subject: ByteRun): readonly Entry[] {
-    return this.size <= SCAN_MAX ? this.#all ??= [...this.#entries.values()] : this.#tree.match(subject);
+  *#trackedByUnchecked(): Iterator<[Consumer, Sequence], void> {
+    for (const consumer of this.#unchecked) {
+      this.#unchecked.delete(consumer);
+      for (const tracked of [consumer.sub.pending, consumer.dispatch.undeliverable]) {
+        for (const sequence of tracked.keys()) yield [consumer, sequence];
+      }
+    }
+  }
+
+  /** Visits each consumer that matches the subject once, until `visitor` returns `true`. It must not look up another. */
+  #some(subject: ByteRun, visitor: (entry: Entry) => boolean | void): boolean {
+    if (this.size <= SCAN_MAX) {
+      for (const entry of this.#all ??= [...this.#entries.values()]) {
+        if (entry.selection.wants(subject) && visitor(entry) === true) return true;
+      }
+      return false;
+    }
+    // The number stays a small integer, which V8 stores without an allocation.
+    const lookup = this.#lookups = this.#lookups % LOOKUPS_MAX + 1;
+    if (lookup === 1) { for (const entry of this.#entries.values()) entry.lookup = 0; }
+    for (const entries of this.#tree.match(subject)) {
+      for (const entry of entries) {
+        if (entry.lookup === lookup) continue;
+        entry.lookup = lookup;
+        if ((!entry.isWide || entry.selection.wants(subject)) && visitor(entry) === true) return true;
+      }
+    }
+    return false;
   }
 }

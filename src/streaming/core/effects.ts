@@ -117,6 +117,8 @@ export type StreamEffect =
   | { readonly kind: "consumer deleted"; readonly consumer: Consumer }
   /** A consumer no longer needs the message, so retention may be able to remove it. */
   | { readonly kind: "done with"; readonly channel: Channel; readonly sequence: Sequence }
+  /** The same for many messages, so that retention must check all. */
+  | { readonly kind: "interest lost"; readonly channel: Channel }
   /** The message reached the consumer's `max_deliver` and will not be redelivered. */
   | {
     readonly kind: "exhausted";

@@ -27,6 +27,10 @@ class Node<T> extends TokenNode<Node<T>> {
     else this.#others?.delete(value);
   }
 
+  some(test: (value: T) => boolean): boolean {
+    return (this.#first !== undefined && test(this.#first)) || this.#others?.values().some(test) === true;
+  }
+
   collect(lists: (readonly T[])[]): void {
     const first = this.#first;
     if (this.#others?.size) {
@@ -58,15 +62,17 @@ export class FilterTree<T> {
     while (path.length > 1 && path.pop()!.isEmpty) path.at(-1)!.deleteChild(tokens[path.length - 1]!);
   }
 
-  /** Returns each value once, however many of its filters match. */
-  match({ bytes, start, end }: ByteRun): readonly T[] {
+  /** Returns the values of the matching filters, one list per filter. */
+  match({ bytes, start, end }: ByteRun): (readonly T[])[] {
     const found: (readonly T[])[] = [];
+    const tokens = latin1(bytes, start, end).split(".");
     let level = [this.#root];
-    for (const token of latin1(bytes, start, end).split(".")) {
+    for (let i = 0; i < tokens.length; i++) {
+      const token = tokens[i]!;
       const next: Node<T>[] = [];
       for (const node of level) {
-        node.child(">")?.collect(found);
-        const literal = node.child(token);
+        if (i === 0 || token !== "" || i + 1 < tokens.length) node.child(">")?.collect(found);
+        const literal = token === ">" ? undefined : node.child(token);
         const any = token === "*" || token === "" ? undefined : node.child("*");
         if (literal !== undefined) next.push(literal);
         if (any !== undefined) next.push(any);
@@ -74,7 +80,24 @@ export class FilterTree<T> {
       if ((level = next).length === 0) break;
     }
     for (const node of level) node.collect(found);
-    return found.length < 2 ? found[0] ?? [] : [...new Set(found.flat())];
+    return found;
+  }
+
+  /** Whether `test` holds for the value of a filter that matches some subject that `filter` matches too. */
+  someOverlapping(filter: string, test: (value: T) => boolean): boolean {
+    const tokens = tokensOf(filter);
+    const isOpen = tokens.at(-1) === ">";
+    const open: [Node<T>, number][] = [[this.#root, 0]];
+    for (let next = open.pop(); next !== undefined; next = open.pop()) {
+      const [node, depth] = next;
+      if (depth >= tokens.length && node.some(test)) return true;
+      if (depth >= tokens.length && !isOpen) continue;
+      if (node.child(">")?.some(test)) return true;
+      const token = tokens[depth] ?? ">";
+      const children = token === "*" || token === ">" ? node.children() : [node.child(token), node.child("*")];
+      for (const child of children) if (child !== undefined) open.push([child, depth + 1]);
+    }
+    return false;
   }
 }
 

@@ -51,11 +51,12 @@ export { KeyOrder } from "./key_order.ts";
 export { LegacyRemovals, type RecordedRemovals } from "./legacy_removals.ts";
 export type { KnownPublishes } from "./recent_publishes.ts";
 export {
+  allConsumersOf,
   consumerIndexOf,
-  consumersMatching,
   countUndelivered,
   dropSelection,
   excludesAll,
+  fanOutOf,
   filtersOf,
   firstUndelivered,
   isForNone,

@@ -33,15 +33,24 @@ export function consumerIndexOf({ stream }: Channel): ConsumerIndex | undefined 
   return stream?.index === undefined ? undefined : ConsumerIndex.find(stream.index);
 }
 
-/** The consumers of an indexed stream whose filters match the subject. */
-export function consumersMatching(channel: Channel, subject: ByteRun): Consumer[] {
+/** Returns the index of all consumers of an indexed stream. */
+export function allConsumersOf(channel: Channel): ConsumerIndex {
   const indexed = ConsumerIndex.of(channel.stream!.index!);
   if (indexed.size < channel.consumers.size) {
     for (const consumer of channel.consumers.values()) {
       selectionOf(consumer);
     }
   }
-  return indexed.matching(subject);
+  return indexed;
+}
+
+/** Up to this number of consumers, their updates for a whole batch of messages take little time. */
+const FEW_CONSUMERS = 256;
+
+/** Returns an upper bound on the consumers that a new message updates, or 0 if the stream has few. */
+export function fanOutOf(channel: Channel, subject: Uint8Array): number {
+  if (channel.consumers.size <= FEW_CONSUMERS) return 0;
+  return consumerIndexOf(channel)?.fanOut({ bytes: subject, start: 0, end: subject.length }) ?? 0;
 }
 
 /** Whether the consumer's filters exclude the only subject of a channel-backed stream. */
@@ -97,9 +106,10 @@ export class Selection {
   readonly #lastOnlyUpTo: Sequence;
   readonly #filters: SubjectPatterns;
   readonly #followsChains: boolean;
-  /** Invariant: `#countAfter` selected messages have a sequence above `#at`. */
+  /** Invariant: while `#isCounted`, `#countAfter` selected messages have a sequence above `#at`. */
+  #isCounted = false;
   #at: Sequence = 0;
-  #countAfter: number;
+  #countAfter = 0;
   /** Invariant: no message in `(#gapFrom, #gapTo]` is selected. Scans skip this range. */
   #gapFrom: Sequence = 0;
   #gapTo: Sequence = 0;
@@ -109,7 +119,10 @@ export class Selection {
     this.#lastOnlyUpTo = lastOnlyUpTo;
     this.#filters = new SubjectPatterns(filters);
     this.#followsChains = this.#filters.isLiteral && filters.length <= CHAINS_MAX;
-    this.#countAfter = this.#countAll();
+  }
+
+  get filters(): readonly string[] {
+    return this.#filters.patterns;
   }
 
   /** Whether a filter matches the subject. */
@@ -119,11 +132,12 @@ export class Selection {
 
   /** Whether the message is selected, delivered or not. */
   takes(sequence: Sequence, subject: Subject): boolean {
-    return this.wants(subject.bytes) && this.#isCurrent(sequence);
+    return this.wants(subject.bytes) && this.isCurrent(sequence);
   }
 
   /** The number of selected messages after `sequence`. The cost is the distance from the previous call's sequence. */
   countAfter(sequence: Sequence): number {
+    if (!this.#isCounted) this.#recount(sequence);
     if (sequence > this.#at && this.#countAfter > 0) {
       this.#countAfter = sequence >= this.#index.last ? 0 : this.#countAfter - this.#count(this.#at, sequence);
     } else if (sequence < this.#at) this.#countAfter += this.#count(sequence, this.#at);
@@ -137,7 +151,7 @@ export class Selection {
     const count = Math.min(limit, this.countAfter(sequence));
     if (count <= 0) return found;
     this.#visit(sequence, (each) => {
-      if (this.#isCurrent(each)) found.push(each);
+      if (this.isCurrent(each)) found.push(each);
       return found.length < count;
     });
     if (found.length > 0) this.#setGap(sequence, found[0]! - 1);
@@ -148,13 +162,13 @@ export class Selection {
   added(sequence: Sequence): void {
     // A rolled-back append frees its sequence for another subject.
     if (this.#gapTo >= sequence) this.#gapTo = sequence - 1;
-    if (sequence <= this.#at) return;
+    if (!this.#isCounted || sequence <= this.#at) return;
     if (this.#countAfter++ === 0) this.#setGap(this.#at, sequence - 1);
   }
 
   /** A message with a matching subject is about to be removed. */
   removing(sequence: Sequence, subject: Subject): void {
-    if (!this.#isCurrent(sequence)) return;
+    if (!this.#isCounted || !this.isCurrent(sequence)) return;
     if (sequence > this.#at) this.#countAfter--;
     if (sequence > this.#lastOnlyUpTo) return;
     // Its predecessor becomes the last message of the subject.
@@ -162,10 +176,22 @@ export class Selection {
     this.#setGap(0, 0);
   }
 
-  /** The index changed in a way that was not reported message by message. */
-  recount(): void {
+  /** The index changed in a way that was not reported message by message. The next read counts again. */
+  invalidate(): void {
     this.#setGap(0, 0);
-    this.#countAfter = this.#index.size === 0 ? 0 : this.#count(this.#at, Infinity);
+    this.#isCounted = false;
+  }
+
+  /** Counts the selected messages after `sequence`, or all of them if that is cheaper. */
+  #recount(sequence: Sequence): void {
+    const index = this.#index;
+    this.#isCounted = true;
+    this.#at = sequence;
+    if (index.size === 0) this.#countAfter = 0;
+    else if (this.#areAllCurrent(sequence)) this.#countAfter = this.#count(sequence, Infinity);
+    else if (index.last <= this.#lastOnlyUpTo) this.#countAfter = countSubjects(index, this.#filters, sequence);
+    else if (index.last - sequence < sequence - index.first) this.#countAfter = this.#count(sequence, Infinity);
+    else [this.#at, this.#countAfter] = [0, this.#countLastValues()];
   }
 
   #setGap(from: Sequence, to: Sequence): void {
@@ -184,15 +210,14 @@ export class Selection {
     }
     let count = 0;
     this.#visit(after, (sequence) => {
-      if (sequence <= to && this.#isCurrent(sequence)) count++;
+      if (sequence <= to && this.isCurrent(sequence)) count++;
       return sequence < to;
     }, to);
     return count;
   }
 
   /** Counts from the subject table where possible, which is smaller than the stream. */
-  #countAll(): number {
-    if (this.#areAllCurrent(0)) return this.#index.countMatching(this.#filters, 0);
+  #countLastValues(): number {
     // Each subject counts once, and so does each later message that is not its subject's first.
     let count = countSubjects(this.#index, this.#filters);
     this.#index.visitMatching(this.#filters, this.#lastOnlyUpTo + 1, Infinity, (sequence) => {
@@ -225,7 +250,7 @@ export class Selection {
   }
 
   /** Whether the deliver policy selects a message whose subject matches. */
-  #isCurrent(sequence: Sequence): boolean {
+  isCurrent(sequence: Sequence): boolean {
     if (sequence > this.#lastOnlyUpTo) return true;
     const next = this.#index.nextTo(sequence);
     return next === 0 || next > this.#lastOnlyUpTo;

@@ -10,7 +10,7 @@ const FILTERS = [[], [">"], ["a"], ["a", "b"], ["a.*", "b"], ["a", "none"], ["no
 
 Deno.test("a selection finds and counts a consumer's messages under random additions and removals", () => {
   const step = fc.record({
-    kind: fc.constantFrom("add", "add", "add", "remove", "look", "look"),
+    kind: fc.constantFrom("add", "add", "add", "remove", "look", "look", "invalidate", "add unseen"),
     subject: fc.constantFrom(...SUBJECTS),
     place: fc.nat(100),
   });
@@ -33,17 +33,19 @@ Deno.test("a selection finds and counts a consumer's messages under random addit
       index.watchers.add({
         added: (sequence, subject) => selection.wants(subject) && selection.added(sequence),
         removing: (sequence, subject) => void (selection.wants(subject.bytes) && selection.removing(sequence, subject)),
-        restored: () => selection.recount(),
+        restored: () => selection.invalidate(),
       });
       let last = list.length;
       for (const { kind, subject, place } of steps) {
-        if (kind === "add") {
+        if (kind === "invalidate") selection.invalidate();
+        if (kind === "add" || kind === "add unseen") {
           index.add(++last, subject, 1);
           list.push({ sequence: last, subject });
         } else if (kind === "remove") {
           index.remove(place % (last + 1));
           list = list.filter(({ sequence }) => sequence !== place % (last + 1));
         }
+        if (kind === "invalidate" || kind === "add unseen") continue;
         const from = place % (last + 1);
         const wanted = list.filter(({ sequence, subject }) =>
           sequence > from && (filters.length === 0 || filters.some((filter) => matches(filter, subject))) &&

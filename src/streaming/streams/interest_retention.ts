@@ -10,15 +10,14 @@ import type { ByteRun } from "../../protocol/bytes.ts";
 import { sequencesIn } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
+  allConsumersOf,
   type Channel,
   type Consumer,
-  consumersMatching,
   type Context,
   cursorOf,
   mayBeHeld,
   mayHaveExhausted,
   ordersByKey,
-  selectionOf,
   startOf,
   type Stream,
   type StreamLimits,
@@ -30,7 +29,7 @@ import type { Subject } from "../contents/mod.ts";
 /** Whether the stream retains a new message on this subject. */
 export function isOfInterest(channel: Channel, subject: ByteRun): boolean {
   if (channel.stream!.config.retention !== "interest") return true;
-  return consumersMatching(channel, subject).some(({ config }) => config.direct !== true);
+  return allConsumersOf(channel).some(subject, ({ config }) => config.direct !== true);
 }
 
 const NO_LIMITS: StreamLimits = { max_msgs: -1, max_bytes: -1, max_msgs_per_subject: -1, discard: "old" };
@@ -72,18 +71,20 @@ export function findRemovable(channel: Channel, candidates?: Iterable<Sequence>)
 /** Whether retention keeps the message. */
 export function isNeeded(channel: Channel, sequence: Sequence, subject: Subject): boolean {
   const { stream } = channel;
-  const takers = consumersMatching(channel, subject.bytes).filter((each) =>
-    each.config.direct !== true && selectionOf(each)!.takes(sequence, subject)
-  );
+  const someTaker = (test: (consumer: Consumer) => boolean) =>
+    allConsumersOf(channel).some(
+      subject.bytes,
+      (each, selection) => test(each) && each.config.direct !== true && selection.isCurrent(sequence),
+    );
   if (stream!.config.retention === "workqueue") {
     if (stream!.exhausted.has(sequence)) return true;
     // A consumer has not processed the messages before its start.
-    return !takers.some((each) => sequence >= startOf(each.config) && isDoneBy(each, sequence, subject));
+    return !someTaker((each) => sequence >= startOf(each.config) && isDoneBy(each, sequence, subject));
   }
   // Only a late ack releases an exhausted message. It outlives its consumer, so that an operator can still read it.
   const isAckedLate = ({ dispatch }: Consumer) => dispatch.exhausted.get(sequence) === "acked late";
-  if (stream!.exhausted.has(sequence) && !takers.some(isAckedLate)) return true;
-  return !takers.every((each) => isDoneBy(each, sequence, subject));
+  if (stream!.exhausted.has(sequence) && !someTaker(isAckedLate)) return true;
+  return someTaker((each) => !isDoneBy(each, sequence, subject));
 }
 
 function isDoneBy(consumer: Consumer, sequence: Sequence, subject: Subject): boolean {

@@ -91,7 +91,7 @@ export function take(
     if (undo !== undefined) removed?.push(undo);
   }
   const subject = contents.add(sequence, name, size);
-  if (rollup === "all") { while (contents.size > 1) remove(contents, contents.first, removed); }
+  if (rollup === "all") removeWhile(contents, () => contents.size > 1 ? contents.first : 0, removed);
   limitSubject(contents, rollup === "sub" ? 1 : limits.max_msgs_per_subject, subject, removed);
   if (limits.discard === "old") limitStream(contents, limits, removed);
 }
@@ -108,16 +108,33 @@ export function limit(contents: StreamContents, limits: StreamLimits): void {
 function limitSubject(contents: StreamContents, most: number, subject: SubjectMessages, removed?: Removed[]): void {
   if (most <= 0 || subject.count <= most) return;
   if (removed === undefined && contents.subjectCount === 1) removeOldest(contents, subject.count - most);
-  else while (subject.count > most) remove(contents, subject.first, removed);
+  else if (subject.count === most + 1) remove(contents, subject.first, removed);
+  else removeWhile(contents, () => subject.count > most ? subject.first : 0, removed);
 }
 
 function limitStream(contents: StreamContents, limits: StreamLimits, removed?: Removed[]): void {
   const { max_msgs: maxMessages, max_bytes: maxBytes } = limits;
   if (removed === undefined && maxMessages > 0) removeOldest(contents, contents.size - maxMessages);
   if (maxBytes > 0 && contents instanceof ChannelContents) contents.removePagesAbove(maxBytes);
-  while ((maxMessages > 0 && contents.size > maxMessages) || (maxBytes > 0 && contents.bytes > maxBytes)) {
-    remove(contents, contents.first, removed);
-  }
+  if (!isAbove(contents, limits)) return;
+  remove(contents, contents.first, removed);
+  if (isAbove(contents, limits)) removeWhile(contents, () => isAbove(contents, limits) ? contents.first : 0, removed);
+}
+
+function isAbove(
+  { size, bytes }: StreamContents,
+  { max_msgs: maxMessages, max_bytes: maxBytes }: StreamLimits,
+): boolean {
+  return (maxMessages > 0 && size > maxMessages) || (maxBytes > 0 && bytes > maxBytes);
+}
+
+/** Removes the messages that `next` returns, until it returns 0. */
+function removeWhile(contents: StreamContents, next: () => Sequence, removed: Removed[] | undefined): void {
+  const removeAll = () => {
+    for (let sequence = next(); sequence > 0; sequence = next()) remove(contents, sequence, removed);
+  };
+  if (contents instanceof SubjectIndex) contents.inBulk(removeAll);
+  else removeAll();
 }
 
 /**

@@ -14,7 +14,7 @@ const HOUR = 3_600_000;
 export class Session {
   /** Plain NATS connections that a state has opened. */
   readonly connections: RawNatsClient[] = [];
-  /** The reply subject of the last message that consumer `C0` has delivered. */
+  /** The reply subject of the last message that consumer `worker0` has delivered. */
   lastDelivery = "";
   stan!: StanClient;
   durable!: StanSubscription;
@@ -75,9 +75,9 @@ export class Session {
     await deadline(read(), () => new Error("the backup does not end"));
   }
 
-  /** Changes consumer `C0`. */
+  /** Changes consumer `worker0`. */
   async updateConsumer(changes: object): Promise<void> {
-    const { config } = await this.client.api<{ config: object }>("CONSUMER.INFO.S.C0");
-    await this.client.createConsumer("S", "C0", { ...config, ...changes });
+    const { config } = await this.client.api<{ config: object }>("CONSUMER.INFO.S.worker0");
+    await this.client.createConsumer("S", "worker0", { ...config, ...changes });
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The large states of the stall benchmark. Each has a stream `S` with subjects `S.<group>.<key>`, and a consumer `C0` of
+ * The large states of the stall benchmark. Each has a stream `S` with subjects `S.<group>.<key>`, and a consumer `worker0` of
  * group 0.
  */
 import { repeat } from "../growth/client.ts";
@@ -22,7 +22,7 @@ interface Shape {
   /** Each has a group of subjects of its own, unless `filterOf` says otherwise. */
   readonly consumers?: number;
   readonly filterOf?: (i: number) => string;
-  /** The number of messages that `C0` has delivered without an ack. */
+  /** The number of messages that `worker0` has delivered without an ack. */
   readonly pending?: number;
 }
 
@@ -31,9 +31,13 @@ async function buildStream(session: Session, shape: Shape): Promise<void> {
   const { config, messages = 100, subjectOf = (i) => `S.${i % 2}.${i}`, consumers = 1, pending = 10 } = shape;
   const { filterOf = (i) => `S.${i}.*` } = shape;
   await client.createStream("S", { ...FEATURES, ...config });
-  await repeat(consumers, (i) => client.createConsumer("S", `C${i}`, { ...CONSUMER, filter_subject: filterOf(i) }), 8);
+  await repeat(
+    consumers,
+    (i) => client.createConsumer("S", `worker${i}`, { ...CONSUMER, filter_subject: filterOf(i) }),
+    8,
+  );
   await client.publish(messages, subjectOf);
-  await client.pull("S", "C0", pending, ({ reply }) => session.lastDelivery = reply!);
+  await client.pull("S", "worker0", pending, ({ reply }) => session.lastDelivery = reply!);
 }
 
 function streamState(name: string, description: string, shape: Shape): State {
