@@ -6,7 +6,7 @@ import { metaSum } from "../nats_store/mod.ts";
 import type { LoadedConsumerState, LoadedMessage } from "../protocol/jetstream/mod.ts";
 import { encodeChunks, STREAM_IDENTIFIER } from "../protocol/s2_stream.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
-import { writeVarint64 } from "../protocol/varint.ts";
+import { writeVarint, writeVarint64 } from "../protocol/varint.ts";
 import { BadArchive } from "./archive_input.ts";
 import { BlockWriter, RECORD_MAX, recordSize, SUBJECT_MAX } from "./block_writer.ts";
 import { TAR_END, tarFile } from "./tar.ts";
@@ -120,17 +120,17 @@ function metaFiles(directory: string, checksumName: string, meta: object): Uint8
 /** Pending and redelivered messages must lie above the ack floor. */
 function encodeConsumerState({ ackFloor, delivered, pending, redelivered }: LoadedConsumerState): Uint8Array {
   const base = (pending[0]?.timestamp ?? 0n) / SECOND;
-  return varints([
-    ...[MAGIC, 2, ackFloor.consumer, ackFloor.stream, delivered.consumer, delivered.stream, pending.length],
-    ...pending.length === 0 ? [] : [zigzag(base)],
-    ...pending.flatMap(({ sequence, consumerSequence, timestamp }) => [
-      sequence - ackFloor.stream,
-      consumerSequence - ackFloor.consumer,
-      zigzag(base - timestamp / SECOND),
-    ]),
-    redelivered.length,
-    ...redelivered.flatMap(({ sequence, count }) => [sequence - ackFloor.stream, count]),
-  ]);
+  const values: (number | bigint)[] = [MAGIC, 2, ackFloor.consumer, ackFloor.stream];
+  values.push(delivered.consumer, delivered.stream, pending.length);
+  if (pending.length > 0) values.push(zigzag(base));
+  let [lastTime, seconds] = [-1n, 0];
+  for (const { sequence, consumerSequence, timestamp } of pending) {
+    if (timestamp !== lastTime) [lastTime, seconds] = [timestamp, Number(zigzag(base - timestamp / SECOND))];
+    values.push(sequence - ackFloor.stream, consumerSequence - ackFloor.consumer, seconds);
+  }
+  values.push(redelivered.length);
+  for (const { sequence, count } of redelivered) values.push(sequence - ackFloor.stream, count);
+  return varints(values);
 }
 
 function zigzag(value: bigint): bigint {
@@ -139,5 +139,11 @@ function zigzag(value: bigint): bigint {
 
 function varints(values: readonly (number | bigint)[]): Uint8Array {
   const bytes = new Uint8Array(10 * values.length);
-  return bytes.subarray(0, values.reduce<number>((at, value) => writeVarint64(bytes, at, BigInt(value)), 0));
+  let at = 0;
+  for (const value of values) {
+    at = typeof value === "number" && value >= 0
+      ? writeVarint(bytes, at, value)
+      : writeVarint64(bytes, at, BigInt(value));
+  }
+  return bytes.subarray(0, at);
 }

@@ -2,13 +2,13 @@
  * Detects this server's health problems: a store that rejects writes, low disk space, and messages that were removed before
  * delivery to a durable. The checks run periodically, so they also work while no client publishes.
  */
-import type { Clock } from "../ports/clock.ts";
+import { type Clock, Pauses } from "../ports/clock.ts";
 import type { DiskSpace } from "../ports/files.ts";
 import type { HealthProblems } from "../ports/journal.ts";
 import { type Store, StoreFailed } from "../ports/store.ts";
 import { formatBytes } from "../protocol/measures.ts";
 import type { Millis } from "../protocol/units.ts";
-import { type Backlog, backlogsOf, type Machine } from "../streaming/mod.ts";
+import { type Durable, durablesOf, type Machine, missedBy } from "../streaming/mod.ts";
 import type { Recorder } from "./replica/mod.ts";
 import type { RefusedPublishes } from "./requests/mod.ts";
 
@@ -38,7 +38,8 @@ const FULL_BYTES = 4096;
 const MISSED_WARNING_DURATION: Millis = 3_600_000;
 
 interface Missed {
-  readonly backlog: Backlog;
+  readonly durable: Durable;
+  readonly count: number;
   readonly at: Millis;
 }
 
@@ -54,7 +55,7 @@ export class HealthMonitor {
 
   /** Runs the periodic checks. */
   async look(): Promise<void> {
-    this.#checkMissed();
+    await this.#checkMissed();
     try {
       await this.#deps.store.reach?.();
       this.#storeError = "";
@@ -90,18 +91,21 @@ export class HealthMonitor {
   }
 
   /** Only the leader knows exactly what was delivered. */
-  #checkMissed(): void {
+  async #checkMissed(): Promise<void> {
     const { machine, recorder, clock } = this.#deps;
     const now = clock.now();
+    const pauses = new Pauses(clock);
     const missed = new Map<string, Missed>();
     for (const channel of machine.leading ? machine.state.channels.values() : []) {
       if (channel.durables.size + channel.groups.size === 0) continue;
-      for (const backlog of backlogsOf(channel, recorder.channels.get(channel.name)?.messages.first ?? 0)) {
-        if (backlog.missed === 0) continue;
-        const key = JSON.stringify([channel.name, backlog.clientId, backlog.durableName, backlog.queueName]);
-        const before = this.#missed.get(key);
-        const hasGrown = before === undefined || before.backlog.missed < backlog.missed;
-        missed.set(key, { backlog, at: hasGrown ? now : before.at });
+      for (const durable of durablesOf(channel)) {
+        const count = missedBy(durable, recorder.channels.get(channel.name)?.messages.first ?? 0);
+        if (count > 0) {
+          const key = JSON.stringify([channel.name, durable.clientId, durable.durableName, durable.queueName]);
+          const before = this.#missed.get(key);
+          missed.set(key, { durable, count, at: before === undefined || before.count < count ? now : before.at });
+        }
+        if (pauses.isDue) await pauses.pause();
       }
     }
     this.#missed = missed;
@@ -111,16 +115,16 @@ export class HealthMonitor {
     const now = this.#deps.clock.now();
     const [first, ...others] = [...this.#missed.values()].filter(({ at }) => now - at < MISSED_WARNING_DURATION);
     if (first === undefined) return [];
-    const { channel, missed } = first.backlog;
+    const { durable, durable: { channel }, count: missed } = first;
     const more = others.length === 0 ? "" : `, and other durables missed messages too (${others.length})`;
     const messages = missed === 1 ? "1 message was" : `${missed} messages were`;
     const stream = channel.stream?.config.name;
     const place = stream === undefined ? `channel ${JSON.stringify(channel.name)}` : `stream ${JSON.stringify(stream)}`;
-    return [`${messages} removed from ${place} before delivery to ${subscriberText(first.backlog)}${more}`];
+    return [`${messages} removed from ${place} before delivery to ${subscriberText(durable)}${more}`];
   }
 }
 
-function subscriberText({ channel, clientId, durableName, queueName }: Backlog): string {
+function subscriberText({ channel, clientId, durableName, queueName }: Durable): string {
   if (queueName === "") return `durable ${JSON.stringify(durableName)} of client ${JSON.stringify(clientId)}`;
   const group = `${durableName}:${queueName}`;
   const consumer = channel.groups.get(group)?.consumer;

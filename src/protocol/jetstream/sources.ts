@@ -91,6 +91,7 @@ function hasPair(
 export function externalProblem(
   { api = "", deliver = "" }: Partial<NonNullable<StreamSource["external"]>>,
 ): ApiError | undefined {
+  if (api === "" && deliver === "") return undefined;
   const isLiteral = (subject: string) => subject === "" || isLiteralSubject(subject);
   if (!isLiteral(deliver)) {
     return badRequest(10024, `stream external delivery prefix ${JSON.stringify(deliver)} must not contain wildcards`);

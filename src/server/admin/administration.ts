@@ -2,6 +2,7 @@
  * Receives admin commands and replies to them. A command that cannot be committed here gets no reply: the caller
  * retries, and the server that leads by then executes it.
  */
+import { Pauses } from "../../ports/clock.ts";
 import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
@@ -36,9 +37,6 @@ export interface AdminCaller {
   isSystem(): boolean;
 }
 
-/** Sends one part of a reply. */
-type Reply = (payload: Uint8Array) => void;
-
 /** The bytes that are reserved for the fields of a reply part other than its items. */
 const HEAD_BYTES = 1024;
 /** The maximum size of a reply part, even if `max_payload` is larger. */
@@ -67,17 +65,17 @@ export class Administration {
   /** `message` must be a copy that the server owns. */
   async handle(command: string, message: Inbound, caller: AdminCaller): Promise<void> {
     const subject = replyTo(message);
-    const reply: Reply = (payload) => {
-      if (subject !== undefined && this.#deps.outbound.leading) caller.replies.publish(subject, payload);
-    };
+    const { clock, outbound } = this.#deps;
+    const pauses = new Pauses(clock);
     const result = await this.#execute(command, message, caller.isSystem());
     if (result === undefined || result.kind === "elsewhere") return;
+    const parts = await this.#partsOf(result, pauses).catch((error) =>
+      this.#partsOf(this.#bug(command, error), pauses)
+    );
     // Without the lease, another server may be leader and have newer state.
-    this.#deps.outbound.replyWhenLeased(() => {
-      try {
-        this.#reply(reply, result);
-      } catch (error) {
-        this.#reply(reply, this.#bug(command, error));
+    outbound.replyWhenLeased(() => {
+      if (subject !== undefined && outbound.leading) {
+        for (const part of parts) caller.replies.publish(subject, part);
       }
     });
   }
@@ -117,67 +115,68 @@ export class Administration {
     return { kind: "refused", text: `this order failed in server ${this.#deps.serverId}: its log says more` };
   }
 
-  #reply(reply: Reply, result: Exclude<Result, { kind: "elsewhere" }>): void {
-    if (result.kind === "list") return this.#replyWithList(reply, result);
-    if (result.kind === "bytes") return this.#replyWithBytes(reply, result.what, result.bytes);
-    if (result.kind === "refused") return this.#send(reply, { error: result.text });
-    this.#send(reply, result.kind === "gone" ? { gone: true } : result.what ?? {});
+  /** Encodes the reply. A result holds no live state, so other work may run meanwhile. */
+  async #partsOf(result: Exclude<Result, { kind: "elsewhere" }>, pauses: Pauses): Promise<Uint8Array[]> {
+    if (result.kind === "list") return await this.#partsOfList(result, pauses);
+    if (result.kind === "bytes") return this.#partsOfBytes(result.what, result.bytes);
+    if (result.kind === "refused") return [this.#encode({ error: result.text })];
+    return [this.#encode(result.kind === "gone" ? { gone: true } : result.what ?? {})];
   }
 
   get #partSize(): number {
     return Math.max(1, Math.min(PART_BYTES, this.#deps.maxPayload() - HEAD_BYTES));
   }
 
-  #replyWithBytes(reply: Reply, what: object, bytes: Uint8Array): void {
+  #partsOfBytes(what: object, bytes: Uint8Array): Uint8Array[] {
     const partSize = this.#partSize;
-    let part = 0;
+    const parts: Uint8Array[] = [];
     let at = 0;
     for (; at + partSize < bytes.length; at += partSize) {
-      this.#send(reply, { ...what, part: part++, more: true }, bytes.subarray(at, at + partSize));
+      parts.push(this.#encode({ ...what, part: parts.length, more: true }, bytes.subarray(at, at + partSize)));
     }
-    this.#send(reply, { ...what, part }, bytes.subarray(at));
+    return [...parts, this.#encode({ ...what, part: parts.length }, bytes.subarray(at))];
   }
 
   /** Splits the list into as many parts as needed. With partitioning, the reply also lists each server's channels. */
-  #replyWithList(reply: Reply, { name, items, what }: Extract<Result, { kind: "list" }>): void {
+  async #partsOfList({ name, items, what }: Extract<Result, { kind: "list" }>, pauses: Pauses): Promise<Uint8Array[]> {
     const { partitions } = this.#deps;
     const lists: Record<string, readonly object[]> = { [name]: items };
     if (partitions !== undefined) lists["servers"] = partitions.servers.flatMap(rowsOf);
-    const rows = Object.entries(lists).flatMap(([list, all]) =>
-      all.map((item) => ({ list, item, length: encoder.encode(JSON.stringify(item)).length + 1 }))
-    );
     const limit = this.#deps.maxPayload() - HEAD_BYTES;
-    const tooLong = rows.find(({ length }) => length > limit);
-    if (tooLong !== undefined) {
-      const error = `an entry of the reply has ${tooLong.length} bytes, NATS takes ${limit}: raise its max_payload`;
-      return this.#send(reply, { error });
-    }
     const empty = () => Object.fromEntries(Object.keys(lists).map((list) => [list, [] as object[]]));
     const partSize = this.#partSize;
     let batch = empty();
     let size = 0;
-    let part = 0;
-    for (const { list, item, length } of rows) {
-      if (size + length > partSize && size > 0) {
-        this.#send(reply, { ...what, ...batch, part: part++, more: true });
-        batch = empty();
-        size = 0;
+    const parts: Uint8Array[] = [];
+    for (const [list, all] of Object.entries(lists)) {
+      for (const item of all) {
+        const length = encoder.encode(JSON.stringify(item)).length + 1;
+        if (length > limit) {
+          const error = `an entry of the reply has ${length} bytes, NATS takes ${limit}: raise its max_payload`;
+          return [this.#encode({ error })];
+        }
+        if (size + length > partSize && size > 0) {
+          parts.push(this.#encode({ ...what, ...batch, part: parts.length, more: true }));
+          batch = empty();
+          size = 0;
+          if (pauses.isDue) await pauses.pause();
+        }
+        batch[list]!.push(item);
+        size += length;
       }
-      batch[list]!.push(item);
-      size += length;
     }
-    this.#send(reply, { ...what, ...batch, part });
+    return [...parts, this.#encode({ ...what, ...batch, part: parts.length })];
   }
 
-  #send(reply: Reply, what: object, bytes?: Uint8Array): void {
+  #encode(what: object, bytes?: Uint8Array): Uint8Array {
     const { serverId: server, partitions } = this.#deps;
     const head: ReplyHead = { server, part: 0, ...(partitions === undefined ? {} : { shared: true }) };
     const text = encoder.encode(JSON.stringify({ ...head, ...what }) + (bytes === undefined ? "" : "\n"));
-    if (bytes === undefined) return reply(text);
+    if (bytes === undefined) return text;
     const whole = new Uint8Array(text.length + bytes.length);
     whole.set(text);
     whole.set(bytes, text.length);
-    reply(whole);
+    return whole;
   }
 }
 

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { Administration, type AdministrationDependencies } from "./administration.ts";
@@ -14,6 +15,7 @@ async function replyFor(
   const responses: string[] = [];
   const parts = {
     ...{ machine: { state }, log, serverId: "S", maxPayload: () => 1_000_000, journal: {}, clustered: false },
+    clock: new VirtualClock(),
     outbound: {
       replyWhenLeased: (act: () => void) => act(),
       leading: true,

@@ -56,6 +56,13 @@ function subscriptionCopies({ subscriptions, groups }: Channel): CopiedSubscript
   return [...plain.map((each) => [each]), ...members].filter(({ length }) => length > 0).map(subscriptionCopy);
 }
 
+function pendingOf(members: readonly Subscription[]): Sequence[] {
+  const all = members.length === 1
+    ? members[0]!.pending
+    : new Set(members.flatMap(({ pending }) => [...pending.keys()]));
+  return [...all.keys()].sort((a, b) => a - b);
+}
+
 /** Describes one subscription, or all members of a group as one. */
 export function subscriptionCopy(members: readonly Subscription[]): CopiedSubscription {
   const [one] = members as [Subscription];
@@ -70,7 +77,7 @@ export function subscriptionCopy(members: readonly Subscription[]): CopiedSubscr
     max_inflight: maxInFlight,
     ack_wait: ackWaitInSecs,
     last_sent: one.group?.lastSent ?? one.lastSent,
-    pending: runsOf([...new Set(members.flatMap(({ pending }) => [...pending.keys()]))].sort((a, b) => a - b)),
+    pending: runsOf(pendingOf(members)),
     ...(consumer === undefined
       ? {}
       : { consumer: { name: consumer.name, group: consumer.group.name, config: consumer.config } }),

@@ -1,5 +1,5 @@
 /** The consumer requests of the JetStream API. */
-import { sleep } from "../../ports/clock.ts";
+import { yieldAfter } from "../../ports/clock.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import {
   type ApiError,
@@ -229,7 +229,7 @@ async function createOrReset(
 async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
   const { name } = asked;
   const filters = filtersOf(asked.config);
-  if (filters.length > MANY_FILTERS) await sleep(deps.clock, 1);
+  if (filters.length > MANY_FILTERS) await yieldAfter(deps.clock, Infinity);
   if (filters.length > 0) await prepareCount(deps, channel, new SubjectPatterns(filters), 0);
   if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);

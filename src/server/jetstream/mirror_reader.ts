@@ -133,7 +133,7 @@ export class MirrorReader {
     this.#subscription = bus.subscribe(inbox, (message) => this.#receive(session, message));
   }
 
-  startAfter(delay: Millis): void {
+  #startAfter(delay: Millis): void {
     const { clock } = this.#deps;
     this.#timer = clock.wakeAt(clock.now() + delay, () => void this.start());
   }
@@ -155,29 +155,36 @@ export class MirrorReader {
       const hasProgressed = this.#sink.position > this.#lastPosition;
       const delay = hasProgressed ? 0 : this.#retryAfter;
       this.#retryAfter = hasProgressed ? RETRY_FIRST : Math.min(2 * delay, RETRY_LAST);
-      this.startAfter(delay);
+      this.#startAfter(delay);
     });
   }
 
   /**
-   * Stops permanently and deletes the durable consumer, which would make the origin retain messages, unless the user
-   * created it. `stop` cancels the deletion.
+   * Stops permanently. Returns the function that deletes the durable consumer, which would make the origin retain
+   * messages, unless the user created it. `stop` cancels the deletion.
    */
-  remove(done: () => void, delay: Millis): void {
+  retire(done: () => void): () => void {
     const isEphemeral = this.#session?.consumer.isDurable === false;
     this.stop();
-    if (isEphemeral || this.#origin.consumer !== undefined || !this.#isAddressable) return done();
+    const epoch = this.#epoch;
+    return () => {
+      if (epoch !== this.#epoch) return;
+      if (isEphemeral || this.#origin.consumer !== undefined || !this.#isAddressable) done();
+      else this.#deleteConsumer(done);
+    };
+  }
+
+  #deleteConsumer(done: () => void): void {
     const epoch = this.#epoch;
     const { clock } = this.#deps;
-    const deadline = clock.now() + delay + REMOVAL_TIMEOUT;
+    const deadline = clock.now() + REMOVAL_TIMEOUT;
     const attempt = async () => {
       const isDecided = await this.#api.deleteConsumer();
       if (epoch !== this.#epoch) return;
       if (isDecided || clock.now() > deadline) return done();
       this.#timer = clock.wakeAt(clock.now() + RETRY_LAST, () => void attempt());
     };
-    if (delay === 0) void attempt();
-    else this.#timer = clock.wakeAt(clock.now() + delay, () => void attempt());
+    void attempt();
   }
 
   get #isAddressable(): boolean {

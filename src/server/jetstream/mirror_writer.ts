@@ -67,21 +67,20 @@ export class MirrorWriter implements MessageSink {
   #isWriting = false;
   #isStopped = false;
 
-  constructor(deps: WriterDependencies, channel: string, origin: StreamSource) {
+  constructor(deps: WriterDependencies, channel: string, origin: StreamSource, identity: ConsumerIdentity) {
     this.#deps = deps;
     this.#channel = channel;
     this.#origin = origin;
     const stream = deps.machine.state.channels.get(channel)!.stream!;
     this.#created = stream.created;
     this.position = stream.origins.get(sourceKey(origin)) ?? 0;
-    const identity = consumerIdentity(stream, origin, deps.domain);
     this.consumerName = identity.name;
     this.#reader = new MirrorReader(deps, origin, identity, this);
   }
 
-  start(delay: Millis = 0): void {
-    if (delay === 0) void this.#reader.start();
-    else this.#reader.startAfter(delay);
+  /** Does nothing if the writer was stopped first. */
+  start(): void {
+    if (!this.#isStopped) void this.#reader.start();
   }
 
   stop(): void {
@@ -89,10 +88,10 @@ export class MirrorWriter implements MessageSink {
     this.#reader.stop();
   }
 
-  /** Stops and deletes the consumer on the origin after `delay`. */
-  remove(done: () => void, delay: Millis = 0): void {
+  /** Stops, and returns the function that deletes the consumer on the origin. */
+  retire(done: () => void): () => void {
     this.#isStopped = true;
-    this.#reader.remove(done, delay);
+    return this.#reader.retire(done);
   }
 
   push(message: OriginMessage): void {
@@ -217,13 +216,19 @@ export class MirrorWriter implements MessageSink {
  * Two streams that shared a durable consumer would acknowledge each other's messages, so the name depends on the
  * creation time too: the origin's other mirrors may have the same stream name and no domain.
  */
-export function consumerIdentity({ config, created }: Stream, origin: StreamSource, domain: string): ConsumerIdentity {
-  const id = `${created.toString(36)}_${checksum(`${domain} ${config.name} ${sourceKey(origin)}`).toString(36)}`;
-  // A consumer that the user created is not renamed, but a new deliver subject needs a new writer.
-  const suffix = origin.consumer === undefined ? "" : ` ${origin.consumer.deliver_subject}`;
+export function consumerIdentities(
+  { config, created }: Stream,
+  domain: string,
+): (origin: StreamSource) => ConsumerIdentity {
   const [prefix, kind] = config.mirror === undefined ? ["JS_SRC", "src"] : ["JS_MIRROR", "mirror"];
   const metadata = { [`_nats.${kind}.stream`]: config.name, ...(domain && { [`_nats.${kind}.domain`]: domain }) };
-  return { name: `${prefix}_${id}${suffix}`, metadata };
+  const common = `${prefix}_${created.toString(36)}_`;
+  return (origin) => {
+    const id = checksum(`${domain} ${config.name} ${sourceKey(origin)}`).toString(36);
+    // A consumer that the user created is not renamed, but a new deliver subject needs a new writer.
+    const suffix = origin.consumer === undefined ? "" : ` ${origin.consumer.deliver_subject}`;
+    return { name: common + id + suffix, metadata };
+  };
 }
 
 function withoutFlowControl(isMirror: boolean): ApiError {

@@ -1,9 +1,11 @@
 /** Runs the mirrors and sources of all streams while this server leads. */
+import type { Cancel } from "../../ports/clock.ts";
 import { sourceKey, type StreamConfig, type StreamSource } from "../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Machine } from "../../streaming/mod.ts";
 import { hasCycle, originsOf } from "./mirror_cycles.ts";
-import { consumerIdentity, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
+import type { ConsumerIdentity } from "./mirror_origin.ts";
+import { consumerIdentities, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
 
 /** The sources of a stream start and end in groups, so that their requests and retries do not all fall into one turn. */
 const GROUP_SIZE = 50;
@@ -15,6 +17,7 @@ export class Mirrors {
   readonly #writers = new Map<string, Map<string, MirrorWriter>>();
   /** Writers that are deleting their consumer on the origin, by consumer name. */
   readonly #removing = new Map<string, MirrorWriter>();
+  readonly #timers = new Set<Cancel>();
   #isLeading = false;
 
   constructor(deps: WriterDependencies) {
@@ -33,6 +36,8 @@ export class Mirrors {
     }
     this.#writers.clear();
     this.#removing.clear();
+    for (const cancel of this.#timers) cancel();
+    this.#timers.clear();
   }
 
   /** The channel's stream was created, updated or deleted. */
@@ -40,22 +45,34 @@ export class Mirrors {
     if (!this.#isLeading) return;
     const wanted = this.#wantedOrigins(channel);
     const writers = this.#writers.get(channel) ?? new Map<string, MirrorWriter>();
-    let removed = 0;
+    const tasks: (() => void)[] = [];
     for (const [key, writer] of writers) {
       if (wanted.delete(writer.consumerName)) continue;
       writers.delete(key);
       this.#removing.set(writer.consumerName, writer);
-      writer.remove(() => this.#removing.delete(writer.consumerName), delayOf(removed++));
+      tasks.push(writer.retire(() => this.#removing.delete(writer.consumerName)));
     }
-    for (const [i, [consumerName, origin]] of [...wanted].entries()) {
+    for (const [consumerName, { origin, identity }] of wanted) {
       this.#removing.get(consumerName)?.stop();
       this.#removing.delete(consumerName);
-      const writer = new MirrorWriter(this.#deps, channel, origin);
+      const writer = new MirrorWriter(this.#deps, channel, origin, identity);
       writers.set(sourceKey(origin), writer);
-      writer.start(delayOf(i));
+      tasks.push(() => writer.start());
     }
     if (writers.size === 0) this.#writers.delete(channel);
     else this.#writers.set(channel, writers);
+    this.#runInGroups(tasks, 0);
+  }
+
+  #runInGroups(tasks: readonly (() => void)[], from: number): void {
+    const { clock } = this.#deps;
+    for (const task of tasks.slice(from, from + GROUP_SIZE)) task();
+    if (from + GROUP_SIZE >= tasks.length) return;
+    const cancel = clock.wakeAt(clock.now() + GROUP_INTERVAL, () => {
+      this.#timers.delete(cancel);
+      this.#runInGroups(tasks, from + GROUP_SIZE);
+    });
+    this.#timers.add(cancel);
   }
 
   /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
@@ -70,17 +87,19 @@ export class Mirrors {
   }
 
   /** Returns the origins to copy from, by consumer name. */
-  #wantedOrigins(channel: string): Map<string, StreamSource> {
+  #wantedOrigins(channel: string): Map<string, { origin: StreamSource; identity: ConsumerIdentity }> {
     const { machine, domain } = this.#deps;
     const stream = machine.state.channels.get(channel)?.stream;
     // The position of a stream that could not be read at startup is unknown.
     if (stream === undefined || stream.config.sealed || !stream.contents.knowsSequences) return new Map();
-    return new Map(originsOf(stream.config).map((origin) => [consumerIdentity(stream, origin, domain).name, origin]));
+    const identityOf = consumerIdentities(stream, domain);
+    return new Map(
+      originsOf(stream.config).map((origin) => {
+        const identity = identityOf(origin);
+        return [identity.name, { origin, identity }];
+      }),
+    );
   }
-}
-
-function delayOf(position: number): Millis {
-  return Math.floor(position / GROUP_SIZE) * GROUP_INTERVAL;
 }
 
 /** Returns the local mirrors of a stream. */

@@ -1,5 +1,5 @@
 /** The state of a stream's consumers as a backup holds it. */
-import type { Clock } from "../../ports/clock.ts";
+import { type Clock, Pauses } from "../../ports/clock.ts";
 import { type ConsumerConfig, type LoadedConsumerState, MILLISECOND } from "../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { ackFloorOf, cursorOf, isRetained, selectionOf } from "../../streaming/mod.ts";
@@ -14,16 +14,20 @@ export interface SnapshotConsumer {
   readonly state: LoadedConsumerState;
 }
 
-/** Includes STAN durables. Leaves out the consumers of watchers and mirrors, which end with their connection. */
-export function snapshotConsumers(channel: StreamChannel, clock: Clock): SnapshotConsumer[] {
-  return consumersOf(channel)
-    .filter(({ config }) =>
-      config.durable_name !== undefined || (config.direct !== true && config.mem_storage !== true)
-    )
-    .map((consumer) => {
-      const { name, config, created } = consumer;
-      return { name, config, created, state: stateOf(channel, consumer, clock) };
-    });
+/**
+ * Includes STAN durables. Leaves out the consumers of watchers and mirrors, which end with their connection. Each state is
+ * read in one turn. The backup takes its messages afterwards, so a restored consumer may repeat a message but skips none.
+ */
+export async function snapshotConsumers(channel: StreamChannel, clock: Clock): Promise<SnapshotConsumer[]> {
+  const pauses = new Pauses(clock);
+  const found: SnapshotConsumer[] = [];
+  for (const consumer of consumersOf(channel)) {
+    const { name, config, created } = consumer;
+    if (config.durable_name === undefined && (config.direct === true || config.mem_storage === true)) continue;
+    found.push({ name, config, created, state: stateOf(channel, consumer, clock) });
+    if (pauses.isDue) await pauses.pause();
+  }
+  return found;
 }
 
 function stateOf(channel: StreamChannel, consumer: ShownConsumer, clock: Clock): LoadedConsumerState {
@@ -32,20 +36,24 @@ function stateOf(channel: StreamChannel, consumer: ShownConsumer, clock: Clock):
   // Ordering by key holds messages back that are not pending. The format cannot say that, so they all come again.
   const restartsAtFloor = config.order_by !== undefined;
   const cursor = Math.min(restartsAtFloor ? floor.sequence : cursorOf(consumer), channel.last);
-  const deadlines = restartsAtFloor ? [] : [...members, ...placeholder === undefined ? [] : [placeholder]]
-    .flatMap(({ pending }) => [...pending]).sort(([a], [b]) => a - b);
-  const isPending = new Set(deadlines.map(([sequence]) => sequence));
-  const exhausted = exhaustedBy(channel, consumer).filter((sequence) => sequence <= cursor && !isPending.has(sequence));
+  const holders = restartsAtFloor ? [] : [...members, ...placeholder === undefined ? [] : [placeholder]];
+  const deadlines = holders.length === 1
+    ? holders[0]!.pending
+    : new Map(holders.flatMap(({ pending }) => [...pending]));
+  const exhausted = exhaustedBy(channel, consumer).filter((sequence) => sequence <= cursor && !deadlines.has(sequence));
   // The format stores sequences as distances above the floor.
   const floorSequence = exhausted.reduce((least, each) => Math.min(least, each - 1), Math.min(floor.sequence, cursor));
   const [now, wall] = [clock.now(), clock.wall()];
-  const pending = deadlines.map(([sequence, deadline], i) => {
-    const { backoff = [], ack_wait: ackWait = 0 } = config;
+  const { backoff = [], ack_wait: ackWait = 0 } = config;
+  // Messages of one delivery have the same age, and BigInt arithmetic is slow.
+  let [lastAge, timestamp] = [0, wall];
+  const pending = [...deadlines.keys()].sort((a, b) => a - b).map((sequence, i) => {
     const wait = backoff[redeliveries.get(sequence) ?? 0] ?? backoff.at(-1) ?? ackWait;
-    const age = Math.min(wait, Math.max(0, wait - (deadline - now) * MILLISECOND));
+    const age = Math.min(wait, Math.max(0, wait - (deadlines.get(sequence)! - now) * MILLISECOND));
+    if (age !== lastAge) [lastAge, timestamp] = [age, wall - BigInt(Math.round(age))];
     // A STAN durable has no consumer sequences.
     const consumerSequence = Math.max(floor.number + 1, numbers.get(sequence) ?? floor.number + 1 + i);
-    return { sequence, consumerSequence, timestamp: wall - BigInt(Math.round(age)) };
+    return { sequence, consumerSequence, timestamp };
   });
   const delivered = pending.reduce((most, each) => Math.max(most, each.consumerSequence), consumer.delivered);
   const isUnnumbered = !channel.consumers.has(consumer.name) || (delivered === 0 && config.reset_seq !== undefined);
@@ -55,7 +63,7 @@ function stateOf(channel: StreamChannel, consumer: ShownConsumer, clock: Clock):
     ackFloor: { consumer: floor.number, stream: floorSequence },
     pending,
     redelivered: [
-      ...[...redeliveries].filter(([sequence]) => isPending.has(sequence)).map(([sequence, count]) => ({
+      ...[...redeliveries].filter(([sequence]) => deadlines.has(sequence)).map(([sequence, count]) => ({
         sequence,
         count,
       })),

@@ -4,7 +4,7 @@ import { StoreFailed } from "../../ports/store.ts";
 import { shownConsumerConfig, shownStreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { ConsumerDependencies } from "./consumers.ts";
-import { type SnapshotConsumer, snapshotConsumers } from "./snapshot_consumers.ts";
+import type { SnapshotConsumer } from "./snapshot_consumers.ts";
 import { SnapshotMessages } from "./snapshot_messages.ts";
 import { sendStatus } from "./statuses.ts";
 import { apiTime } from "./stored_copy.ts";
@@ -22,7 +22,7 @@ const encoder = new TextEncoder();
 
 export interface SnapshotOptions {
   readonly deliverSubject: string;
-  readonly hasConsumers: boolean;
+  readonly consumers: readonly SnapshotConsumer[];
   /** An unreadable message fails the backup instead of being left out. */
   readonly isChecked: boolean;
   readonly chunkSize: number | undefined;
@@ -47,7 +47,7 @@ export class SnapshotTransfer {
   #sent = 0;
   #acknowledged = 0;
 
-  /** Takes the stream's state at this moment. */
+  /** Takes the stream's messages at this moment. */
   constructor(deps: ConsumerDependencies & LoaderDependencies, channel: StreamChannel, options: SnapshotOptions) {
     const within = (size: number | undefined, { min, usual, max }: typeof CHUNK_SIZE) =>
       Math.max(min, Math.min(size || usual, max));
@@ -56,7 +56,7 @@ export class SnapshotTransfer {
     this.#config = shownStreamConfig(channel.stream.config);
     this.#isChecked = options.isChecked;
     this.#messages = new SnapshotMessages(deps, channel);
-    this.#consumers = options.hasConsumers ? snapshotConsumers(channel, deps.clock) : [];
+    this.#consumers = options.consumers;
     this.#to = encoder.encode(options.deliverSubject);
     this.#ackPrefix = `$JS.SNAPSHOT.ACK.${channel.stream.config.name}.${deps.nuid.next()}`;
     this.#wait = new TransferWait(deps.clock);

@@ -1,5 +1,5 @@
 /** Validates a request that creates or updates a stream against the cluster and the other streams, before it is proposed. */
-import { type Clock, sleep } from "../../ports/clock.ts";
+import { type Clock, Pauses, sleep } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import {
   type ApiError,
@@ -13,9 +13,15 @@ import {
 } from "../../protocol/jetstream/mod.ts";
 import { type ServerLimits, withinWindowLimit } from "../../protocol/jetstream/server_limits.ts";
 import { EXTENDED_STREAMS_VERSION, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
-import { matches } from "../../protocol/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { type Channel, filtersOf, type Machine } from "../../streaming/mod.ts";
+import {
+  type Channel,
+  filtersOf,
+  type Machine,
+  type Stream,
+  type Subject,
+  SubjectPatterns,
+} from "../../streaming/mod.ts";
 import { type ApiRequest, isApiError } from "./api.ts";
 import { refusalByVersion } from "./errors.ts";
 
@@ -30,8 +36,10 @@ export interface AdmissionDependencies {
 /** How long a request waits for the nodes of a new cluster to become voters. Clients wait 5 s by default. */
 const VOTERS_TIMEOUT: Millis = 3_000;
 const VOTERS_POLL_INTERVAL: Millis = 50;
-/** Other work runs after a request with more subjects has been validated. */
-const MANY_SUBJECTS = 500;
+/** With more subjects or sources, other work runs between the validation and the commit. */
+const LONG_LIST = 500;
+/** A scan of subjects reads the clock after this many. */
+const CLOCK_INTERVAL = 256;
 
 /** Returns the configuration to commit, or the reason to refuse the request. Throws SyntaxError. */
 export async function admitStream(
@@ -40,6 +48,7 @@ export async function admitStream(
   action: "create" | "update",
 ): Promise<StreamConfig | ApiError> {
   const { machine, journal, clock } = deps;
+  const pauses = new Pauses(clock);
   const given: unknown = JSON.parse(request.text || "null");
   const [name = ""] = request.names;
   const configOf = (name: string) => machine.state.streams.get(name)?.stream?.config;
@@ -49,7 +58,7 @@ export async function admitStream(
   };
   const unlimited = read(Infinity);
   if (isApiError(unlimited)) return unlimited;
-  if (unlimited.subjects.length > MANY_SUBJECTS) await sleep(clock, 1);
+  if (hasLongList(unlimited)) await pauses.pause();
   const isDefaultWindow = !new JsonFields(given).whole("duplicate_window");
   const requested = withinWindowLimit(deps.serverLimits ?? {}, unlimited, isDefaultWindow);
   if (isApiError(requested)) return requested;
@@ -69,17 +78,24 @@ export async function admitStream(
     }
     await sleep(clock, VOTERS_POLL_INTERVAL);
   }
+  const unwanted = action === "update"
+    ? await retentionProblem(config, machine.state.streams.get(name), pauses)
+    : undefined;
   const hasOldNodes = (journal.operationsVersion ?? Infinity) < STRICT_STREAMS_VERSION;
   const setting = hasOldNodes ? settingOfNewerRelease(config, configOf(name)) : undefined;
   const option = extendedPublishOption(config);
   const problem = (action === "create" ? creationProblem(config) : undefined) ?? messageSizeProblem(config, configOf) ??
-    (action === "update" ? retentionProblem(config, machine.state.streams.get(name)) : undefined) ??
+    unwanted ??
     (setting === undefined ? undefined : refusalByVersion(journal, STRICT_STREAMS_VERSION, setting)) ??
     (option === undefined ? undefined : refusalByVersion(journal, EXTENDED_STREAMS_VERSION, option));
   if (problem !== undefined) return problem;
   const { mirror } = config;
   const origin = mirror === undefined || mirror.external !== undefined ? undefined : configOf(mirror.name);
   return origin === undefined ? config : { ...config, mirror_direct: origin.allow_direct };
+}
+
+export function hasLongList({ subjects, sources = [] }: StreamConfig): boolean {
+  return subjects.length + sources.length > LONG_LIST;
 }
 
 function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConfig): ApiError | undefined {
@@ -90,18 +106,34 @@ function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConf
 }
 
 /** Interest retention would delete the messages that no consumer's filter matches, although nobody has read them. */
-function retentionProblem({ retention }: StreamConfig, channel: Channel | undefined): ApiError | undefined {
+async function retentionProblem(
+  { retention }: StreamConfig,
+  channel: Channel | undefined,
+  pauses: Pauses,
+): Promise<ApiError | undefined> {
   if (retention !== "interest" || channel === undefined || channel.stream!.config.retention !== "limits") return;
   const filters = [...channel.consumers.values()].filter(({ config }) => config.direct !== true)
     .flatMap(({ config }) => filtersOf(config).length === 0 ? [">"] : filtersOf(config));
   if (filters.includes(">")) return;
-  for (const { name } of channel.stream!.contents.subjects()) {
-    if (filters.some((filter) => matches(filter, name))) continue;
+  const patterns = new SubjectPatterns([...new Set(filters)]);
+  let count = 0;
+  for (const subject of subjectsOf(channel.stream!)) {
+    if (filters.length > 0 && patterns.matches(subject.bytes)) {
+      if (++count % CLOCK_INTERVAL === 0 && pauses.isDue) await pauses.pause();
+      continue;
+    }
     return invalidStream(
-      `interest retention would delete the messages on ${JSON.stringify(name)}, which no consumer wants: ` +
+      `interest retention would delete the messages on ${JSON.stringify(subject.name)}, which no consumer wants: ` +
         "create a consumer for them, or purge them first",
     );
   }
+}
+
+function subjectsOf({ index, contents }: Stream): Iterable<Pick<Subject, "name" | "bytes">> {
+  return index?.subjects() ?? Array.from(contents.subjects(), ({ name }) => {
+    const bytes = new TextEncoder().encode(name);
+    return { name, bytes: { bytes, start: 0, end: bytes.length } };
+  });
 }
 
 /** A stream must accept the largest message that an origin on this server accepts. */

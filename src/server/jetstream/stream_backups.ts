@@ -4,6 +4,7 @@ import { isReservedDestination } from "../../protocol/reserved_subjects.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import type { ConsumerDependencies } from "./consumers.ts";
 import { RestoreTransfer } from "./restore_transfer.ts";
+import { snapshotConsumers } from "./snapshot_consumers.ts";
 import { SnapshotTransfer } from "./snapshot_transfer.ts";
 import { type StreamChannel, streamInfo } from "./stream_info.ts";
 import type { LoaderDependencies, StreamLoader } from "./stream_loader.ts";
@@ -49,17 +50,21 @@ export class StreamBackups {
     const fields = fieldsOf(request);
     const options = {
       deliverSubject: fields.text("deliver_subject") ?? "",
-      hasConsumers: !fields.flag("no_consumers"),
       isChecked: fields.flag("jsck"),
       chunkSize: fields.whole("chunk_size"),
       windowSize: fields.whole("window_size"),
     };
+    const hasConsumers = !fields.flag("no_consumers");
     const { deliverSubject } = options;
     if (!isLiteralSubject(deliverSubject) || isReservedDestination(deliverSubject)) return INVALID_DELIVER_SUBJECT;
     if (!channel.stream.contents.knowsSequences) return snapshotFailed("the stream could not be read at startup");
+    const { clock, machine } = this.#deps;
+    const consumers = hasConsumers ? await snapshotConsumers(channel, clock) : [];
+    if (!machine.leading) return ApiErrors.notLeader;
+    if (machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
     if (this.#transfers.size >= TRANSFERS_MAX) return snapshotFailed(TOO_MANY);
     // Both take the stream's state in this turn.
-    const transfer = new SnapshotTransfer(this.#deps, channel, options);
+    const transfer = new SnapshotTransfer(this.#deps, channel, { ...options, consumers });
     const { config, state } = await streamInfo(this.#deps, channel, undefined) as { config: object; state: object };
     this.#start(transfer);
     return { config, state };

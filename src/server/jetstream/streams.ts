@@ -39,7 +39,7 @@ import { pageOf } from "./lists.ts";
 import { mayRemoveMany, removeExcess } from "./lowered_limits.ts";
 import { apiTime, type MessageStores } from "./stored_copy.ts";
 import { formsCycle, type Mirrors, mirrorsOf } from "./mirrors.ts";
-import { admitStream } from "./stream_admission.ts";
+import { admitStream, hasLongList } from "./stream_admission.ts";
 import { type CapacityDependencies, refusalToReserve } from "./stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
 import { type StreamChannel, streamInfo } from "./stream_info.ts";
@@ -193,7 +193,8 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
   if (formsCycle(state, config)) return invalidStream("detected cycle");
   const isStrict = versionOf(deps) >= STRICT_STREAMS_VERSION;
   const place = isStrict ? channelNameFor(state, config) : channelOf(config);
-  const overlapping = refusalToCapture(state, config, place);
+  // The operation repeats this check, and both in one turn would be slow for a long list.
+  const overlapping = hasLongList(config) ? undefined : refusalToCapture(state, config, place);
   if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
   const channel = state.channels.get(place);
   const obstacle = channel === undefined ? recorder.obstacleTo(place) : undefined;

@@ -9,7 +9,7 @@ import { ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
 import type { Page } from "../../protocol/json_page.ts";
 import { family, histogram, labelText, METRICS_TYPE, type MetricType } from "../../protocol/metrics_text.ts";
 import type { Nanos } from "../../protocol/units.ts";
-import { type Backlog, backlogsOf, type Channel, ownerOf, type Subscription } from "../../streaming/mod.ts";
+import { type Backlog, backlogOf, type Channel, durablesOf, ownerOf, type Subscription } from "../../streaming/mod.ts";
 import type { MessageTimes } from "./message_times.ts";
 import { healthOf } from "./health.ts";
 import { natsMetrics } from "./nats_metrics.ts";
@@ -49,11 +49,12 @@ export async function metricsPage(server: Measured, query: URLSearchParams, time
   const subscriptions: Subscription[] = [];
   for (const channel of channels) {
     if (subscriptions.length >= SUBSCRIPTIONS_MAX) break;
-    subscriptions.push(...channel.subscriptions.values());
-    durables.push(...backlogsOf(channel, server.stores.get(channel.name)?.messages.first ?? 0));
+    subscriptions.push(...channel.subscriptions.values().take(SUBSCRIPTIONS_MAX - subscriptions.length));
+    for (const durable of durablesOf(channel).take(SUBSCRIPTIONS_MAX - durables.length)) {
+      durables.push(backlogOf(durable, server.stores.get(channel.name)?.messages.first ?? 0));
+      if (pauses.isDue) await pauses.pause();
+    }
   }
-  durables.length = Math.min(durables.length, SUBSCRIPTIONS_MAX);
-  subscriptions.length = Math.min(subscriptions.length, SUBSCRIPTIONS_MAX);
   const oldest = await times.ofOldest(durables, server.stores);
   let body = "";
   for (const section of sectionsOf(server, { channels, subscriptions, durables, oldest })) {

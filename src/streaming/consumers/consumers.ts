@@ -33,7 +33,6 @@ import {
   type QueueGroup,
   queueRedelivery,
   selectionOf,
-  setDeadline,
   storeAckState,
   storeConsumer,
   type Subscription,
@@ -113,10 +112,12 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
   const shift = ackWait(sub) - waitBefore;
   if (!context.leading || shift === 0) return;
   // The new ack wait also applies to the messages that are pending already.
-  for (const [sequence, deadline] of [...sub.pending]) {
+  sub.pending.forEach((deadline, sequence) => {
     const isWaiting = dispatch.redeliveryQueue.has(sequence) || dispatch.keys?.unsent.has(sequence) === true;
-    if (!isWaiting) setDeadline(sub, sequence, deadline + shift);
-  }
+    if (!isWaiting) sub.pending.set(sequence, deadline + shift);
+  });
+  dispatch.deadlines.shift(shift);
+  if (sub.pending.size > 0) dispatch.ackState = "changed";
   armAtMost(context, sub, dispatch.deadlines.next);
 }
 

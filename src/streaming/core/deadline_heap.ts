@@ -36,6 +36,11 @@ export class DeadlineHeap {
     this.#push(sequence, deadline);
   }
 
+  /** Precondition: the deadlines in `pending` have moved by the same time. */
+  shift(by: Millis): void {
+    for (let i = 0; i < this.size; i++) this.#deadlines[i]! += by;
+  }
+
   /** The earliest live deadline; `Infinity` if there is none. Many stale entries give an earlier time instead. */
   get next(): Millis {
     for (let left = DROPPED_AT_ONCE; left > 0 && this.size > 0 && !this.#isLive(0); left--) this.#removeAt(0);

@@ -4,13 +4,19 @@ import { movedTo } from "./moved.ts";
 import { durableOf } from "./shared_durables.ts";
 import { type Channel, countUndelivered, filtersOf, firstUndelivered, type Subscription } from "../core/mod.ts";
 
-export interface Backlog {
+/** A durable or a durable queue group. */
+export interface Durable {
   readonly channel: Channel;
   /** Empty for a group. */
   readonly clientId: string;
   readonly durableName: string;
   /** Empty for a plain durable. */
   readonly queueName: string;
+  readonly position: Pick<Subscription, "lastSent" | "missed">;
+  readonly members: readonly Subscription[];
+}
+
+export interface Backlog extends Omit<Durable, "position" | "members"> {
   /** The number of messages not sent yet. */
   readonly undelivered: number;
   /** Sent and not acknowledged. */
@@ -24,20 +30,19 @@ export interface Backlog {
   readonly missed: number;
 }
 
-/** Returns the backlogs of the durables that have not moved to JetStream. `first`: the channel's first message. */
-export function backlogsOf(channel: Channel, first: Sequence): Backlog[] {
-  const plain = [...channel.durables.values()].filter(isHere).map((subscription) => {
-    const { clientId, durableName } = subscription;
-    return backlogOf(channel, first, subscription, [subscription], { clientId, durableName, queueName: "" });
-  });
-  const shared = [...channel.groups.values()].flatMap((group) => {
-    const mark = group.name.indexOf(":");
-    if (mark < 0 || (group.placeholder !== undefined && !isHere(group.placeholder))) return [];
-    const members = group.placeholder === undefined ? group.members : [...group.members, group.placeholder];
-    const { queueGroup: queueName, ...names } = groupNames(group.name);
-    return [backlogOf(channel, first, group, members, { ...names, queueName })];
-  });
-  return [...plain, ...shared];
+/** Yields the durables that have not moved to JetStream. The channel may change during the iteration. */
+export function* durablesOf(channel: Channel): Generator<Durable> {
+  for (const position of channel.durables.values()) {
+    const { clientId, durableName } = position;
+    if (isHere(position)) yield { channel, clientId, durableName, queueName: "", position, members: [position] };
+  }
+  for (const position of channel.groups.values()) {
+    const { name, placeholder } = position;
+    if (!name.includes(":") || (placeholder !== undefined && !isHere(placeholder))) continue;
+    const members = placeholder === undefined ? position.members : [...position.members, placeholder];
+    const { clientId, durableName, queueGroup: queueName } = groupNames(name);
+    yield { channel, clientId, durableName, queueName, position, members };
+  }
 }
 
 /** Returns the names that identify a subscription or its group. Names that do not apply are empty. */
@@ -61,13 +66,18 @@ function isHere(subscription: Subscription): boolean {
   return movedTo(subscription) === undefined;
 }
 
-function backlogOf(
-  channel: Channel,
-  first: Sequence,
-  { lastSent, missed }: Pick<Subscription, "lastSent" | "missed">,
-  members: readonly Subscription[],
-  names: Pick<Backlog, "clientId" | "durableName" | "queueName">,
-): Backlog {
+/** Returns {@link Backlog.missed} alone, which is cheap. `first` is the channel's first message. */
+export function missedBy({ channel, position, members }: Durable, first: Sequence): number {
+  const consumer = members[0]?.group?.consumer;
+  // With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer.
+  const wantsAll = consumer === undefined ||
+    (filtersOf(consumer.config).length === 0 && channel.stream?.config.retention === "limits");
+  return position.missed + (wantsAll ? Math.max(0, first - position.lastSent - 1) : 0);
+}
+
+/** `first` is the channel's first message. */
+export function backlogOf(durable: Durable, first: Sequence): Backlog {
+  const { channel, position: { lastSent }, members, ...names } = durable;
   let unacknowledged = 0;
   let redelivered = 0;
   let oldestPending = Infinity;
@@ -79,9 +89,6 @@ function backlogOf(
   const consumer = members[0]?.group?.consumer;
   const next = firstUndelivered(channel, lastSent, first, consumer) ?? Infinity;
   const undelivered = countUndelivered(channel, lastSent, first, consumer);
-  // With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer.
-  const wantsAll = consumer === undefined ||
-    (filtersOf(consumer.config).length === 0 && channel.stream?.config.retention === "limits");
   const oldest = Math.max(Math.min(oldestPending, next), first);
   return {
     channel,
@@ -91,6 +98,6 @@ function backlogOf(
     oldestUnacknowledged: oldestPending === Infinity ? undefined : oldestPending,
     oldest: undelivered + unacknowledged === 0 || oldest > channel.last ? undefined : oldest,
     redelivered,
-    missed: missed + (wantsAll ? Math.max(0, first - lastSent - 1) : 0),
+    missed: missedBy(durable, first),
   };
 }

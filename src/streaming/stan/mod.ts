@@ -25,7 +25,7 @@ export {
   admitUnsubscribe,
   type SubscribeContext,
 } from "./admission.ts";
-export { type Backlog, backlogsOf, namesOf } from "./backlog.ts";
+export { type Backlog, backlogOf, type Durable, durablesOf, missedBy, namesOf } from "./backlog.ts";
 export { addClient, armHeartbeat, connect, disconnect, heartbeat, heartbeatDue, newClient, pinged } from "./clients.ts";
 export { acknowledgeOriginal, COPY_PREFIX, copyKey, deadLetterChannelOf } from "./dead_letters.ts";
 export { acknowledge, deliver } from "./delivery.ts";

@@ -7,7 +7,7 @@ import { MachineDriver, type SubscribeOptions } from "../../../tests/support/mac
 import { StartPosition } from "../../protocol/client_messages.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { removalToJetStream, repositioning } from "./administration.ts";
-import { backlogsOf } from "./backlog.ts";
+import { durablesOf } from "./backlog.ts";
 import { movedTo, refusalOfMoved } from "./moved.ts";
 import { undeliveredTo } from "./subscription_condition.ts";
 
@@ -42,7 +42,7 @@ for (const [kind, options] of Object.entries(KINDS)) {
     const [kept, ...others] = driver.channel().subscriptions.values();
     assert.deepEqual([movedTo(kept!), others.length], [consumer, 0]);
     assert.deepEqual([...kept!.pending.keys()], [2, 4, 5, 6, 7]);
-    assert.deepEqual([undeliveredTo(kept!, 1), backlogsOf(driver.channel(), 1)], [0, []]);
+    assert.deepEqual([undeliveredTo(kept!, 1), [...durablesOf(driver.channel())]], [0, []]);
     assert.equal(refusalOfMoved(driver.channel(), { ...request, durableName: "other" }), undefined);
 
     driver.restart();

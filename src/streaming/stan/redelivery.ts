@@ -256,7 +256,8 @@ export function redeliverAll(context: Context, subscription: Subscription, now: 
   context.debug(() => `[Client:${clientId}] Redelivering to subid=${id}, durable=${name}`);
   const sequences = pendingInOrder(subscription);
   const deadline = now + ackWait(subscription);
-  subscription.pending.clear();
+  // The map must be in the order of the deliveries, and rebuilding a large one is slow.
+  if (subscription.pending.keys().some((sequence, i) => sequence !== sequences[i])) subscription.pending.clear();
   subscription.unsent.clear();
   for (const sequence of sequences) subscription.pending.set(sequence, deadline);
   recordDeadline(subscription, deadline);

@@ -20,7 +20,14 @@ import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import { accountOfChannel, isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { limitChannel } from "./channel.ts";
-import { ChannelContents, DeletedSequences, MessageIds, MessageSchedules, SubjectIndex } from "../contents/mod.ts";
+import {
+  ChannelContents,
+  DeletedSequences,
+  MessageIds,
+  MessageSchedules,
+  SubjectIndex,
+  SubjectPatterns,
+} from "../contents/mod.ts";
 import {
   type Channel,
   CheckpointLog,
@@ -35,6 +42,7 @@ import { addIndex, buildIndex, needsIndex, seedOf } from "./index_building.ts";
 import { isStrict, limit, trim } from "./retention.ts";
 import { enableSchedules } from "./schedules.ts";
 import type { Steps } from "./snapshot_pieces.ts";
+const encoder = new TextEncoder();
 
 export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
   const { state } = context;
@@ -119,11 +127,15 @@ export function refusalToCapture(state: State, config: StreamConfig, own: string
     return refused(ApiErrors.subjectOverlap.description);
   }
   const isOwnPlain = state.channels.has(own) && state.channels.get(own)!.stream === undefined;
-  if (isAccountChannel(own) || state.channels.size === state.streams.size + Number(isOwnPlain)) return undefined;
-  const captured = SubjectMap.of(subjects, true);
+  if (
+    subjects.length === 0 || isAccountChannel(own) || state.channels.size === state.streams.size + Number(isOwnPlain)
+  ) return undefined;
+  const captured = new SubjectPatterns(subjects);
   for (const { name: channel, stream } of state.channels.values()) {
     if (stream !== undefined || channel === own || channel.startsWith(STREAM_CHANNEL_PREFIX)) continue;
-    const subject = captured.findCovering(channel)?.pattern;
+    const bytes = encoder.encode(channel);
+    if (!captured.matches({ bytes, start: 0, end: bytes.length })) continue;
+    const subject = SubjectMap.of(subjects, true).findCovering(channel)?.pattern;
     if (subject !== undefined) {
       return refused(`"${subject}" takes in the channel "${channel}" of streaming clients: name other subjects`);
     }
