@@ -69,10 +69,12 @@ export function sleep(clock: Clock, duration: Millis): Promise<void> {
 export const SLICE_TIME: Millis = 2;
 /** A busy runtime polls for I/O every other turn, and the input is handled in the turn after that. */
 const TURNS_PER_INPUT = 3;
+/** Work that began in an input's own turn needs more before the replies are written. An empty turn takes microseconds. */
+const LONG_WORK: Millis = 8, TURNS_AFTER_LONG_WORK = 8;
 
 /** Yields after work that took `busy`. If that is a whole slice, the input that arrived meanwhile is handled first. */
 export function yieldAfter(clock: Pick<Clock, "soon">, busy: Millis): Promise<void> {
-  let turns = busy >= SLICE_TIME ? TURNS_PER_INPUT : 1;
+  let turns = busy >= LONG_WORK ? TURNS_AFTER_LONG_WORK : busy >= SLICE_TIME ? TURNS_PER_INPUT : 1;
   return new Promise((resolve) => {
     const next = () => turns-- > 0 ? clock.soon(next) : resolve();
     next();

@@ -13,12 +13,14 @@ export const NOT_AN_OBJECT = "not an object";
 const INT64_MAX = 2 ** 63 - 1024;
 
 export class JsonFields {
-  readonly #fields: Map<string, unknown>;
+  readonly #fields: Readonly<Record<string, unknown>>;
+  /** The names of the present fields that have been read. */
+  readonly #read: string[] = [];
 
   /** Throws WrongField for anything but an object. A null field counts as absent. */
   constructor(value: unknown) {
     if (typeof value !== "object" || value === null || Array.isArray(value)) throw new WrongField(NOT_AN_OBJECT);
-    this.#fields = new Map(Object.entries(value).filter(([, field]) => field !== null));
+    this.#fields = value as Record<string, unknown>;
   }
 
   text(name: string): string | undefined {
@@ -68,14 +70,14 @@ export class JsonFields {
 
   /** The first field that has not been read and has no default value. */
   get unknown(): string | undefined {
-    for (const [name, value] of this.#fields) if (!isDefault(value)) return name;
-    return undefined;
+    return Object.keys(this.#fields).find((name) => !this.#read.includes(name) && !isDefault(this.#fields[name]));
   }
 
   #take<T>(name: string, isValid: (value: unknown) => value is T): T | undefined {
-    const value = this.#fields.get(name);
-    this.#fields.delete(name);
-    if (value === undefined) return undefined;
+    if (!Object.hasOwn(this.#fields, name) || this.#read.includes(name)) return undefined;
+    this.#read.push(name);
+    const value = this.#fields[name];
+    if (value === undefined || value === null) return undefined;
     if (!isValid(value)) throw new WrongField(name);
     return value;
   }

@@ -75,7 +75,11 @@ function sourcesProblem(sources: readonly StreamSource[]): ApiError | undefined 
 function invalidFilter(
   { filter_subject: filter = "", subject_transforms: transforms = [] }: StreamSource,
 ): string | undefined {
-  return [filter, ...transforms.map(({ src }) => src)].find((subject) => subject !== "" && !isSubject(subject));
+  return isInvalidFilter(filter) ? filter : transforms.find(({ src }) => isInvalidFilter(src))?.src;
+}
+
+function isInvalidFilter(filter: string): boolean {
+  return filter !== "" && !isSubject(filter);
 }
 
 /** Returns whether the filters of two different transforms are related. */
@@ -83,6 +87,7 @@ function hasPair(
   { subject_transforms: transforms = [] }: StreamSource,
   related: (a: string, b: string) => boolean,
 ): boolean {
+  if (transforms.length < 2) return false;
   const filters = transforms.map(({ src }) => src || ">");
   return filters.some((a, i) => filters.some((b, j) => i !== j && related(a, b)));
 }

@@ -112,5 +112,7 @@ export function mirrorsOf({ streams }: Machine["state"], name: string): Channel[
 
 /** Returns whether local streams would copy a message in a loop if `config` took effect. */
 export function formsCycle({ streams }: Machine["state"], config: StreamConfig): boolean {
-  return originsOf(config).length > 0 && hasCycle(config, [...streams.values()].map(({ stream }) => stream!.config));
+  // A cycle passes through a local origin, or through the stream itself.
+  const isConnected = originsOf(config).some(({ name }) => name === config.name || streams.has(name));
+  return isConnected && hasCycle(config, [...streams.values()].map(({ stream }) => stream!.config));
 }

@@ -7,6 +7,9 @@ import { consumersOf } from "./consumers.ts";
 import type { ShownConsumer } from "./shared_groups.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
+/** The clock is read after this many pending messages. */
+const CLOCK_INTERVAL = 1_024;
+
 export interface SnapshotConsumer {
   readonly name: string;
   readonly config: ConsumerConfig;
@@ -15,8 +18,8 @@ export interface SnapshotConsumer {
 }
 
 /**
- * Includes STAN durables. Leaves out the consumers of watchers and mirrors, which end with their connection. Each state is
- * read in one turn. The backup takes its messages afterwards, so a restored consumer may repeat a message but skips none.
+ * Includes STAN durables. Leaves out the consumers of watchers and mirrors, which end with their connection. The
+ * backup takes its messages afterwards, so a restored consumer may repeat a message but skips none.
  */
 export async function snapshotConsumers(channel: StreamChannel, clock: Clock): Promise<SnapshotConsumer[]> {
   const pauses = new Pauses(clock);
@@ -24,13 +27,18 @@ export async function snapshotConsumers(channel: StreamChannel, clock: Clock): P
   for (const consumer of consumersOf(channel)) {
     const { name, config, created } = consumer;
     if (config.durable_name === undefined && (config.direct === true || config.mem_storage === true)) continue;
-    found.push({ name, config, created, state: stateOf(channel, consumer, clock) });
+    found.push({ name, config, created, state: await stateOf(channel, consumer, clock, pauses) });
     if (pauses.isDue) await pauses.pause();
   }
   return found;
 }
 
-function stateOf(channel: StreamChannel, consumer: ShownConsumer, clock: Clock): LoadedConsumerState {
+async function stateOf(
+  channel: StreamChannel,
+  consumer: ShownConsumer,
+  clock: Clock,
+  pauses: Pauses,
+): Promise<LoadedConsumerState> {
   const { config, numbers, group: { members, placeholder, redeliveries } } = consumer;
   const floor = ackFloorOf(consumer);
   // Ordering by key holds messages back that are not pending. The format cannot say that, so they all come again.
@@ -47,28 +55,35 @@ function stateOf(channel: StreamChannel, consumer: ShownConsumer, clock: Clock):
   const { backoff = [], ack_wait: ackWait = 0 } = config;
   // Messages of one delivery have the same age, and BigInt arithmetic is slow.
   let [lastAge, timestamp] = [0, wall];
-  const pending = [...deadlines.keys()].sort((a, b) => a - b).map((sequence, i) => {
+  const redelivered = [
+    ...[...redeliveries].filter(([sequence]) => deadlines.has(sequence)).map(([sequence, count]) => ({
+      sequence,
+      count,
+    })),
+    ...exhausted.map((sequence) => ({ sequence, count: config.max_deliver })),
+  ];
+  const isUnnumbered = (delivered: number) =>
+    !channel.consumers.has(consumer.name) || (delivered === 0 && config.reset_seq !== undefined);
+  let { delivered } = consumer;
+  const pending: LoadedConsumerState["pending"][number][] = [];
+  // A message that is acknowledged during a pause stays in the list, so that the state is that of one moment.
+  for (const sequence of [...deadlines.keys()].sort((a, b) => a - b)) {
     const wait = backoff[redeliveries.get(sequence) ?? 0] ?? backoff.at(-1) ?? ackWait;
-    const age = Math.min(wait, Math.max(0, wait - (deadlines.get(sequence)! - now) * MILLISECOND));
+    const age = Math.min(wait, Math.max(0, wait - ((deadlines.get(sequence) ?? now) - now) * MILLISECOND));
     if (age !== lastAge) [lastAge, timestamp] = [age, wall - BigInt(Math.round(age))];
     // A STAN durable has no consumer sequences.
-    const consumerSequence = Math.max(floor.number + 1, numbers.get(sequence) ?? floor.number + 1 + i);
-    return { sequence, consumerSequence, timestamp };
-  });
-  const delivered = pending.reduce((most, each) => Math.max(most, each.consumerSequence), consumer.delivered);
-  const isUnnumbered = !channel.consumers.has(consumer.name) || (delivered === 0 && config.reset_seq !== undefined);
+    const consumerSequence = Math.max(floor.number + 1, numbers.get(sequence) ?? floor.number + 1 + pending.length);
+    delivered = Math.max(delivered, consumerSequence);
+    if (pending.push({ sequence, consumerSequence, timestamp }) % CLOCK_INTERVAL === 0 && pauses.isDue) {
+      await pauses.pause();
+    }
+  }
   return {
     // nats-server ignores the position of a consumer that has delivered nothing.
-    delivered: { consumer: isUnnumbered ? Math.max(delivered, cursor) : delivered, stream: cursor },
+    delivered: { consumer: isUnnumbered(delivered) ? Math.max(delivered, cursor) : delivered, stream: cursor },
     ackFloor: { consumer: floor.number, stream: floorSequence },
     pending,
-    redelivered: [
-      ...[...redeliveries].filter(([sequence]) => deadlines.has(sequence)).map(([sequence, count]) => ({
-        sequence,
-        count,
-      })),
-      ...exhausted.map((sequence) => ({ sequence, count: config.max_deliver })),
-    ],
+    redelivered,
   };
 }
 

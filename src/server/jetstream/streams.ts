@@ -1,4 +1,5 @@
 /** The stream requests of the JetStream API. */
+import { Pauses } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { MessageLog } from "../../ports/store.ts";
@@ -290,6 +291,7 @@ async function proposeStream(
   if (unavailable !== undefined) return unavailable;
   const { first_seq: first = 1 } = config;
   const created = deps.clock.wall();
+  const pauses = new Pauses(deps.clock);
   const setting: Operation = {
     kind: "set stream",
     channel,
@@ -302,6 +304,7 @@ async function proposeStream(
     deps,
     isNew ? [{ kind: "create channel", channel, last: first - 1 }, setting] : [setting],
   );
+  if (hasLongList(config)) await pauses.pause();
   const refusal = outcomes.find(isRefusal);
   return refusal === undefined ? undefined : errorOf(refusal, invalidStream);
 }

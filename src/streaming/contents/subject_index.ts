@@ -23,7 +23,7 @@ const ROWS = 512;
 /** A consumer counts its messages again in the time of this many reported removals. */
 const RECOUNT_COST = 256;
 /** More reports than this would stall the server, whereas each consumer counts again only when it is read. */
-const REPORTS_MAX = 100_000;
+const REPORTS_MAX = 50_000;
 /** From this size on, replacing the index is cheaper than removing every message. */
 const CLEARED_FROM = 4_096;
 
