@@ -109,6 +109,7 @@ export function takeOffline(context: Context, subscription: Subscription, client
   subscription.offline = true;
   subscription.initialised = false;
   subscription.onHold = false;
+  subscription.toResend = undefined;
   subscription.suspect = false;
   subscription.unsent.clear();
   subscription.uncertainUpTo = 0;

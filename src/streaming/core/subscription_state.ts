@@ -49,6 +49,8 @@ export interface LeaderState {
   initialised: boolean;
   /** New messages are held until the pending ones have been redelivered. Invariant: the group is then on hold too. */
   onHold: boolean;
+  /** While a resumed durable gets its pending messages in steps: the ones that are left, in ascending order. */
+  toResend: Sequence[] | undefined;
   /** The client misses heartbeats. */
   suspect: boolean;
   /** A group member's acks since the last {@link Machine.ageAcks}. */
@@ -88,6 +90,7 @@ export function initialLeaderState(): LeaderState {
   return {
     initialised: false,
     onHold: false,
+    toResend: undefined,
     suspect: false,
     freshAcks: 0,
     unsent: new Set(),

@@ -15,7 +15,6 @@ import {
   pendingInOrder,
   type QueueGroup,
   queueRedelivery,
-  recordDeadline,
   repeatsOf,
   repeatWait,
   setDeadline,
@@ -34,6 +33,9 @@ const NO_MEMBER_RETRY = 100;
 /** The longest backoff for messages that could not be sent. Milliseconds. */
 const LONGEST_RETRY = 2_000;
 
+/** A resumed durable gets this many pending messages per turn. */
+const RESENT_AT_ONCE = 10_000;
+
 /** A subscription's due messages in deadline order, and its next deadline. */
 interface Due {
   readonly sequences: Sequence[];
@@ -44,6 +46,11 @@ interface Due {
 export function overdue(context: Context, subscription: Subscription, now: Millis): void {
   subscription.wakeAt = Infinity;
   const { pending, group } = subscription;
+  if (subscription.toResend !== undefined) {
+    resendSome(context, subscription, now);
+    if (subscription.onHold) return;
+    context.askMore(subscription.channel);
+  }
   if (!context.leading || subscription.offline || pending.size === 0) return;
   if (!subscription.initialised) return armAtMost(context, subscription, now + ackWait(subscription));
   if (subscription.consumer !== undefined) return expireAckWaits(context, subscription.consumer, now);
@@ -249,19 +256,25 @@ function recordRepeated(context: Context, subscription: Subscription, shares: It
   if (counts.length > 0) context.emit({ kind: "repeated", subscription, counts });
 }
 
-/** Redelivers all pending messages immediately in ascending order, and ends the hold on new messages. */
+/** Redelivers all pending messages in ascending order, and then ends the hold on new messages. */
 export function redeliverAll(context: Context, subscription: Subscription, now: Millis): void {
   const { clientId, id, group } = subscription;
   const name = group === undefined ? subscription.durableName : group.name;
   context.debug(() => `[Client:${clientId}] Redelivering to subid=${id}, durable=${name}`);
-  const sequences = pendingInOrder(subscription);
-  const deadline = now + ackWait(subscription);
-  // The map must be in the order of the deliveries, and rebuilding a large one is slow.
-  if (subscription.pending.keys().some((sequence, i) => sequence !== sequences[i])) subscription.pending.clear();
   subscription.unsent.clear();
-  for (const sequence of sequences) subscription.pending.set(sequence, deadline);
-  recordDeadline(subscription, deadline);
+  subscription.toResend = pendingInOrder(subscription);
+  resendSome(context, subscription, now);
+}
+
+/** The subscription's timer runs the next step. No ack wait expires before the last one. */
+function resendSome(context: Context, subscription: Subscription, now: Millis): void {
+  const { pending, group } = subscription;
+  const sequences = subscription.toResend!.splice(0, RESENT_AT_ONCE).filter((sequence) => pending.has(sequence));
+  const deadline = now + ackWait(subscription);
+  for (const sequence of sequences) setDeadline(subscription, sequence, deadline);
   emitAgain(context, subscription, withoutExhausted(context, subscription, sequences, now));
+  if (subscription.toResend!.length > 0) return armAtMost(context, subscription, now + 1);
+  subscription.toResend = undefined;
   if (sequences.length > 0) armAtMost(context, subscription, deadline);
   subscription.onHold = false;
   if (group !== undefined) group.onHold = group.members.some((each) => each.onHold);
