@@ -131,11 +131,12 @@ export class Monitoring {
 
   async #metrics(query: URLSearchParams, address: string): Promise<Page> {
     await this.#lifecycle.readable;
-    const { nats, server } = this.#lifecycle;
-    const pages = Object.entries(NATS_PAGES).flatMap(([name, path]) => {
-      const page = nats?.page(path, new URLSearchParams());
-      return page === undefined ? [] : [[name, JSON.parse(page.body)]];
-    });
+    const pages: [string, Record<string, unknown>][] = [];
+    for (const [name, path] of Object.entries(NATS_PAGES)) {
+      const content = await this.#natsContent(path, new URLSearchParams());
+      if (content !== undefined) pages.push([name, content]);
+    }
+    const { server } = this.#lifecycle;
     const { syncTimes: syncs } = this.#host.system;
     return await metricsPage(
       {
@@ -150,6 +151,16 @@ export class Monitoring {
     );
   }
 
+  /** Returns the JSON of a page of the embedded NATS server. A long page is built in slices. */
+  async #natsContent(path: string, query: URLSearchParams): Promise<Record<string, unknown> | undefined> {
+    const { nats } = this.#lifecycle;
+    const pieces = nats?.pagePieces?.(path, query);
+    const page = pieces === undefined
+      ? nats?.page(path, query)
+      : await pageOfPieces(pieces, null, this.#host.system.clock);
+    return page && JSON.parse(page.body);
+  }
+
   #streamingPage(path: string, query: URLSearchParams): Awaitable<Page | undefined> {
     if (path === "/streaming/healthz") return this.#healthPage(query);
     if (path === "/streaming/statusz") return statusPage(query, this.#monitored(), this.#memory);
@@ -160,9 +171,9 @@ export class Monitoring {
   }
 
   /** Maps subscribed subjects to client addresses, for the first 1,024 connections. */
-  #addresses(): ReadonlyMap<string, string> {
-    const page = this.#lifecycle.nats?.page("/connz", new URLSearchParams({ subs: "1", limit: "1024" }));
-    const { connections = [] } = JSON.parse(page?.body ?? "{}") as { connections?: readonly Connection[] };
+  async #addresses(): Promise<ReadonlyMap<string, string>> {
+    const content = await this.#natsContent("/connz", new URLSearchParams({ subs: "1", limit: "1024" }));
+    const { connections = [] } = (content ?? {}) as { connections?: readonly Connection[] };
     return new Map(
       connections.flatMap(({ ip, port, subscriptions_list: subjects = [] }) =>
         subjects.map((subject) => [subject, `${ip}:${port}`] as const)

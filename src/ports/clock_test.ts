@@ -24,8 +24,8 @@ Deno.test("a connection during long-running work need not wait for its end", asy
   assert.ok(turns < 20, `${turns} turns`);
 });
 
-Deno.test("work that used up its slice yields for three turns, and other work for one", async () => {
-  for (const [busy, expected] of [[SLICE_TIME - 0.1, 1], [SLICE_TIME, 3]] as const) {
+Deno.test("work that used up its slice yields for three turns, long work for eight, and other work for one", async () => {
+  for (const [busy, expected] of [[SLICE_TIME - 0.1, 1], [SLICE_TIME, 3], [8, 8]] as const) {
     const clock = systemClock();
     let turns = 0;
     const soon = (run: () => void) => (turns++, clock.soon(run));

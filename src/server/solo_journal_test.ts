@@ -158,3 +158,21 @@ Deno.test("stop finishes the commit in flight, refuses the rest and then steps d
   assert.equal(replica.told.at(-1), "follow");
   assert.throws(() => journal.commit([leave]), NotCommitted);
 });
+
+Deno.test("a commit after a long one waits for a later turn, and keeps its order", async () => {
+  const replica = new Noting();
+  const journal = await started(replica);
+  let elapsed = 0;
+  replica.clock.now = () => elapsed;
+  const long = () => (elapsed += 10, []);
+  replica.responses.push(long, long);
+  assert.deepEqual(journal.commit([create]), []);
+  const later = [journal.commit([leave]), journal.commit([create])];
+  for (const applied of [1, 2]) {
+    await new Promise((resolve) => setImmediate(resolve));
+    assert.equal(replica.told.length - 1, applied);
+    replica.clock.runDue();
+  }
+  assert.deepEqual(await Promise.all(later), [[], [{ kind: "done" }]]);
+  assert.deepEqual(replica.told.slice(2), ["101: disconnect", "102: create channel"]);
+});

@@ -4,6 +4,7 @@
  */
 import type { DeliveryFact, Operation, PackedMessages, Publish, SetStream } from "../protocol/operations.ts";
 import type { Outcome, Refusal } from "../protocol/outcomes.ts";
+import { runAtOnce, type Steps } from "../protocol/steps.ts";
 import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
 import {
   afterStreamChange,
@@ -15,9 +16,7 @@ import {
   prepareSetStream,
   refusalBySeal,
   restoreSourcePosition,
-  runAtOnce,
   stage,
-  type Steps,
   type StreamSummary,
   unstage,
 } from "./streams/mod.ts";
@@ -323,14 +322,14 @@ export class Machine {
     return isQuiescent(channel.stream!);
   }
 
-  /** Whether {@link apply} has left work to {@link reduceBacklog}. */
-  get hasBacklog(): boolean {
+  /** Whether {@link apply} has left work to {@link doDeferredStep}. */
+  get hasDeferredWork(): boolean {
     const { unrecordedCursors, unrecordedRemovals, unreleased } = this.#changing.unreplicated;
     return unrecordedCursors.length + unrecordedRemovals.size + unreleased.size > 0;
   }
 
   /** Releases and records a part of what a large removal has changed. Returns whether more is left. */
-  reduceBacklog(): boolean {
+  doDeferredStep(): boolean {
     const { unreleased } = this.#changing.unreplicated;
     const [channel] = unreleased;
     if (channel !== undefined && unreleased.delete(channel) && this.state.channels.get(channel.name) === channel) {
@@ -338,7 +337,7 @@ export class Machine {
     }
     recordCursors(this.#changing.unreplicated);
     recordRemovals(this.#changing.unreplicated);
-    return this.hasBacklog;
+    return this.hasDeferredWork;
   }
 
   /** Begins a dispatch pass: returns the messages to offer to the consumer's receivers. See `dispatch.ts`. */

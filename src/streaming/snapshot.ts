@@ -17,6 +17,7 @@ import {
   string,
   uint64,
 } from "../protocol/schema.ts";
+import type { Steps } from "../protocol/steps.ts";
 import { ClientInfo } from "../protocol/stored_records.ts";
 import type { Sequence } from "../protocol/units.ts";
 import {
@@ -27,7 +28,6 @@ import {
   newChannel,
   type Pieces,
   restoreStreamFrom,
-  type Steps,
   StreamSnapshot,
   writeStream,
   type Writing,

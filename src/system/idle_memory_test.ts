@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { eventually } from "../../tests/support/deadline.ts";
 import { testInOwnProcess } from "../../tests/support/own_process.ts";
 import { returnMemory, ReturnPlan } from "./idle_memory.ts";
 
@@ -15,6 +16,21 @@ testInOwnProcess(import.meta.url, "memory goes back to the system", async () => 
   await returnMemory();
   assert.ok(privateMemory() < before - 150, `${before} MB before, ${privateMemory()} MB after`);
 }, { ignore: Deno.build.os !== "linux" });
+
+testInOwnProcess(import.meta.url, "an incremental collection frees old objects without a forced one", async () => {
+  const freed: string[] = [];
+  const registry = new FinalizationRegistry((name: string) => freed.push(name));
+  const held = [{}];
+  registry.register(held[0]!, "old");
+  await returnMemory();
+  held.length = 0;
+  await returnMemory("incremental");
+  // Marking advances with allocation.
+  await eventually(() => freed.length > 0 || void Array.from({ length: 1_000 }, () => ({})), "the collection");
+  assert.deepEqual(freed, ["old"]);
+  // A registry that is itself collected calls nothing.
+  registry.unregister(held);
+});
 
 Deno.test("memory is returned when the server is idle and has grown, and periodically under load", () => {
   const plan = new ReturnPlan();

@@ -1,5 +1,6 @@
 /** Reads and validates the configuration in a request that creates or updates a consumer. */
 import { isReservedDestination } from "../reserved_subjects.ts";
+import { findInSteps, runAtOnce, type Steps } from "../steps.ts";
 import { SubjectMap } from "../subject_map.ts";
 import { hasWildcard } from "../subjects.ts";
 import {
@@ -55,23 +56,24 @@ export function readConsumerConfig(
   stream: StreamConfig,
   isClustered: boolean = stream.num_replicas > 1,
 ): ConsumerConfig | ApiError {
-  const config = readConsumerRequest(request, stream, isClustered);
+  const config = runAtOnce(readConsumerRequest(request, stream, isClustered));
   return "err_code" in config ? config : workQueueProblem(config, stream) ?? config;
 }
 
 /** As {@link readConsumerConfig} without {@link workQueueProblem}, which a request gets only for a new consumer. */
-export function readConsumerRequest(
+export function* readConsumerRequest(
   request: unknown,
   stream: StreamConfig,
   isClustered: boolean,
-): ConsumerConfig | ApiError {
+): Steps<ConsumerConfig | ApiError> {
   try {
     const fields = new JsonFields(request);
     const config = read(fields, stream.consumer_limits ?? {});
     return identityProblem(config) ?? replicasProblem(config, stream, isClustered) ?? flowAcksProblem(config) ??
       redeliveryProblem(config) ??
       (config.deliver_subject === undefined ? pullProblem(config, stream) : pushProblem(config, stream)) ??
-      limitsProblem(config, stream) ?? filtersProblem(config) ?? startProblem(config) ?? optionsProblem(config) ??
+      limitsProblem(config, stream) ?? (yield* filtersProblem(config)) ?? startProblem(config) ??
+      optionsProblem(config) ??
       prioritiesProblem(config) ?? unsupportedOption(fields) ??
       withMetadataOptions(config, stream);
   } catch (error) {
@@ -94,7 +96,8 @@ export function readStoredConsumerConfig(stored: unknown): ConsumerConfig | ApiE
     const { order_by: order, dead_letter: deadLetter, ...rest } = (stored ?? {}) as Partial<ConsumerConfig>;
     const restored = { ...config, ...Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== null)) };
     // The options in the metadata apply only if they applied where the backup was made.
-    return filtersProblem(config) ?? ((order ?? deadLetter) === undefined ? restored : withMetadataOptions(restored));
+    return runAtOnce(filtersProblem(config)) ??
+      ((order ?? deadLetter) === undefined ? restored : withMetadataOptions(restored));
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);
     throw error;
@@ -255,18 +258,23 @@ function limitsProblem(config: ConsumerConfig, { consumer_limits: limits = {} }:
 }
 
 /** A filter need not match a subject of the stream: the stream may get that subject later. */
-function filtersProblem({ filter_subject: one, filter_subjects: several = [] }: ConsumerConfig): ApiError | undefined {
+function* filtersProblem(
+  { filter_subject: one, filter_subjects: several = [] }: ConsumerConfig,
+): Steps<ApiError | undefined> {
   if (one !== undefined && several.length > 0) return ApiErrors.consumerFiltersBoth;
   if (several.length > SUBJECTS_MAX) {
     return invalidConsumer(`consumer has ${several.length} filter subjects, maximum allowed is ${SUBJECTS_MAX}`);
   }
   if (several.includes("")) return ApiErrors.consumerFilterEmpty;
   if (!(one === undefined ? several : [one]).every(isSubject)) return invalidStream("invalid subject");
-  const filters = SubjectMap.of(several, true);
-  const isCovered = (filter: string) => filters.findCovering(filter, ({ pattern }) => pattern !== filter) !== undefined;
-  return new Set(several).size < several.length || several.some(isCovered)
-    ? ApiErrors.consumerFiltersOverlap
-    : undefined;
+  if (new Set(several).size < several.length) return ApiErrors.consumerFiltersOverlap;
+  const filters = new SubjectMap<true>();
+  yield* findInSteps(several, (filter) => void filters.set(filter, true));
+  const covering = yield* findInSteps(
+    several,
+    (filter) => filters.findCovering(filter, ({ pattern }) => pattern !== filter),
+  );
+  return covering && ApiErrors.consumerFiltersOverlap;
 }
 
 /** Each deliver policy needs its own start position and allows no other. */

@@ -21,7 +21,12 @@ export {
   readStoredConsumerConfig,
 } from "./consumer_request.ts";
 export { isSameConsumer, isSameStream, shownConsumerConfig, shownStreamConfig } from "./shown_config.ts";
-export { FIRST_SEQUENCE_MAX, readStoredStreamConfig, readStreamConfig } from "./stream_request.ts";
+export {
+  FIRST_SEQUENCE_MAX,
+  readStoredStreamConfig,
+  readStreamConfig,
+  readStreamConfigInSteps,
+} from "./stream_request.ts";
 export { refusalToChange, settingOfNewerRelease } from "./stream_update.ts";
 export { headersProblem, keywordRanges, sourceHeaderRanges } from "./header_admission.ts";
 export * from "./batches.ts";

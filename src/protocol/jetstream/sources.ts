@@ -1,5 +1,6 @@
 /** The `mirror` and `sources` of a stream configuration. The stream that either one copies from is its origin. */
 import { isReservedDestination, isServerSubject } from "../reserved_subjects.ts";
+import { findInSteps, type Steps } from "../steps.ts";
 import { covers, overlap } from "../subjects.ts";
 import { type ApiError, ApiErrors, invalidStream } from "./api_error.ts";
 import { JsonFields, WrongField } from "./json_fields.ts";
@@ -31,15 +32,13 @@ export interface Origins {
 }
 
 /** Throws WrongField if a field has the wrong type, and returns an error if its value is invalid. */
-export function readOrigins(fields: JsonFields): Origins | ApiError {
+export function* readOrigins(fields: JsonFields): Steps<Origins | ApiError> {
   const mirror = fields.value("mirror");
   const sources = fields.value("sources") ?? [];
   if (!Array.isArray(sources)) throw new WrongField("sources");
   if (sources.length > SOURCES_MAX) return invalidStream(`too many sources, maximum allowed is ${SOURCES_MAX}`);
-  const read = [
-    ...mirror === undefined ? [] : [readOrigin(mirror, "mirror")],
-    ...sources.map((each) => readOrigin(each, "source")),
-  ];
+  const read = mirror === undefined ? [] : [readOrigin(mirror, "mirror")];
+  yield* findInSteps(sources, (each) => void read.push(readOrigin(each, "source")));
   const refusal = read.find((each) => "err_code" in each);
   if (refusal !== undefined) return refusal as ApiError;
   const origins = read as StreamSource[];

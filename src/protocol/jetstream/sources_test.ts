@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
+import { runAtOnce } from "../steps.ts";
 import { JsonFields } from "./json_fields.ts";
 import { readOrigins } from "./sources.ts";
 
 function errorCode(config: object): number | undefined {
-  const origins = readOrigins(new JsonFields(config));
+  const origins = runAtOnce(readOrigins(new JsonFields(config)));
   return "err_code" in origins ? origins.err_code : undefined;
 }
 

@@ -1,5 +1,6 @@
 /** Reads and validates the configuration in a request that creates or updates a stream. */
 import { isPrivatePattern, isReservedDestination } from "../reserved_subjects.ts";
+import { findInSteps, runAtOnce, type Steps } from "../steps.ts";
 import { SubjectMap } from "../subject_map.ts";
 import { covers, overlap } from "../subjects.ts";
 import { type ApiError, ApiErrors, invalidJson, invalidStream, pedantic } from "./api_error.ts";
@@ -33,10 +34,17 @@ const LIMITS = ["max_msgs", "max_msgs_per_subject", "max_bytes", "max_msg_size",
  * that this function returns.
  */
 export function readStreamConfig(request: unknown, surroundings: StreamSurroundings): StreamConfig | ApiError {
+  return runAtOnce(readStreamConfigInSteps(request, surroundings));
+}
+
+export function* readStreamConfigInSteps(
+  request: unknown,
+  surroundings: StreamSurroundings,
+): Steps<StreamConfig | ApiError> {
   try {
     const fields = new JsonFields(request);
     const isPedantic = fields.flag("pedantic");
-    const origins = readOrigins(fields);
+    const origins = yield* readOrigins(fields);
     if ("err_code" in origins) return origins;
     const config = read(fields, origins);
     // Go clients decode this field as a 32-bit integer.
@@ -45,7 +53,7 @@ export function readStreamConfig(request: unknown, surroundings: StreamSurroundi
       (isPedantic ? pedanticProblem(new JsonFields(request), config) : undefined) ??
       retentionProblem(config) ?? publishOptionsProblem(config) ?? scheduleOptionProblem(config, fields) ??
       mirrorProblem(config) ?? unsupportedOption(fields) ??
-      subjectsProblem(config, surroundings) ??
+      (yield* subjectsProblem(config, surroundings)) ??
       transformProblem(config) ?? republishProblem(config) ?? placementProblem(request, config, surroundings) ?? config;
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);
@@ -61,7 +69,7 @@ export function readStoredStreamConfig(stored: unknown): StreamConfig | ApiError
   try {
     const fields = new JsonFields(stored);
     // The types of all origins are checked before any origin is refused.
-    const origins = readOrigins(fields);
+    const origins = runAtOnce(readOrigins(fields));
     const { mirror, sources } = "err_code" in origins ? stored as Origins : origins;
     const config = read(fields, { ...(mirror && { mirror }), ...(sources && { sources }) });
     if (!isName(config.name)) return invalidStream("invalid stream name");
@@ -193,7 +201,7 @@ function unsupportedOption(fields: JsonFields): ApiError | undefined {
     : invalidStream(`this server does not support the stream option "${unknown}"`);
 }
 
-function subjectsProblem(config: StreamConfig, { present }: StreamSurroundings): ApiError | undefined {
+function* subjectsProblem(config: StreamConfig, { present }: StreamSurroundings): Steps<ApiError | undefined> {
   const { subjects } = config;
   if (subjects.length > SUBJECTS_MAX) {
     return invalidStream(`stream has ${subjects.length} subjects, maximum allowed is ${SUBJECTS_MAX}`);
@@ -201,15 +209,14 @@ function subjectsProblem(config: StreamConfig, { present }: StreamSurroundings):
   if (!subjects.every(isSubject)) return invalidStream("invalid subject");
   const kept = new Set(config.no_ack === present?.no_ack ? present?.subjects : []);
   const earlier = new SubjectMap<true>();
-  for (const subject of subjects) {
+  return yield* findInSteps(subjects, (subject) => {
     const problem = kept.has(subject) ? undefined : namespaceProblem(subject, config);
     if (problem !== undefined) return problem;
     const other = earlier.findOverlapping(subject)?.pattern;
     if (other === subject) return invalidStream("duplicate subjects detected");
     if (other !== undefined) return invalidStream(`subject "${other}" overlaps with "${subject}"`);
     earlier.set(subject, true);
-  }
-  return undefined;
+  });
 }
 
 /** A stream that acks the requests of an API would compete with the real replies. */

@@ -14,7 +14,7 @@ import {
   type Subscription,
   subscriptionRemoval,
 } from "../../streaming/mod.ts";
-import type { AdminHandlers, Result } from "./handlers.ts";
+import { type AdminHandlers, listInSlices, type Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
 import { commit } from "../requests/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
@@ -32,7 +32,7 @@ export function subscriptionCommands(deps: AdminDependencies): AdminHandlers {
       const channels = channel === undefined
         ? [...state.channels.values()].filter(({ name }) => request.mayAccess(name))
         : [channel];
-      return Promise.resolve(listOf(deps, channels.flatMap(({ subscriptions }) => [...subscriptions.values()])));
+      return listOf(deps, channels.flatMap(({ subscriptions }) => [...subscriptions.values()]));
     },
     "sub.info": (request) => {
       const channel = findChannel(deps, request);
@@ -40,7 +40,7 @@ export function subscriptionCommands(deps: AdminDependencies): AdminHandlers {
       const name = request.text("subscription");
       const found = [...channel.subscriptions.values()].filter((each) => isNamed(each, name));
       const text = `channel ${JSON.stringify(channel.name)} has no subscription ${JSON.stringify(name)}`;
-      return Promise.resolve(found.length === 0 ? { kind: "refused", text } : listOf(deps, found));
+      return found.length === 0 ? Promise.resolve({ kind: "refused", text }) : listOf(deps, found);
     },
     "sub.rm": (request) =>
       change(
@@ -80,8 +80,8 @@ function isNamed({ id, durableName, group }: Subscription, name: string): boolea
   return group !== undefined && (group.name === name || group.name.endsWith(`:${name}`));
 }
 
-function listOf(deps: AdminDependencies, subscriptions: readonly Subscription[]): Result {
-  return { kind: "list", name: "subscriptions", items: subscriptions.map((each) => viewOf(deps, each)) };
+function listOf(deps: AdminDependencies, subscriptions: readonly Subscription[]): Promise<Result> {
+  return listInSlices(deps.clock, "subscriptions", subscriptions, (each) => viewOf(deps, each));
 }
 
 function viewOf({ recorder, clock }: AdminDependencies, subscription: Subscription): SubscriptionView {

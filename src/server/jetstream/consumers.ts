@@ -21,7 +21,7 @@ import { withinBatchLimit } from "../../protocol/jetstream/server_limits.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { EXTENDED_STREAMS_VERSION, type Operation, type Start } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
-import type { Awaitable } from "../../protocol/units.ts";
+import { type Awaitable, isLater } from "../../protocol/units.ts";
 import {
   ackFloorOf,
   type Consumer,
@@ -30,6 +30,7 @@ import {
   filtersOf,
   SubjectPatterns,
 } from "../../streaming/mod.ts";
+import { runInSlices } from "../replica/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { withinAckLimit, withinConsumerLimit } from "./account_quota.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
@@ -173,18 +174,31 @@ function create(deps: ConsumerDependencies, request: ApiRequest, durably: boolea
     if (changed !== undefined) return changed;
     // As on nats-server, the subject's name replaces that of a durable's configuration.
     const named = name !== "" && new JsonFields(given).text("durable_name") === name ? { ...given, name } : given;
-    const read = readConsumerRequest(named, channel.stream.config, deps.journal.describe !== undefined);
-    const config = isApiError(read) ? read : withinBatchLimit(deps.serverLimits ?? {}, read);
-    if (isApiError(config)) return config;
-    if (config.order_by !== undefined && channel.stream.index === undefined) return ORDER_NEEDS_INDEX;
-    const setting = extendedSettingOf(config);
-    const outdated = setting === undefined
-      ? undefined
-      : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, setting);
-    const isDefault = !new JsonFields(given).whole("max_ack_pending");
-    const limited = outdated ?? withinAckLimit(deps, channel.stream.config, config, isDefault);
-    return isApiError(limited) ? limited : createOn(deps, channel, { name, action, config: limited });
+    const steps = readConsumerRequest(named, channel.stream.config, deps.journal.describe !== undefined);
+    const createFrom = (read: ConsumerConfig | ApiError) => {
+      const config = isApiError(read) ? read : withinLimits(deps, channel, read, given);
+      return isApiError(config) ? config : createOn(deps, channel, { name, action, config });
+    };
+    const read = runInSlices(steps, deps.clock);
+    return isLater(read) ? read.then(createFrom) : createFrom(read);
   });
+}
+
+/** Applies the limits of the server, the account and the cluster's version. `given`: the configuration in the request. */
+function withinLimits(
+  deps: ConsumerDependencies,
+  { stream }: StreamChannel,
+  read: ConsumerConfig,
+  given: unknown,
+): ConsumerConfig | ApiError {
+  const config = withinBatchLimit(deps.serverLimits ?? {}, read);
+  if (isApiError(config)) return config;
+  if (config.order_by !== undefined && stream.index === undefined) return ORDER_NEEDS_INDEX;
+  const setting = extendedSettingOf(config);
+  const outdated = setting === undefined
+    ? undefined
+    : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, setting);
+  return outdated ?? withinAckLimit(deps, stream.config, config, !new JsonFields(given).whole("max_ack_pending"));
 }
 
 function createOn(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Awaitable<ApiReply> {

@@ -26,7 +26,7 @@ const MULTI_LAST_MAX = 1_024;
 const BATCH_MAX = 100_000;
 /** Half of the default `max_pending`, so that a batch alone does not make its client a slow consumer. */
 const BATCH_BYTES_MAX = 32 * 1024 * 1024;
-/** Other work runs after each slice. A `multi_last` reply fits in one, so it is a consistent snapshot. */
+/** Other work runs during a longer batch, but not during a `multi_last` reply, which is a consistent snapshot. */
 const SLICE = MULTI_LAST_MAX;
 
 const NONE = new Uint8Array(0);
@@ -126,7 +126,10 @@ async function sendBatch(
   let previous: Sequence = 0;
   let pending = sequences.length + more;
   for (const [i, sequence] of sequences.entries()) {
-    if (sequences.length > SLICE && i % SLICE === 0) await (bus.caughtUp?.(reply) ?? pauses.pause());
+    if (sequences.length > SLICE && (i % SLICE === 0 || pauses.isDue)) {
+      await bus.caughtUp?.(reply);
+      await pauses.pause();
+    }
     // The stream was deleted meanwhile, and another one may have its name.
     if (deps.machine.state.channels.get(channel.name) !== channel) break;
     const message = await readStored(deps, channel, sequence);

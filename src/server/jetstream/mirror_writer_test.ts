@@ -241,3 +241,12 @@ Deno.test("a malformed delivery or flow control request has no effect", async ()
   await clock.advance(1_000);
   assert.deepEqual([stored(), replies, origin.starts], [[], 0, [1, 1]]);
 });
+
+Deno.test("many sources start in groups, and one that is removed before its turn never starts", async () => {
+  const sources = Array.from({ length: 1_100 }, (_, i) => ({ name: "O", filter_subject: `o.${i}` }));
+  const { clock, origin, configure } = await fixture("work queue", { sources });
+  assert.equal(origin.created.length, 50);
+  await configure({ sources: sources.slice(-2) });
+  await clock.advance(500);
+  assert.deepEqual([origin.created.length, new Set(origin.deleted).size], [52, 1_098]);
+});

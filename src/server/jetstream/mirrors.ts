@@ -1,5 +1,5 @@
 /** Runs the mirrors and sources of all streams while this server leads. */
-import type { Cancel } from "../../ports/clock.ts";
+import { type Cancel, yieldAfter } from "../../ports/clock.ts";
 import { sourceKey, type StreamConfig, type StreamSource } from "../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Machine } from "../../streaming/mod.ts";
@@ -10,6 +10,8 @@ import { consumerIdentities, MirrorWriter, type WriterDependencies } from "./mir
 /** The sources of a stream start and end in groups, so that their requests and retries do not all fall into one turn. */
 const GROUP_SIZE = 50;
 const GROUP_INTERVAL: Millis = 20;
+/** Updating more writers takes a turn of its own. */
+const UPDATED_AT_ONCE = 1_000;
 
 export class Mirrors {
   readonly #deps: WriterDependencies;
@@ -42,6 +44,14 @@ export class Mirrors {
 
   /** The channel's stream was created, updated or deleted. */
   changed(channel: string): void {
+    const { clock, machine } = this.#deps;
+    const { sources = [] } = machine.state.channels.get(channel)?.stream?.config ?? {};
+    if (sources.length + (this.#writers.get(channel)?.size ?? 0) <= UPDATED_AT_ONCE) return this.#update(channel);
+    void yieldAfter(clock, Infinity).then(() => this.#update(channel));
+  }
+
+  /** Starts and ends writers so that they match the stream's current configuration. */
+  #update(channel: string): void {
     if (!this.#isLeading) return;
     const wanted = this.#wantedOrigins(channel);
     const writers = this.#writers.get(channel) ?? new Map<string, MirrorWriter>();

@@ -7,7 +7,7 @@ import {
   extendedPublishOption,
   invalidStream,
   JsonFields,
-  readStreamConfig,
+  readStreamConfigInSteps,
   settingOfNewerRelease,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
@@ -22,6 +22,7 @@ import {
   type Subject,
   SubjectPatterns,
 } from "../../streaming/mod.ts";
+import { runInSlices } from "../replica/mod.ts";
 import { type ApiRequest, isApiError } from "./api.ts";
 import { refusalByVersion } from "./errors.ts";
 
@@ -54,9 +55,10 @@ export async function admitStream(
   const configOf = (name: string) => machine.state.streams.get(name)?.stream?.config;
   const read = (replicas: number) => {
     const isClustered = journal.describe !== undefined;
-    return readStreamConfig(given, { replicas, isClustered, clusterName: deps.clusterName, present: configOf(name) });
+    const surroundings = { replicas, isClustered, clusterName: deps.clusterName, present: configOf(name) };
+    return runInSlices(readStreamConfigInSteps(given, surroundings), clock);
   };
-  const unlimited = read(Infinity);
+  const unlimited = await read(Infinity);
   if (isApiError(unlimited)) return unlimited;
   if (hasLongList(unlimited)) await pauses.pause();
   const isDefaultWindow = !new JsonFields(given).whole("duplicate_window");
@@ -70,7 +72,7 @@ export async function admitStream(
   const voters = () => journal.describe?.().members.filter(({ voter }) => voter).length ?? 1;
   const deadline = clock.now() + VOTERS_TIMEOUT;
   while (config.num_replicas > voters()) {
-    const refusal = read(voters());
+    const refusal = await read(voters());
     if (!isApiError(refusal)) break;
     if (refusal.err_code !== ApiErrors.noSuitablePeers.err_code) return refusal;
     if (clock.now() >= deadline) {

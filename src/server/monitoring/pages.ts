@@ -67,7 +67,7 @@ export interface Monitored {
   /** The memory use and limit of this process, if known. */
   readonly memory?: { readonly memory: number; readonly memoryLimit?: number } | undefined;
   /** Client addresses by heartbeat inbox. The call is expensive, and returns none with an external NATS server. */
-  readonly addresses?: () => ReadonlyMap<string, string>;
+  readonly addresses?: () => Promise<ReadonlyMap<string, string>>;
   /** The directories that the server writes to, with their disks' free space. */
   readonly places: readonly (DiskSpace & { readonly path: string })[];
 }

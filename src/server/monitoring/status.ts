@@ -1,4 +1,5 @@
 /** Builds `/streaming/statusz`: an overview of the server and its cluster, and one page of one list. */
+import { Pauses } from "../../ports/clock.ts";
 import { jsonPage, type Page, uptimeText } from "../../protocol/json_page.ts";
 import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
@@ -37,7 +38,9 @@ export async function statusPage(query: URLSearchParams, server: Monitored, memo
     offset,
     limit: query.get("limit") === null ? ROWS : Math.min(limit, ROWS_MAX),
   };
+  const pauses = new Pauses(memory.times.clock);
   const summary = summarize(server);
+  if (pauses.isDue) await pauses.pause();
   const list = text("list") === "default" ? defaultList(server, summary) : text("list");
   const { channel } = listQuery;
   const about = channel === "" ? undefined : await channelRow(server, channel, rateOf, memory.times);
@@ -80,7 +83,7 @@ async function listPage(
     case "subscriptions":
       return await subscriptionRows(server, query, times);
     case "clients":
-      return clientRows(server, query);
+      return await clientRows(server, query);
     default:
       return await channelRows(server, query, rateOf, times);
   }

@@ -191,7 +191,8 @@ export function connectionRows({ connections }: Monitored, { sort, offset, limit
   return page && { total: page.total, rows: page.connections };
 }
 
-export function clientRows({ streaming, addresses }: Monitored, query: ListQuery): ListPage {
+export async function clientRows({ streaming, addresses }: Monitored, query: ListQuery): Promise<ListPage> {
+  const known = await addresses?.();
   const found = [...streaming.clients.values()].filter(({ id }) => id.toLowerCase().includes(query.search));
   const measures: Measures<Client> = {
     subscriptions: ({ subscriptions }) => subscriptions.size,
@@ -199,7 +200,6 @@ export function clientRows({ streaming, addresses }: Monitored, query: ListQuery
     missed: ({ missedHeartbeats }) => missedHeartbeats,
   };
   const compare = highestFirst(measureOf(measures, query.sort), (a, b) => byBytes(a.id, b.id));
-  const known = addresses?.();
   return {
     total: found.length,
     rows: sortedPage(found, compare, query).map((client) => ({

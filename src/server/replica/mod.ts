@@ -17,6 +17,6 @@ export { adopt, readStore } from "./recovery.ts";
 export { Replica, type ReplicaListener } from "./replica.ts";
 export { noRemovals, type Removals } from "./removals.ts";
 export { fieldsUnder, packStored, splitStored } from "./stored_message.ts";
-export { doInSlices } from "./time_slices.ts";
+export { doInSlices, runInSlices } from "./time_slices.ts";
 export { Timers } from "./timers.ts";
 export { removeTornBatches } from "./torn_batches.ts";

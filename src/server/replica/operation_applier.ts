@@ -25,12 +25,14 @@ import type { Outbound, RefusedRecord } from "./outbound.ts";
 import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { measureStreams } from "./stream_sizes.ts";
-import { doInSlices } from "./time_slices.ts";
+import { doInSlices, runInSlices } from "./time_slices.ts";
 
 /** A client's publish is applied sooner than this after it got its timestamp. */
 const RESTORED_AGE: Nanos = 10_000_000_000n;
 /** An update indexes up to this many messages without yielding. */
 const INDEXED_AT_ONCE = 10_000;
+/** A stream configuration with more characters may have too many subjects to check in one turn. */
+const LONG_CONFIG = 20_000;
 
 export interface ApplierDependencies {
   readonly machine: Machine;
@@ -131,16 +133,16 @@ export class OperationApplier {
     }
   }
 
-  /** Whether the operation may have to index many messages. It then begins a run, so that it can be prepared. */
+  /** Whether the operation may check many subjects or index many messages. It then begins a run, so that it can be prepared. */
   #isSlow(operation: Operation): operation is SetStream {
     if (operation.kind !== "set stream") return false;
+    if (operation.config.length > LONG_CONFIG) return true;
     const stream = this.#machine.state.channels.get(operation.channel)?.stream;
     return stream !== undefined && stream.index === undefined && stream.contents.size > INDEXED_AT_ONCE;
   }
 
   #prepare(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
-    const steps = this.#isSlow(run[0]!) ? this.#machine.prepare(run[0]) : undefined;
-    const prepared = steps && doInSlices(() => steps.next().done !== true, this.#clock);
+    const prepared = this.#isSlow(run[0]!) ? runInSlices(this.#machine.prepare(run[0]), this.#clock) : undefined;
     if (isLater(prepared)) return prepared.then(() => this.#applyRest(run, index, outcomes));
     return this.#applyRest(run, index, outcomes);
   }
@@ -279,7 +281,7 @@ export class OperationApplier {
     }
     this.#outbound.perform(this.#machine.takeEffects());
     if (channels.size > 0) this.#published(channels);
-    if (this.#machine.hasBacklog) return doInSlices(this.#reduceBacklog, this.#clock);
+    if (this.#machine.hasDeferredWork) return doInSlices(this.#doDeferredStep, this.#clock);
   }
 
   /** Evicts a message that has been moved to another channel. */
@@ -322,7 +324,7 @@ export class OperationApplier {
     this.#outbound.perform(this.#machine.takeEffects());
     this.#revoke(run, outcomes, first, this.#outbound.takeRefused());
     const flush = () => this.#flushSubscriptions(run, outcomes, first);
-    const recorded = doInSlices(this.#reduceBacklog, this.#clock);
+    const recorded = doInSlices(this.#doDeferredStep, this.#clock);
     const flushed = isLater(recorded) ? recorded.then(flush) : flush();
     const finish = () => this.#finishStreams(deletions, updated);
     const finished = isLater(flushed) ? flushed.then(finish) : finish();
@@ -330,8 +332,8 @@ export class OperationApplier {
     if (waiting !== undefined) return Promise.all(waiting).then(() => undefined);
   }
 
-  readonly #reduceBacklog = (): boolean => {
-    const hasMore = this.#machine.reduceBacklog();
+  readonly #doDeferredStep = (): boolean => {
+    const hasMore = this.#machine.doDeferredStep();
     this.#outbound.perform(this.#machine.takeEffects());
     return hasMore;
   };

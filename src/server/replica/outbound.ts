@@ -12,6 +12,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import { type Effect, redeliveriesKey, type StreamEffect, type Subscription } from "../../streaming/mod.ts";
 import { LeaseQueue } from "./lease_queue.ts";
 import type { Recorder } from "./recorder.ts";
+import { doInSlices } from "./time_slices.ts";
 import type { Timers } from "./timers.ts";
 
 /** The handlers of the effects that are implemented elsewhere. */
@@ -43,6 +44,7 @@ export interface RefusedRecord {
 }
 
 const NONE: readonly Sequence[] = [];
+const UNSUBSCRIBED_AT_ONCE = 256;
 
 export class Outbound {
   readonly #bus: MessageBus;
@@ -51,6 +53,9 @@ export class Outbound {
   readonly #timers: Timers;
   readonly #log: Log;
   readonly #listening = new Map<Subscription, BusSubscription>();
+  /** Ack subscriptions that are ignored already, and are yet to be ended. */
+  readonly #obsolete: BusSubscription[] = [];
+  readonly #clock: Clock;
   #performers: Performers | undefined;
   #leading = false;
   #leaderEpoch = 0;
@@ -66,6 +71,7 @@ export class Outbound {
     this.#recorder = deps.recorder;
     this.#timers = deps.timers;
     this.#log = deps.log;
+    this.#clock = deps.clock;
     this.#leaseQueue = new LeaseQueue(this, deps.clock);
   }
 
@@ -121,7 +127,7 @@ export class Outbound {
   deactivate(): void {
     this.#leading = false;
     this.#leaderEpoch++;
-    for (const listening of this.#listening.values()) listening.unsubscribe();
+    for (const listening of [...this.#listening.values(), ...this.#obsolete.splice(0)]) listening.unsubscribe();
     this.#listening.clear();
     this.#timers.clear();
     this.#leaseQueue.clear();
@@ -131,6 +137,7 @@ export class Outbound {
     for (const effect of effects) {
       if (!this.#record(effect) && this.#leading) this.#performAsLeader(effect);
     }
+    if (this.#obsolete.length > 0) void doInSlices(this.#unsubscribeSome, this.#clock);
   }
 
   /** Performs an effect that every node records. Returns `false` for any other effect. */
@@ -294,6 +301,7 @@ export class Outbound {
     this.#unlisten(subscription);
     const performers = this.#performers!;
     const listening = this.#bus.subscribe(subscription.ackInbox, (message) => {
+      if (this.#listening.get(subscription) !== listening) return;
       performers.acknowledged(subscription, message.buffer, message.payloadStart, message.payloadEnd);
     });
     this.#listening.set(subscription, listening);
@@ -301,7 +309,12 @@ export class Outbound {
 
   /** By subscription, not by inbox: a resumed durable has a new inbox while the old one still listens. */
   #unlisten(subscription: Subscription): void {
-    this.#listening.get(subscription)?.unsubscribe();
-    this.#listening.delete(subscription);
+    const listening = this.#listening.get(subscription);
+    if (this.#listening.delete(subscription)) this.#obsolete.push(listening!);
   }
+
+  readonly #unsubscribeSome = (): boolean => {
+    for (const listening of this.#obsolete.splice(-UNSUBSCRIBED_AT_ONCE)) listening.unsubscribe();
+    return this.#obsolete.length > 0;
+  };
 }

@@ -65,7 +65,7 @@ export class StreamCompactor {
       const channel = this.#due[0]!;
       const messages = recorder.channels.get(channel.name)?.messages;
       const isCurrent = machine.state.channels.get(channel.name) === channel && isTrusted(channel.name);
-      if (isCurrent && (machine.hasBacklog || !machine.checkpoint(channel))) return;
+      if (isCurrent && (machine.hasDeferredWork || !machine.checkpoint(channel))) return;
       this.#due.shift();
       if (!isCurrent || messages === undefined) continue;
       outbound.perform(machine.takeEffects());

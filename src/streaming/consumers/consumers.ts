@@ -8,7 +8,7 @@ import { type ApiError, ApiErrors, type ConsumerConfig, SECOND } from "../../pro
 import type { DeleteConsumer, SetConsumer, Start } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
-import { firstOfLasts, lastMatching, SubjectPatterns } from "../contents/mod.ts";
+import { findLastMatch, oldestLastValue, SubjectPatterns } from "../contents/mod.ts";
 import {
   ackFloorOf,
   type AckState,
@@ -158,10 +158,10 @@ function startIn(channel: Channel, start: Start, config: ConsumerConfig): Start 
     if (channel.stream!.config.max_msgs_per_subject === 1) {
       return { kind: "sequence", sequence: index.first || channel.last + 1 };
     }
-    const first = firstOfLasts(index, new SubjectPatterns(filters));
+    const first = oldestLastValue(index, new SubjectPatterns(filters));
     return { kind: "sequence", sequence: first || (index.size === 0 ? channel.last + 1 : channel.last) };
   }
-  const last = lastMatching(index, new SubjectPatterns(filters));
+  const last = findLastMatch(index, new SubjectPatterns(filters));
   return { kind: "sequence", sequence: last || index.first || channel.last + 1 };
 }
 

@@ -12,5 +12,5 @@ export type { RemovedMessage, StreamContents, SubjectMessages } from "./stream_c
 export type { Subject } from "./subject.ts";
 export { SubjectIndex } from "./subject_index.ts";
 export { SubjectPatterns } from "./subject_patterns.ts";
-export { countSubjects, firstOfLasts, lastMatching } from "./subject_search.ts";
+export { countSubjects, findLastMatch, oldestLastValue } from "./subject_search.ts";
 export { MessageSchedules, type ScheduleChanges } from "./message_schedules.ts";

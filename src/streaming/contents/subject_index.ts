@@ -12,7 +12,7 @@ import { MessageRows } from "./message_rows.ts";
 import type { RemovedMessage, StreamContents } from "./stream_contents.ts";
 import { Subject } from "./subject.ts";
 import { SubjectPatterns } from "./subject_patterns.ts";
-import { CHAIN_COST, countMatching, lastMatching, prepareCount, visitMatching } from "./subject_search.ts";
+import { CHAIN_COST, countMatching, findLastMatch, prepareCount, visitMatching } from "./subject_search.ts";
 import { SubjectTable } from "./subject_table.ts";
 
 /**
@@ -23,7 +23,7 @@ const ROWS = 512;
 /** A consumer counts its messages again in the time of this many reported removals. */
 const RECOUNT_COST = 256;
 /** More reports than this would stall the server, whereas each consumer counts again only when it is read. */
-const REPORTS_MAX = 50_000;
+const REPORTS_MAX = 20_000;
 /** From this size on, replacing the index is cheaper than removing every message. */
 const CLEARED_FROM = 4_096;
 
@@ -145,7 +145,9 @@ export class SubjectIndex implements StreamContents {
   }
 
   lastOf(pattern: string): Sequence {
-    return hasWildcard(pattern) ? lastMatching(this, new SubjectPatterns([pattern])) : this.subject(pattern)?.last ?? 0;
+    return hasWildcard(pattern)
+      ? findLastMatch(this, new SubjectPatterns([pattern]))
+      : this.subject(pattern)?.last ?? 0;
   }
 
   has(sequence: Sequence): boolean {

@@ -5,7 +5,7 @@ import { decodeText } from "../../protocol/text.ts";
 import { matches } from "../../protocol/subjects.ts";
 import { SubjectIndex } from "./subject_index.ts";
 import { SubjectPatterns } from "./subject_patterns.ts";
-import { countSubjects, firstOfLasts } from "./subject_search.ts";
+import { countSubjects, oldestLastValue } from "./subject_search.ts";
 
 const NAMES = ["a", "a.b", "a.c", "b.c", "b.c.d"];
 const PATTERNS = [">", "a.>", "*.c", "b.c", "x"];
@@ -31,7 +31,7 @@ function compare(index: SubjectIndex, list: readonly Known[]): void {
     assert.equal(index.lastOf(pattern), matching.at(-1)?.sequence ?? 0);
     const lasts = new Map(matching.map(({ name, sequence }) => [name, sequence]));
     const compiled = new SubjectPatterns([pattern]);
-    assert.equal(firstOfLasts(index, compiled), lasts.size === 0 ? 0 : Math.min(...lasts.values()));
+    assert.equal(oldestLastValue(index, compiled), lasts.size === 0 ? 0 : Math.min(...lasts.values()));
     assert.equal(countSubjects(index, compiled), lasts.size);
     const from = list[Math.floor(list.length / 2)]?.sequence ?? 0;
     assert.equal(index.firstOf(pattern, from), matching.find(({ sequence }) => sequence >= from)?.sequence ?? 0);
@@ -169,7 +169,7 @@ Deno.test("the earliest last message is found among many matching subjects", () 
   let last = 0;
   for (let i = 0; i < 3_000; i++) index.add(++last, `${i % 2}.${i}`, 1);
   for (let i = 0; i < 2_900; i++) index.add(++last, `${i % 2}.${i}`, 1);
-  assert.deepEqual(["0.*", "1.*", ">"].map((each) => firstOfLasts(index, new SubjectPatterns([each]))), [
+  assert.deepEqual(["0.*", "1.*", ">"].map((each) => oldestLastValue(index, new SubjectPatterns([each]))), [
     2_901,
     2_902,
     2_901,

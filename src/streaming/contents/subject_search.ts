@@ -34,7 +34,7 @@ export function visitMatching(
       if (few !== undefined) return false;
       nextTry *= 4;
     }
-    return !table.matches(patterns, id) || visitor(sequence);
+    return !(patterns.matchesAll || table.matches(patterns, id)) || visitor(sequence);
   });
 }
 
@@ -64,8 +64,8 @@ export function countSubjects(index: SubjectIndex, patterns: SubjectPatterns, af
 }
 
 /** Returns the earliest message that is the last of a matching subject, or 0. */
-export function firstOfLasts(index: SubjectIndex, patterns: SubjectPatterns): Sequence {
-  if (!patterns.isLiteral) return index.table.firstOfLasts(patterns);
+export function oldestLastValue(index: SubjectIndex, patterns: SubjectPatterns): Sequence {
+  if (!patterns.isLiteral) return index.table.oldestLastValue(patterns);
   return [...index.subjectsOf(patterns)].reduce((first, { last }) => Math.min(first || last, last), 0);
 }
 
@@ -93,7 +93,7 @@ function fewMatching(index: SubjectIndex, patterns: SubjectPatterns, most: numbe
 }
 
 /** Returns the last message whose subject matches, or 0. */
-export function lastMatching(index: SubjectIndex, patterns: SubjectPatterns): Sequence {
+export function findLastMatch(index: SubjectIndex, patterns: SubjectPatterns): Sequence {
   let last = index.rows.findLast(FIRST_SCAN, (id) => index.table.matches(patterns, id));
   if (last === 0) { for (const subject of index.subjectsOf(patterns)) last = Math.max(last, subject.last); }
   return last;

@@ -69,7 +69,7 @@ Deno.test("a wildcard lookup of a few subjects reads few names", () => {
 });
 
 Deno.test("a large removal tells many consumers to count again, and few consumers about each message", () => {
-  for (const [consumers, expected] of [[1, [5_000, 0]], [100, [259, 1]]] as const) {
+  for (const [consumers, expected] of [[1, [5_000, 0]], [10, [285, 1]], [10_000, [3, 1]]] as const) {
     const index = new SubjectIndex();
     for (let sequence = 1; sequence <= 6_000; sequence++) index.add(sequence, "a", 1);
     let [reports, recounts] = [0, 0];

@@ -129,7 +129,7 @@ export class SubjectTable {
   }
 
   /** Returns the earliest message that is the last of a matching subject, or 0. */
-  firstOfLasts(patterns: SubjectPatterns): Sequence {
+  oldestLastValue(patterns: SubjectPatterns): Sequence {
     let first = Infinity;
     let id = 0;
     for (let found = 0; found < HASHED_FROM; found++) {

@@ -1,10 +1,10 @@
 /** Turns a channel-backed stream into an indexed one, when an update needs that. */
 import { channelOf, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { type SetStream, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import { SubjectIndex } from "../contents/mod.ts";
 import type { Channel, Context } from "../core/mod.ts";
-import { runAtOnce, type Steps } from "./snapshot_pieces.ts";
 
 const MESSAGES_PER_STEP = 2_048;
 

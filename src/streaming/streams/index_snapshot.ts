@@ -1,10 +1,11 @@
 /** The snapshot of an indexed stream's subject index. It is written in steps while the stream keeps changing. */
 import { assert } from "../../protocol/assert.ts";
 import { bytesView, type Message, message } from "../../protocol/schema.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
 import type { ExpiryPage, SubjectIndex } from "../contents/mod.ts";
-import { FieldWriter, linesOf, type Steps, type Writing } from "./snapshot_pieces.ts";
+import { FieldWriter, linesOf, type Writing } from "./snapshot_pieces.ts";
 
 export const IndexSnapshot = message({
   /** The subjects, separated by CRLF, which no subject contains. */

@@ -1,7 +1,8 @@
+import { runAtOnce } from "../../protocol/steps.ts";
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { IndexSnapshot, restoreIndex, writeIndex } from "./index_snapshot.ts";
-import { concatenated, runAtOnce, written } from "./snapshot_pieces.ts";
+import { concatenated, written } from "./snapshot_pieces.ts";
 import { SubjectIndex } from "../contents/subject_index.ts";
 
 const COUNT = 35_000;

@@ -88,3 +88,18 @@ Deno.test("a publish that the store refuses leaves the schedules as they were", 
   stream.publish("t", stream.recurrence(), 1);
   assertRolledBack("t", []);
 });
+
+Deno.test("a rollup of many messages ends their schedules, and a rollback brings them back", () => {
+  for (const [scope, left] of [["all", []], ["sub", [1]]] as const) {
+    const stream = new Stream({ subjects: ["s", "t", "u"], allow_rollup_hdrs: true });
+    const { schedules } = stream.driver.channel(CHANNEL).stream!;
+    stream.publish("s", EVERY);
+    stream.publish("u", EVERY);
+    for (let i = 0; i < 4_100; i++) stream.publish("u", []);
+    const before = stream.state;
+    const staged = stream.stage("u", [`Nats-Rollup: ${scope}`]);
+    assert.deepEqual([schedules!.size, schedules!.due(Number.MAX_SAFE_INTEGER, 9)], [left.length, left]);
+    stream.driver.machine.unstage(staged);
+    assert.deepEqual([schedules!.size, stream.state], [2, before]);
+  }
+});

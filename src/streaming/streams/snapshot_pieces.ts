@@ -1,5 +1,6 @@
 /** Writes large protobuf fields as lists of pieces, so that no step copies or measures all of their bytes. */
 import { type ByteRun, copyBytes } from "../../protocol/bytes.ts";
+import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Offset } from "../../protocol/units.ts";
 import { writeVarint } from "../../protocol/varint.ts";
 
@@ -12,9 +13,6 @@ const LARGEST_PIECE = 256 * 1024;
 const JOINED_AT_ONCE = 1024 * 1024;
 
 export type Pieces = readonly Uint8Array[];
-
-/** Work that yields after each step. */
-export type Steps<Result = void> = Generator<void, Result, void>;
 
 export type Writing = Steps<Pieces>;
 
@@ -58,13 +56,6 @@ export function* concatenation(pieces: Pieces): Steps<Uint8Array> {
 
 export function concatenated(pieces: Pieces): Uint8Array {
   return runAtOnce(concatenation(pieces));
-}
-
-export function runAtOnce<Result>(steps: Steps<Result>): Result {
-  for (;;) {
-    const step = steps.next();
-    if (step.done) return step.value;
-  }
 }
 
 export function written(writing: Writing): Uint8Array {

@@ -3,9 +3,10 @@
  * the next start need not read all messages. It may be older than the last shutdown.
  */
 import { pieceOf, PieceReader, PiecesMissing } from "../../protocol/pieces.ts";
+import { runAtOnce } from "../../protocol/steps.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import type { Channel, Stream } from "../core/mod.ts";
-import { runAtOnce, written } from "./snapshot_pieces.ts";
+import { written } from "./snapshot_pieces.ts";
 import { IdsSnapshot, restoreIds, writeIds } from "./stream_snapshot.ts";
 import { SubjectIndex } from "../contents/mod.ts";
 

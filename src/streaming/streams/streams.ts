@@ -19,6 +19,7 @@ import { Text } from "../../protocol/errors.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import { accountOfChannel, isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
+import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
 import { limitChannel } from "./channel.ts";
 import {
   ChannelContents,
@@ -41,7 +42,6 @@ import {
 import { addIndex, buildIndex, needsIndex, seedOf } from "./index_building.ts";
 import { isStrict, limit, trim } from "./retention.ts";
 import { enableSchedules } from "./schedules.ts";
-import type { Steps } from "./snapshot_pieces.ts";
 const encoder = new TextEncoder();
 
 export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
@@ -51,7 +51,10 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   const previous = channel.stream?.config;
   const { config, version } = settingOf(context, channel, operation);
   if (config === undefined) return refused(ApiErrors.streamNotFound.description);
-  const refusal = refusalToSet(state, channel, config, version);
+  const checked = context.checkedSubjects.get(operation);
+  context.checkedSubjects.delete(operation);
+  const refusal = refusalToSet(state, channel, config, version) ??
+    (checked === undefined ? refusalToCapture(state, config, channel.name) : checked.refusal);
   if (refusal !== undefined) return refusal;
   if (channel.stream === undefined) channel.stream = createStream(channel, config, operation.created, version);
   else {
@@ -72,13 +75,18 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   return { kind: "done" };
 }
 
-/** Builds the index that {@link setStream} would, in steps. No operation may be applied before this one. */
+/** Checks the subjects and builds the index for {@link setStream}, in steps. No operation may be applied before this one. */
 export function* prepareSetStream(context: Context, operation: SetStream): Steps {
   const channel = context.state.channels.get(operation.channel);
   if (channel === undefined) return;
   const { config, version } = settingOf(context, channel, operation);
-  if (config === undefined || !needsIndex(channel, config, version)) return;
-  context.builtIndexes.set(operation, yield* buildIndex(context, channel, operation));
+  if (config === undefined) return;
+  context.checkedSubjects.set(operation, { refusal: yield* checkCapture(context.state, config, channel.name) });
+  if (needsIndex(channel, config, version)) {
+    context.builtIndexes.set(operation, yield* buildIndex(context, channel, operation));
+  }
+  // The operation parses and records the configuration again, which takes a turn of its own.
+  yield;
 }
 
 function settingOf({ settings }: Context, { stream }: Channel, operation: SetStream) {
@@ -112,20 +120,23 @@ function refusalToSet(state: State, channel: Channel, config: StreamConfig, vers
   ) {
     return refused(`streaming clients are subscribed to the channel "${channel.name}": it can have no more subjects`);
   }
-  return refusalToCapture(state, config, channel.name);
+  return undefined;
 }
 
 /**
  * Returns why a stream cannot capture its subjects: another stream or a STAN channel has one. `own`: its own channel.
  */
 export function refusalToCapture(state: State, config: StreamConfig, own: string): Refusal | undefined {
-  const { name, subjects } = config;
+  return runAtOnce(checkCapture(state, config, own));
+}
+
+function* checkCapture(state: State, { name, subjects }: StreamConfig, own: string): Steps<Refusal | undefined> {
   const taken = streamsOf(state, accountOfChannel(own)).subjects;
-  if (
-    subjects.some((subject) => taken.findOverlapping(subject, ({ value }) => value !== name) !== undefined)
-  ) {
-    return refused(ApiErrors.subjectOverlap.description);
-  }
+  const other = yield* findInSteps(
+    subjects,
+    (subject) => taken.findOverlapping(subject, ({ value }) => value !== name),
+  );
+  if (other !== undefined) return refused(ApiErrors.subjectOverlap.description);
   const isOwnPlain = state.channels.has(own) && state.channels.get(own)!.stream === undefined;
   if (
     subjects.length === 0 || isAccountChannel(own) || state.channels.size === state.streams.size + Number(isOwnPlain)

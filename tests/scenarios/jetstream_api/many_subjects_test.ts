@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { fill, range } from "./large_streams.ts";
 import { sequencesOf, TestConsumer } from "./test_consumer.ts";
-import { standalone, virtualTest } from "./virtual_jetstream.ts";
+import { standalone, threeNodes, virtualTest } from "./virtual_jetstream.ts";
 
 virtualTest("a stream takes each publish once as soon as its subjects are confirmed", standalone, async (servers) => {
   const { client } = servers;
@@ -56,4 +56,19 @@ virtualTest("every group of a stream's sources starts, and removes its consumers
   await client.api("STREAM.DELETE.S");
   await clock.advance(500);
   assert.equal((await client.api("INFO")).consumers, 0);
+});
+
+virtualTest("a long list is refused for its last entry, and leaves nothing behind", threeNodes, async (servers) => {
+  const { client, harness } = servers;
+  await client.createStream({ name: "T", subjects: ["taken.>"] });
+  const subjects = range(1, 3_000).map((i) => `s.${i}.*`);
+  const create = async (last: string) =>
+    (await client.api("STREAM.CREATE.S", { name: "S", subjects: [...subjects, last] })).error?.err_code;
+  assert.deepEqual([await create("s.*.x"), await create("taken.x")], [10052, 10065]);
+  assert.deepEqual([...(await harness.leader()).server!.machine.state.channels.keys()], ["$JS.T"]);
+  assert.equal(await create("free"), undefined);
+  const covered = await new TestConsumer(servers, "S", "c").configure({ filter_subjects: [...subjects, "s.3000.x"] });
+  assert.equal(covered.error?.err_code, 10138);
+  await harness.failOver();
+  assert.equal((await client.json("s.3000.x")).seq, 1);
 });

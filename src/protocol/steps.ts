@@ -1,0 +1,28 @@
+/** Pure work that can be long. Its caller runs it at once, or pauses between its steps. */
+
+/** Yields after each step. */
+export type Steps<Result = void> = Generator<void, Result, void>;
+
+/** Cheap items that make up one step. */
+const ITEMS_PER_STEP = 256;
+
+export function runAtOnce<Result>(steps: Steps<Result>): Result {
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}
+
+/** Visits the items in order, and returns the first result that is not `undefined`. A short list takes one step. */
+export function* findInSteps<Item, Result>(
+  items: Iterable<Item>,
+  visit: (item: Item) => Result | undefined,
+): Steps<Result | undefined> {
+  let count = 0;
+  for (const item of items) {
+    if (++count % ITEMS_PER_STEP === 0) yield;
+    const result = visit(item);
+    if (result !== undefined) return result;
+  }
+  return undefined;
+}
