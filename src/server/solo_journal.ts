@@ -2,7 +2,6 @@
  * The journal of a standalone server, which applies each commit at once and in order. A full store refuses that
  * commit's clients and the server continues; a disk failure stops it.
  */
-import { type Clock, yieldAfter } from "../ports/clock.ts";
 import {
   type BaseJournal,
   NotCommitted,
@@ -14,21 +13,10 @@ import {
 import { StoreFailed } from "../ports/store.ts";
 import type { Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
-import { type Awaitable, isLater, type Millis } from "../protocol/units.ts";
+import { type Awaitable, isLater } from "../protocol/units.ts";
 
 /** Limits the messages that are applied together. A larger commit is applied alone. */
 const MAX_BATCH_BYTES = 4 * 1024 * 1024;
-/** After a commit that has kept the thread this long, other clients are served before the next one. */
-const LONG_COMMIT: Millis = 10;
-
-export interface SoloJournalOptions {
-  /** Exceeds every index used before a restart, so that channel incarnations never repeat. */
-  readonly firstIndex: number;
-  /** Combines waiting publishes, for stores whose writes are slow regardless of their size. */
-  readonly batchesPublishes?: boolean;
-  readonly clock: Clock;
-  readonly onFatal: (failure: StoreFailed) => void;
-}
 
 /** Commits of publishes that wait to be applied together. */
 interface Batch {
@@ -46,15 +34,15 @@ export class SoloJournal implements BaseJournal {
   #index: number;
   /** Settles when all commits so far are applied; `undefined` while none is in flight. */
   #tail: Promise<unknown> | undefined;
-  /** Resolves when the next commit may follow a long one. */
-  #pause: Promise<void> | undefined;
-  readonly #clock: Clock;
   #stopped = false;
   readonly #batchesPublishes: boolean;
   #openBatch: Batch | undefined;
 
-  constructor(options: SoloJournalOptions) {
-    this.#clock = options.clock;
+  /**
+   * `firstIndex` exceeds every index used before a restart, so that channel incarnations never repeat. `batchesPublishes`
+   * combines waiting publishes, for stores whose writes are slow regardless of their size.
+   */
+  constructor(options: { firstIndex: number; batchesPublishes?: boolean; onFatal: (failure: StoreFailed) => void }) {
     this.#index = options.firstIndex;
     this.#batchesPublishes = options.batchesPublishes ?? false;
     this.#onFatal = options.onFatal;
@@ -114,21 +102,18 @@ export class SoloJournal implements BaseJournal {
   #apply(operations: readonly Operation[]): Awaitable<readonly Outcome[]> {
     if (this.#stopped) throw new NotCommitted("stopped", "server is shutting down");
     let outcomes: Awaitable<readonly Outcome[]>;
-    const begun = this.#clock.now();
     try {
       outcomes = this.#replica!.apply(operations, this.#index++);
     } catch (error) {
       return this.#outcomesOf(error);
     }
-    const busy = this.#clock.now() - begun;
-    this.#pause = busy < LONG_COMMIT ? undefined : yieldAfter(this.#clock, busy);
     return isLater(outcomes) ? outcomes.catch((error: unknown) => this.#outcomesOf(error)) : outcomes;
   }
 
   /** Records the commit in flight, so that the next one waits for it. */
   #track(outcomes: Awaitable<readonly Outcome[]>): Awaitable<readonly Outcome[]> {
-    if (!isLater(outcomes) && this.#pause === undefined) return outcomes;
-    const settled = Promise.resolve(outcomes).then(() => this.#pause, ignore).then(() => {
+    if (!isLater(outcomes)) return outcomes;
+    const settled = outcomes.then(ignore, ignore).then(() => {
       if (this.#tail === settled) this.#tail = undefined;
     });
     this.#tail = settled;

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { NotCommitted, type Replica } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import type { Operation } from "../protocol/operations.ts";
@@ -9,7 +8,6 @@ import { SoloJournal } from "./solo_journal.ts";
 
 /** A replica that records its calls and applies as the test specifies. */
 class Noting {
-  readonly clock = new VirtualClock();
   readonly told: string[] = [];
   /** The results of the next calls of apply. Without one, a call completes at once. */
   readonly responses: (() => Awaitable<readonly Outcome[]>)[] = [];
@@ -32,12 +30,7 @@ const create: Operation = { kind: "create channel", channel: "foo" };
 const leave: Operation = { kind: "disconnect", clientId: "me" };
 
 async function started(replica: Noting, fatal: StoreFailed[] = [], batchesPublishes = false): Promise<SoloJournal> {
-  const journal = new SoloJournal({
-    firstIndex: 100,
-    clock: replica.clock,
-    batchesPublishes,
-    onFatal: (failure) => fatal.push(failure),
-  });
+  const journal = new SoloJournal({ firstIndex: 100, batchesPublishes, onFatal: (failure) => fatal.push(failure) });
   assert.equal(journal.mayServe, false);
   await journal.start(replica as unknown as Replica);
   return journal;
@@ -157,22 +150,4 @@ Deno.test("stop finishes the commit in flight, refuses the rest and then steps d
   await stopped;
   assert.equal(replica.told.at(-1), "follow");
   assert.throws(() => journal.commit([leave]), NotCommitted);
-});
-
-Deno.test("a commit after a long one waits for a later turn, and keeps its order", async () => {
-  const replica = new Noting();
-  const journal = await started(replica);
-  let elapsed = 0;
-  replica.clock.now = () => elapsed;
-  const long = () => (elapsed += 10, []);
-  replica.responses.push(long, long);
-  assert.deepEqual(journal.commit([create]), []);
-  const later = [journal.commit([leave]), journal.commit([create])];
-  for (const applied of [1, 2]) {
-    await new Promise((resolve) => setImmediate(resolve));
-    assert.equal(replica.told.length - 1, applied);
-    replica.clock.runDue();
-  }
-  assert.deepEqual(await Promise.all(later), [[], [{ kind: "done" }]]);
-  assert.deepEqual(replica.told.slice(2), ["101: disconnect", "102: create channel"]);
 });

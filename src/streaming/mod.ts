@@ -66,7 +66,6 @@ export {
   type Effect,
   emptyState,
   excludesAll,
-  fanOutOf,
   filtersOf,
   isAhead,
   isIndexed,

@@ -5,10 +5,9 @@ import { SoloJournal } from "../../server/solo_journal.ts";
 export const soloJournal: JournalPlugin = {
   check() {},
   wrap: (store) => store,
-  open({ gathers, system, onFatal }) {
+  open({ gathers, onFatal }) {
     return new SoloJournal({
       firstIndex: 1,
-      clock: system.clock,
       batchesPublishes: gathers,
       onFatal: (failure) => onFatal(failure.message, 1),
     });

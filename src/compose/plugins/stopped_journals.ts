@@ -18,8 +18,8 @@ export function stoppedJournals(
 ): { readonly solo: JournalPlugin; readonly raft: JournalPlugin } {
   const solo: JournalPlugin = {
     ...soloJournal,
-    open: ({ system: { clock }, onFatal }) => {
-      const journal = new SoloJournal({ firstIndex: 1, clock, onFatal: (failure) => onFatal(failure.message, 1) });
+    open: ({ onFatal }) => {
+      const journal = new SoloJournal({ firstIndex: 1, onFatal: (failure) => onFatal(failure.message, 1) });
       journal.start = async (replica) => await use({ state: replica.records!(), node: undefined });
       return journal;
     },

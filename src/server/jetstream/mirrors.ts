@@ -10,8 +10,11 @@ import { consumerIdentities, MirrorWriter, type WriterDependencies } from "./mir
 /** The sources of a stream start and end in groups, so that their requests and retries do not all fall into one turn. */
 const GROUP_SIZE = 50;
 const GROUP_INTERVAL: Millis = 20;
-/** Updating more writers takes a turn of its own. */
+/** Updating more writers takes turns of its own. */
 const UPDATED_AT_ONCE = 1_000;
+
+/** The origins to copy from, by consumer name. */
+type WantedOrigins = Map<string, { readonly origin: StreamSource; readonly identity: ConsumerIdentity }>;
 
 export class Mirrors {
   readonly #deps: WriterDependencies;
@@ -44,16 +47,27 @@ export class Mirrors {
 
   /** The channel's stream was created, updated or deleted. */
   changed(channel: string): void {
-    const { clock, machine } = this.#deps;
-    const { sources = [] } = machine.state.channels.get(channel)?.stream?.config ?? {};
-    if (sources.length + (this.#writers.get(channel)?.size ?? 0) <= UPDATED_AT_ONCE) return this.#update(channel);
-    void yieldAfter(clock, Infinity).then(() => this.#update(channel));
+    if (!this.#isLeading) return;
+    const count = (this.#configOf(channel)?.sources?.length ?? 0) + (this.#writers.get(channel)?.size ?? 0);
+    if (count > UPDATED_AT_ONCE) void this.#updateLater(channel);
+    else this.#update(channel, this.#wantedOrigins(channel));
   }
 
-  /** Starts and ends writers so that they match the stream's current configuration. */
-  #update(channel: string): void {
-    if (!this.#isLeading) return;
+  async #updateLater(channel: string): Promise<void> {
+    await yieldAfter(this.#deps.clock, Infinity);
+    const config = this.#configOf(channel);
     const wanted = this.#wantedOrigins(channel);
+    await yieldAfter(this.#deps.clock, Infinity);
+    // A later change makes its own update.
+    if (this.#isLeading && this.#configOf(channel) === config) this.#update(channel, wanted);
+  }
+
+  #configOf(channel: string): StreamConfig | undefined {
+    return this.#deps.machine.state.channels.get(channel)?.stream?.config;
+  }
+
+  /** Starts and ends writers so that they match `wanted`, which it consumes. */
+  #update(channel: string, wanted: WantedOrigins): void {
     const writers = this.#writers.get(channel) ?? new Map<string, MirrorWriter>();
     const tasks: (() => void)[] = [];
     for (const [key, writer] of writers) {
@@ -87,7 +101,7 @@ export class Mirrors {
 
   /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
   shown(channel: string): object {
-    const { mirror, sources } = this.#deps.machine.state.channels.get(channel)?.stream?.config ?? {};
+    const { mirror, sources } = this.#configOf(channel) ?? {};
     const show = (origin: StreamSource) => {
       const { opt_start_seq: _sequence, opt_start_time: _time, consumer: _consumer, ...shown } = origin;
       return { ...shown, ...this.#writers.get(channel)?.get(sourceKey(origin))?.status() ?? { lag: 0, active: -1 } };
@@ -96,8 +110,7 @@ export class Mirrors {
     return sources === undefined ? {} : { sources: sources.map(show) };
   }
 
-  /** Returns the origins to copy from, by consumer name. */
-  #wantedOrigins(channel: string): Map<string, { origin: StreamSource; identity: ConsumerIdentity }> {
+  #wantedOrigins(channel: string): WantedOrigins {
     const { machine, domain } = this.#deps;
     const stream = machine.state.channels.get(channel)?.stream;
     // The position of a stream that could not be read at startup is unknown.

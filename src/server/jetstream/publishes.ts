@@ -18,14 +18,7 @@ import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import { type Awaitable, millisFromNanos } from "../../protocol/units.ts";
-import {
-  type Channel,
-  fanOutOf,
-  firstRefusalOfBatch,
-  isIndexed,
-  type Machine,
-  type Stream,
-} from "../../streaming/mod.ts";
+import { type Channel, firstRefusalOfBatch, isIndexed, type Machine, type Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../requests/mod.ts";
 import type { Advisories } from "./advisories.ts";
@@ -105,7 +98,7 @@ export class StreamPublishes implements PlainReplies {
       const kept = new Set(config?.subjects);
       if (previous.subjects.some((each) => !kept.has(each))) void refuseUncaptured(this.#deps, previous.buffered);
     }
-    if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
+    if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel, mayYield);
     const { subjects, subject_transform: transform, republish } = config;
     const { fixedSubject } = contents!;
     const settings = JSON.stringify([subjects, transform, republish, fixedSubject]);
@@ -162,11 +155,11 @@ export class StreamPublishes implements PlainReplies {
   }
 
   close(): void {
-    for (const channel of [...this.#endpoints.keys()]) this.#unsubscribe(channel);
+    for (const channel of [...this.#endpoints.keys()]) this.#unsubscribe(channel, false);
   }
 
-  #unsubscribe(channel: string): void {
-    this.#endpoints.get(channel)?.subscriptions.update([]);
+  #unsubscribe(channel: string, mayYield: boolean): void {
+    this.#endpoints.get(channel)?.subscriptions.close(mayYield);
     this.#endpoints.delete(channel);
   }
 
@@ -202,12 +195,9 @@ export class StreamPublishes implements PlainReplies {
     );
   }
 
-  #propose(channel: Channel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
-    const subject = storedSubject(endpoint, message);
-    if (this.#deps.publisher.handlePlain(channel.name, subject, message, isConditional, fanOutOf(channel, subject))) {
-      return;
-    }
-    this.#refuse(channel.stream!, endpoint, message, TOO_MANY_WAITING);
+  #propose({ name, stream }: Channel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
+    if (this.#deps.publisher.handlePlain(name, storedSubject(endpoint, message), message, isConditional)) return;
+    this.#refuse(stream!, endpoint, message, TOO_MANY_WAITING);
   }
 
   /** Every message of a fast batch goes through the log, which has the batch's progress: see `fast_batches.ts`. */

@@ -40,6 +40,20 @@ export class SubjectSubscriptions {
     }
   }
 
+  /** Ignores all further publishes at once. With `mayYield`, many subscriptions end in slices. */
+  close(mayYield: boolean): void {
+    this.handler = () => {};
+    this.#missing = [];
+    const all = [...this.#subscriptions.values()];
+    this.#subscriptions.clear();
+    const step = () => {
+      for (const subscription of all.splice(-STEP_SIZE)) subscription.unsubscribe();
+      return all.length > 0;
+    };
+    if (mayYield) void doInSlices(step, this.#clock);
+    else while (step());
+  }
+
   /** Returns whether more are missing. */
   #subscribeSome(): boolean {
     for (const subject of this.#missing.splice(0, STEP_SIZE)) {

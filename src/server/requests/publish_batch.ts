@@ -39,8 +39,6 @@ export class PublishBatch {
   plainCount = 0;
   /** By place: what the JetStream publishes will count for in their stream. Empty for a place without any. */
   readonly plainBytes: (number | undefined)[] = [];
-  /** The sum over the JetStream publishes of the consumers that each concerns, where those are many. */
-  fanOut = 0;
   /** The monotonic arrival time of the first message. */
   began: Millis = 0;
 
@@ -146,7 +144,7 @@ export class PublishBatch {
     this.#packer.reset();
     this.#placeOf.clear();
     this.#conditional.clear();
-    this.plainCount = this.fanOut = this.plainBytes.length = 0;
+    this.plainCount = this.plainBytes.length = 0;
     this.channels.length = 0;
   }
 

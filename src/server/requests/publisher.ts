@@ -34,8 +34,6 @@ import type { ReplyLog } from "./reply_log.ts";
 
 /** A batch is closed at this size regardless of its count, which keeps log entries small. */
 const BATCH_BYTES = 512 * 1024;
-/** A batch is also closed at this sum of the consumers that its messages concern, so that applying it is quick. */
-const BATCH_FAN_OUT = 500_000;
 /** The acks of a batch this small are flushed at once if no other batch is in flight. */
 const FEW_MESSAGES = 4;
 /** An upper bound on what the sequence, timestamp and redelivery fields add to a delivered message. */
@@ -168,7 +166,7 @@ export class Publisher {
   }
 
   #added(batch: PublishBatch): void {
-    if (batch.count >= this.#limit || batch.size >= BATCH_BYTES || batch.fanOut >= BATCH_FAN_OUT) {
+    if (batch.count >= this.#limit || batch.size >= BATCH_BYTES) {
       if (this.#queue.close(batch)) this.#sendFull();
       else this.flush();
     }
@@ -187,17 +185,15 @@ export class Publisher {
 
   /**
    * Handles a JetStream publish to an existing channel, stored under `subject`. `conditional` is true if it has
-   * preconditions to check, and `fanOut` is the number of consumers that it concerns. Returns false if too many
-   * publishes are waiting.
+   * preconditions to check. Returns false if too many publishes are waiting.
    */
-  handlePlain(channel: string, subject: Uint8Array, message: Inbound, conditional: boolean, fanOut = 0): boolean {
+  handlePlain(channel: string, subject: Uint8Array, message: Inbound, conditional: boolean): boolean {
     if (this.#waitingBytes + this.#queue.size > this.#allowance.most) return false;
     this.inMessages++;
     this.inBytes += message.payloadEnd - message.headersStart;
     const batch = this.#queue.batchFor(channel, false);
     if (batch.count === 0) batch.began = this.#clock.now();
     batch.addPlain(channel, subject, message, conditional);
-    batch.fanOut += fanOut;
     this.#added(batch);
     return true;
   }

@@ -254,23 +254,3 @@ Deno.test("publishes above the memory limit are refused until there is space aga
   await first;
   assert.equal(await fixture.publish("foo"), "");
 });
-
-Deno.test("a batch closes early if its messages concern many consumers", () => {
-  const message = {
-    buffer: new Uint8Array(1),
-    replyStart: 0,
-    replyEnd: 0,
-    headersStart: 0,
-    payloadStart: 0,
-    payloadEnd: 1,
-  };
-  const commits = [0, 250_000].map((fanOut) => {
-    const fixture = new Fixture();
-    fixture.commits = 0;
-    for (let i = 0; i < 9; i++) {
-      fixture.publisher.handlePlain("foo", encoder.encode("foo"), message as never, false, fanOut);
-    }
-    return fixture.commits;
-  });
-  assert.deepEqual(commits, [0, 4]);
-});

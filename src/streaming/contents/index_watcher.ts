@@ -3,19 +3,15 @@ import type { ByteRun } from "../../protocol/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Subject } from "./subject.ts";
 
+/** `mayDefer`: the change is part of a batch. Nothing reads the watcher's state until {@link IndexWatcher.flush}. */
 export interface IndexWatcher {
-  added(sequence: Sequence, subject: ByteRun): void;
-  /** The number of consumers that it notifies. */
-  readonly size?: number;
-  /** Returns the number of messages that {@link restored} checks one by one. */
-  countTracked?(): number;
+  added(sequence: Sequence, subject: ByteRun, mayDefer: boolean): void;
+  /** The message is about to be removed. */
+  removing(sequence: Sequence, subject: Subject, mayDefer: boolean): void;
   /** All messages of the subject are about to be removed. {@link restored} follows, without calls of {@link removing}. */
   removingSubject?(subject: Subject): void;
-  /**
-   * The message is about to be removed. A watcher that returns the number of consumers that this concerns may get
-   * {@link restored} in place of the further calls for a large removal.
-   */
-  removing(sequence: Sequence, subject: Subject): number | void;
   /** The index changed in a way that was not reported message by message. */
   restored(): void;
+  /** A batch of changes has ended. */
+  flush?(): void;
 }

@@ -20,21 +20,8 @@ import { SubjectTable } from "./subject_table.ts";
  */
 const STEPS = 16;
 const ROWS = 512;
-/** A consumer counts its messages again in the time of this many reported removals. */
-const RECOUNT_COST = 256;
-/** More reports than this would stall the server, whereas each consumer counts again only when it is read. */
-const REPORTS_MAX = 20_000;
 /** From this size on, replacing the index is cheaper than removing every message. */
 const CLEARED_FROM = 4_096;
-
-interface BulkRemoval {
-  /** The reports beyond one per message. */
-  reports: number;
-  /** The result of {@link IndexWatcher.countTracked}, once it is needed. */
-  tracked?: number;
-  /** The watcher that no longer gets reports. */
-  muted?: IndexWatcher;
-}
 
 export class SubjectIndex implements StreamContents {
   readonly #seed: number;
@@ -43,7 +30,7 @@ export class SubjectIndex implements StreamContents {
   table: SubjectTable;
   readonly watchers = new Set<IndexWatcher>();
   ending = new MessageExpiries();
-  #bulk: BulkRemoval | undefined;
+  #isInBatch = false;
   isComplete = true;
   readonly fixedSubject = undefined;
   size = 0;
@@ -212,7 +199,7 @@ export class SubjectIndex implements StreamContents {
     const run = runOf(name);
     const id = this.table.take(run);
     this.addTo(id, sequence, size);
-    for (const watcher of this.watchers) watcher.added(sequence, run);
+    for (const watcher of this.watchers) watcher.added(sequence, run, this.#isInBatch);
     return new Subject(this, id);
   }
 
@@ -245,14 +232,7 @@ export class SubjectIndex implements StreamContents {
     if (!rows.find(sequence)) return undefined;
     const { subject: id, size, next } = rows;
     const name = table.name(id);
-    const bulk = this.#bulk;
-    for (const watcher of this.watchers) {
-      if (watcher === bulk?.muted) continue;
-      const consumers = watcher.removing(sequence, new Subject(this, id)) ?? 0;
-      if (bulk === undefined || consumers <= 1) continue;
-      const surplus = (bulk.reports += consumers - 1) - Math.min(RECOUNT_COST * (watcher.size ?? 1), REPORTS_MAX);
-      if (surplus > 0 && surplus > (bulk.tracked ??= watcher.countTracked?.() ?? 0)) bulk.muted ??= watcher;
-    }
+    for (const watcher of this.watchers) watcher.removing(sequence, new Subject(this, id), this.#isInBatch);
     if (sequence !== rows.first) this.removals?.push(sequence);
     const count = table.count(id) - 1;
     if (count === 0) table.delete(id);
@@ -276,7 +256,7 @@ export class SubjectIndex implements StreamContents {
 
   removeBefore(sequence: Sequence): void {
     if (sequence > this.last && this.size >= CLEARED_FROM) return this.#replaceBy(new SubjectIndex(this.#seed));
-    this.inBulk(() => {
+    this.inBatch(() => {
       for (let { first } = this; first > 0 && first < sequence; first = this.first) this.remove(first);
     });
   }
@@ -295,21 +275,18 @@ export class SubjectIndex implements StreamContents {
   followStore(): void {}
 
   removeAll(sequences: Iterable<Sequence>): void {
-    this.inBulk(() => {
+    this.inBatch(() => {
       for (const sequence of sequences) this.remove(sequence);
     });
   }
 
-  /**
-   * Reporting each removal to each consumer costs the product of the two counts. Once that has cost as much as letting
-   * all consumers count again, they do that instead.
-   */
-  inBulk(remove: () => void): void {
-    if (this.#bulk !== undefined) return remove();
-    const bulk: BulkRemoval = this.#bulk = { reports: 0 };
-    remove();
-    this.#bulk = undefined;
-    bulk.muted?.restored();
+  /** Lets the watchers handle the changes that `change` makes together. It must not read a consumer's selection. */
+  inBatch(change: () => void): void {
+    if (this.#isInBatch) return change();
+    this.#isInBatch = true;
+    change();
+    this.#isInBatch = false;
+    for (const watcher of this.watchers) watcher.flush?.();
   }
 
   /**

@@ -67,31 +67,3 @@ Deno.test("a wildcard lookup of a few subjects reads few names", () => {
   assert.equal(index.countMatching(new SubjectPatterns(["kv.>"]), 11), 49_990);
   assert.ok(reads < 200, `${reads} names were read`);
 });
-
-Deno.test("a large removal tells many consumers to count again, and few consumers about each message", () => {
-  for (const [consumers, expected] of [[1, [5_000, 0]], [10, [285, 1]], [10_000, [3, 1]]] as const) {
-    const index = new SubjectIndex();
-    for (let sequence = 1; sequence <= 6_000; sequence++) index.add(sequence, "a", 1);
-    let [reports, recounts] = [0, 0];
-    index.watchers.add({
-      size: consumers,
-      added() {},
-      removing: () => (reports++, consumers),
-      restored: () => recounts++,
-    });
-    index.removeBefore(5_001);
-    assert.deepEqual([[reports, recounts], index.size], [expected, 1_000]);
-    index.remove(5_001);
-    assert.equal(reports, expected[0] + 1);
-  }
-});
-
-Deno.test("a watcher that keeps state of its own hears of every removal, however many consumers there are", () => {
-  const index = new SubjectIndex();
-  for (let sequence = 1; sequence <= 6_000; sequence++) index.add(sequence, "a", 1);
-  let [removals, restores] = [0, 0];
-  index.watchers.add({ size: 100, added() {}, removing: () => 100, restored() {} });
-  index.watchers.add({ size: 1, added() {}, removing: () => void removals++, restored: () => restores++ });
-  index.removeBefore(5_001);
-  assert.deepEqual([removals, restores], [5_000, 0]);
-});

@@ -5,6 +5,7 @@
 import type { ByteRun } from "../../protocol/bytes.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Sequence } from "../../protocol/units.ts";
+import { FilterBatch } from "./filter_batch.ts";
 import { FilterTree } from "./filter_tree.ts";
 import type { Selection } from "./selection.ts";
 import type { Consumer } from "./state.ts";
@@ -14,6 +15,8 @@ import type { IndexWatcher, Subject, SubjectIndex } from "../contents/mod.ts";
 const SCAN_MAX = 8;
 /** A consumer with more filters is a candidate for every subject, because adding them to the tree would stall. */
 const TREE_FILTERS_MAX = 1_000;
+/** Up to this number of consumers with the same filter learn of each change at once. */
+const UNBATCHED_MAX = 8;
 const LOOKUPS_MAX = 2 ** 29;
 
 interface Entry {
@@ -23,6 +26,8 @@ interface Entry {
   readonly filters: readonly string[];
   /** Whether `filters` stands for more filters than the tree takes, so that a match in the tree proves nothing. */
   readonly isWide: boolean;
+  /** Whether a subject can match several of its filters, once that is known. */
+  overlapsItself: boolean | undefined;
   /** The number of the last lookup that found the entry, which several of its filters may match. */
   lookup: number;
   /** The newest message that has arrived for the consumer; `undefined` while the entry is not among the arrivals. */
@@ -37,6 +42,8 @@ export class ConsumerIndex implements IndexWatcher {
   /** Consumers with new messages. */
   readonly #arrivals = new Set<Entry>();
   #lookups = 0;
+  /** The changes of the current batch, by the consumers of a filter. */
+  readonly #batches = new Map<readonly Entry[], FilterBatch<Entry>>();
   /** Pending or undeliverable messages that left the index. A removal may still be rolled back. */
   readonly #removals: [Consumer, Sequence][] = [];
   /** Consumers whose removals were not reported, so that all their messages must be checked. */
@@ -64,7 +71,15 @@ export class ConsumerIndex implements IndexWatcher {
     this.delete(consumer);
     const isWide = filters.length > TREE_FILTERS_MAX;
     const inTree = isWide || filters.length === 0 ? [">"] : filters;
-    const entry = { consumer, selection, filters: inTree, isWide, lookup: 0, newest: undefined };
+    const entry = {
+      consumer,
+      selection,
+      filters: inTree,
+      isWide,
+      overlapsItself: undefined,
+      lookup: 0,
+      newest: undefined,
+    };
     this.#entries.set(consumer, entry);
     this.#all = undefined;
     for (const filter of entry.filters) this.#tree.add(filter, entry);
@@ -88,11 +103,6 @@ export class ConsumerIndex implements IndexWatcher {
     this.#some(subject, ({ consumer }) => void visitor(consumer));
   }
 
-  /** Returns an upper bound on the number of consumers that a message concerns, without visiting them. */
-  fanOut(subject: ByteRun): number {
-    return this.size <= SCAN_MAX ? this.size : this.#tree.match(subject).reduce((sum, { length }) => sum + length, 0);
-  }
-
   /** Whether a consumer other than `except` has a filter that overlaps one of `filters`. */
   overlaps(filters: readonly string[], except: Consumer | undefined): boolean {
     let map: SubjectMap<true> | undefined;
@@ -106,11 +116,12 @@ export class ConsumerIndex implements IndexWatcher {
     return filters.some((filter) => this.#tree.someOverlapping(filter, isOverlapping));
   }
 
-  added(sequence: Sequence, subject: ByteRun): void {
-    this.#some(subject, (entry) => {
+  added(sequence: Sequence, subject: ByteRun, mayDefer: boolean): void {
+    const report = (entry: Entry) => {
       entry.selection.added(sequence);
       this.#arrived(entry, sequence);
-    });
+    };
+    this.#some(subject, report, mayDefer ? (entries) => this.#defer(entries, "added", sequence) : undefined);
   }
 
   #arrived(entry: Entry, newest: Sequence): void {
@@ -118,32 +129,58 @@ export class ConsumerIndex implements IndexWatcher {
     entry.newest = newest;
   }
 
-  removing(sequence: Sequence, subject: Subject): number {
-    if (this.size === 0) return 0;
-    let count = 0;
+  removing(sequence: Sequence, subject: Subject, mayDefer: boolean): void {
+    if (this.size === 0) return;
     const name = subject.bytes;
-    this.#some(name, ({ consumer, selection }) => {
-      count++;
+    const report = ({ consumer, selection }: Entry) => {
       selection.removing(sequence, subject);
       consumer.dispatch.keys?.removing(sequence, name);
-      const isTracked = consumer.sub.pending.has(sequence) || consumer.dispatch.undeliverable.has(sequence);
-      if (isTracked) this.#removals.push([consumer, sequence]);
-    });
-    return count;
+      this.#checkLater(consumer, sequence);
+    };
+    this.#some(name, report, mayDefer ? (entries) => this.#defer(entries, "removed", sequence) : undefined);
   }
 
-  countTracked(): number {
-    return this.#entries.keys().reduce((sum, { sub }) => sum + sub.pending.size, 0);
+  #checkLater(consumer: Consumer, removed: Sequence): void {
+    const isTracked = consumer.sub.pending.has(removed) || consumer.dispatch.undeliverable.has(removed);
+    if (isTracked) this.#removals.push([consumer, removed]);
+  }
+
+  /** Records a change for the consumers that share a filter. Returns those that must learn of it now. */
+  #defer(entries: readonly Entry[], kind: "added" | "removed", sequence: Sequence): readonly Entry[] {
+    if (entries.length <= UNBATCHED_MAX) return entries;
+    let batch = this.#batches.get(entries);
+    if (batch === undefined) this.#batches.set(entries, batch = new FilterBatch(entries, takesBatches));
+    return batch.record(kind, sequence);
+  }
+
+  flush(): void {
+    if (this.#batches.size === 0) return;
+    for (const { batched, skipped, added, removed } of this.#batches.values()) {
+      removed.sort((a, b) => a - b);
+      const newest = added.at(-1);
+      for (const entry of batched) {
+        const { consumer, selection } = entry;
+        selection.changed(added, removed);
+        if (newest !== undefined) this.#arrived(entry, Math.max(newest, entry.newest ?? 0));
+        const tracked = removed.length === 0 ? 0 : countTracked(consumer);
+        if (tracked > removed.length) { for (const sequence of removed) this.#checkLater(consumer, sequence); }
+        else if (tracked > 0) this.#unchecked.add(consumer);
+      }
+      for (const entry of skipped) this.#invalidate(entry, newest);
+    }
+    this.#batches.clear();
   }
 
   restored(): void {
-    for (const entry of this.#entries.values()) {
-      const { consumer, selection } = entry;
-      selection.invalidate();
-      consumer.dispatch.keys?.invalidate();
-      this.#arrived(entry, entry.newest ?? 0);
-      if (consumer.sub.pending.size + consumer.dispatch.undeliverable.size > 0) this.#unchecked.add(consumer);
-    }
+    for (const entry of this.#entries.values()) this.#invalidate(entry);
+  }
+
+  #invalidate(entry: Entry, newest: Sequence = 0): void {
+    const { consumer, selection } = entry;
+    selection.invalidate();
+    consumer.dispatch.keys?.invalidate();
+    this.#arrived(entry, Math.max(newest, entry.newest ?? 0));
+    if (countTracked(consumer) > 0) this.#unchecked.add(consumer);
   }
 
   /**
@@ -181,8 +218,12 @@ export class ConsumerIndex implements IndexWatcher {
     }
   }
 
-  /** Visits each consumer that matches the subject once, until `visitor` returns `true`. It must not look up another. */
-  #some(subject: ByteRun, visitor: (entry: Entry) => boolean | void): boolean {
+  /** Visits each consumer that matches the subject once, until `visitor` returns `true`. It must not look up another. `narrow` selects among the consumers of one filter. */
+  #some(
+    subject: ByteRun,
+    visitor: (entry: Entry) => boolean | void,
+    narrow?: (entries: readonly Entry[]) => readonly Entry[],
+  ): boolean {
     if (this.size <= SCAN_MAX) {
       for (const entry of this.#all ??= [...this.#entries.values()]) {
         if (entry.selection.wants(subject) && visitor(entry) === true) return true;
@@ -193,7 +234,7 @@ export class ConsumerIndex implements IndexWatcher {
     const lookup = this.#lookups = this.#lookups % LOOKUPS_MAX + 1;
     if (lookup === 1) { for (const entry of this.#entries.values()) entry.lookup = 0; }
     for (const entries of this.#tree.match(subject)) {
-      for (const entry of entries) {
+      for (const entry of narrow?.(entries) ?? entries) {
         if (entry.lookup === lookup) continue;
         entry.lookup = lookup;
         if ((!entry.isWide || entry.selection.wants(subject)) && visitor(entry) === true) return true;
@@ -201,4 +242,20 @@ export class ConsumerIndex implements IndexWatcher {
     }
     return false;
   }
+}
+
+/** A batch counts a message once per matching filter, and does not tell its subject. */
+function takesBatches(entry: Entry): boolean {
+  if (entry.isWide || entry.consumer.dispatch.keys !== undefined || !entry.selection.takesBatches) return false;
+  return !(entry.overlapsItself ??= hasOverlap(entry.filters));
+}
+
+function hasOverlap(filters: readonly string[]): boolean {
+  if (filters.length === 1) return false;
+  const earlier = new SubjectMap<true>();
+  return filters.some((filter) => earlier.findOverlapping(filter) !== undefined || void earlier.set(filter, true));
+}
+
+function countTracked({ sub, dispatch }: Consumer): number {
+  return sub.pending.size + dispatch.undeliverable.size;
 }

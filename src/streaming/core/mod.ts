@@ -56,7 +56,6 @@ export {
   countUndelivered,
   dropSelection,
   excludesAll,
-  fanOutOf,
   filtersOf,
   firstUndelivered,
   isForNone,

@@ -44,15 +44,6 @@ export function allConsumersOf(channel: Channel): ConsumerIndex {
   return indexed;
 }
 
-/** Up to this number of consumers, their updates for a whole batch of messages take little time. */
-const FEW_CONSUMERS = 256;
-
-/** Returns an upper bound on the consumers that a new message updates, or 0 if the stream has few. */
-export function fanOutOf(channel: Channel, subject: Uint8Array): number {
-  if (channel.consumers.size <= FEW_CONSUMERS) return 0;
-  return consumerIndexOf(channel)?.fanOut({ bytes: subject, start: 0, end: subject.length }) ?? 0;
-}
-
 /** Whether the consumer's filters exclude the only subject of a channel-backed stream. */
 export function isForNone({ config, sub }: Consumer): boolean {
   return excludesAll(sub.channel.stream!, config);
@@ -176,6 +167,26 @@ export class Selection {
     this.#setGap(0, 0);
   }
 
+  /**
+   * Whether {@link changed} can replace {@link added} and {@link removing}. It cannot while last values are still to be
+   * delivered, because their removal selects other messages.
+   */
+  get takesBatches(): boolean {
+    return !this.#isCounted || this.#at >= this.#lastOnlyUpTo || this.#countAfter === 0;
+  }
+
+  /** Messages with matching subjects were added and removed. Both lists are ascending. */
+  changed(added: readonly Sequence[], removed: readonly Sequence[]): void {
+    if (!this.#isCounted) return;
+    const [first = Infinity] = added;
+    if (removed[0]! <= this.#lastOnlyUpTo) this.#setGap(0, 0);
+    else if (this.#gapTo >= first) this.#gapTo = first - 1;
+    else if (this.#countAfter === 0 && first < Infinity) this.#setGap(this.#at, first - 1);
+    // No message between the position and the end of the last values is selected.
+    const after = Math.max(this.#at, this.#lastOnlyUpTo);
+    this.#countAfter += countAbove(added, after) - countAbove(removed, after);
+  }
+
   /** The index changed in a way that was not reported message by message. The next read counts again. */
   invalidate(): void {
     this.#setGap(0, 0);
@@ -255,6 +266,16 @@ export class Selection {
     const next = this.#index.nextTo(sequence);
     return next === 0 || next > this.#lastOnlyUpTo;
   }
+}
+
+function countAbove(ascending: readonly Sequence[], sequence: Sequence): number {
+  let low = 0;
+  for (let high = ascending.length; low < high;) {
+    const middle = (low + high) >> 1;
+    if (ascending[middle]! > sequence) high = middle;
+    else low = middle + 1;
+  }
+  return ascending.length - low;
 }
 
 const NOTHING = new Selection(new SubjectIndex(), [], 0);

@@ -33,8 +33,9 @@ const NO_MEMBER_RETRY = 100;
 /** The longest backoff for messages that could not be sent. Milliseconds. */
 const LONGEST_RETRY = 2_000;
 
-/** A resumed durable gets this many pending messages per turn. */
-const RESENT_AT_ONCE = 10_000;
+/** A resumed durable gets this many pending messages per step. The interval is longer than a step takes. */
+const RESENT_AT_ONCE = 5_000;
+const RESEND_INTERVAL: Millis = 10;
 
 /** A subscription's due messages in deadline order, and its next deadline. */
 interface Due {
@@ -273,7 +274,7 @@ function resendSome(context: Context, subscription: Subscription, now: Millis): 
   const deadline = now + ackWait(subscription);
   for (const sequence of sequences) setDeadline(subscription, sequence, deadline);
   emitAgain(context, subscription, withoutExhausted(context, subscription, sequences, now));
-  if (subscription.toResend!.length > 0) return armAtMost(context, subscription, now + 1);
+  if (subscription.toResend!.length > 0) return armAtMost(context, subscription, now + RESEND_INTERVAL);
   subscription.toResend = undefined;
   if (sequences.length > 0) armAtMost(context, subscription, deadline);
   subscription.onHold = false;

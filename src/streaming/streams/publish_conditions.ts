@@ -22,7 +22,11 @@ export function stage(context: Context, publish: Publish, last: Sequence): Packe
   const { messages, time } = publish;
   if (stream.staged === 0) forgetRemovedCounters(stream);
   const staging = new Staging(channel!, messages, last, Number(time / BigInt(MILLISECOND)));
-  for (let i = 0; i < messages.count;) i += stageNext(staging, messages, i);
+  const stageAll = () => {
+    for (let i = 0; i < messages.count;) i += stageNext(staging, messages, i);
+  };
+  if (stream.index === undefined) stageAll();
+  else stream.index.inBatch(stageAll);
   stream.staged++;
   const stagedPublish = staging.end();
   context.stagedPublishes.set(publish, stagedPublish);

@@ -133,7 +133,7 @@ function removeWhile(contents: StreamContents, next: () => Sequence, removed: Re
   const removeAll = () => {
     for (let sequence = next(); sequence > 0; sequence = next()) remove(contents, sequence, removed);
   };
-  if (contents instanceof SubjectIndex) contents.inBulk(removeAll);
+  if (contents instanceof SubjectIndex) contents.inBatch(removeAll);
   else removeAll();
 }
 

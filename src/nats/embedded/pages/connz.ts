@@ -71,7 +71,7 @@ export function connz(server: ShownServer, query: URLSearchParams): object {
   let rows = rowsOf(server, id > 0 ? "any" : state).filter((row) => id === 0 || row.id === id);
   const isWanted = rowFilter(query, subject);
   if (isWanted !== undefined) rows = rows.map(viewOf).filter(isWanted);
-  if (keyOf !== byId) rows = sortedBy(rows.map(viewOf), keyOf, now);
+  if (keyOf !== byId) rows = sortedBy(rows, keyOf, now);
   const page = rows.slice(offset, offset + limit);
   return {
     server_id: server.serverId,
@@ -114,9 +114,9 @@ function rowFilter(query: URLSearchParams, subject: string): ((row: ConnectionVi
     (subject === ">" || row.subscriptions().some((each) => overlap(readable(each.subject), subject)));
 }
 
-/** Rows with equal keys keep their order. */
-function sortedBy(rows: readonly ConnectionView[], keyOf: SortKey, now: Nanos): ConnectionView[] {
-  return rows.map((row) => ({ row, key: keyOf(row, now) }))
+/** Rows with equal keys keep their order. Each view is dropped at once, so that the collector need not copy it. */
+function sortedBy(rows: readonly Row[], keyOf: SortKey, now: Nanos): Row[] {
+  return rows.map((row) => ({ row, key: keyOf(viewOf(row), now) }))
     .sort((a, b) => a.key < b.key ? -1 : a.key > b.key ? 1 : 0)
     .map(({ row }) => row);
 }
