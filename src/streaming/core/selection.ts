@@ -182,9 +182,7 @@ export class Selection {
     if (removed[0]! <= this.#lastOnlyUpTo) this.#setGap(0, 0);
     else if (this.#gapTo >= first) this.#gapTo = first - 1;
     else if (this.#countAfter === 0 && first < Infinity) this.#setGap(this.#at, first - 1);
-    // No message between the position and the end of the last values is selected.
-    const after = Math.max(this.#at, this.#lastOnlyUpTo);
-    this.#countAfter += countAbove(added, after) - countAbove(removed, after);
+    this.#countAfter += countAbove(added, this.#at) - countAbove(removed, this.#at);
   }
 
   /** The index changed in a way that was not reported message by message. The next read counts again. */
