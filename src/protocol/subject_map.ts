@@ -27,6 +27,20 @@ export class SubjectMap<T> {
     node.entry = { pattern, value };
   }
 
+  /** Sets all entries of `other`, which is not used afterwards. It visits only the nodes that both maps have. */
+  absorb(other: SubjectMap<T>): void {
+    const open: [Node<T>, Node<T>][] = [[this.#root, other.#root]];
+    for (let next = open.pop(); next !== undefined; next = open.pop()) {
+      const [own, theirs] = next;
+      own.entry = theirs.entry ?? own.entry;
+      for (const [token, child] of theirs.entries()) {
+        const present = own.child(token);
+        if (present === undefined) own.addChild(token, child);
+        else open.push([present, child]);
+      }
+    }
+  }
+
   delete(pattern: string): void {
     const tokens = pattern.split(".");
     const path = [this.#root];

@@ -8,7 +8,8 @@ const pattern = fc.tuple(fc.array(fc.constantFrom("a", "b", "*"), { maxLength: 3
 
 Deno.test("a subject map finds exactly the patterns that pairwise comparison finds", () => {
   const property = fc.property(fc.array(pattern), fc.array(pattern), pattern, (added, deleted, query) => {
-    const map = SubjectMap.of(added, true);
+    const map = SubjectMap.of(added.slice(0, 3), true);
+    map.absorb(SubjectMap.of(added.slice(2), true));
     for (const each of deleted) map.delete(each);
     const left = [...new Set(added).difference(new Set(deleted))].sort();
     for (const [find, expected] of [["findOverlapping", overlap], ["findCovering", covers]] as const) {

@@ -19,6 +19,10 @@ export class TokenNode<Child> {
     return this.#children?.values() ?? (this.#only === undefined ? [] : [this.#only]);
   }
 
+  entries(): Iterable<readonly [string, Child]> {
+    return this.#children ?? (this.#only === undefined ? [] : [[this.#onlyToken, this.#only]]);
+  }
+
   /** Returns `child`. The token must not have a child yet. */
   addChild(token: string, child: Child): Child {
     if (this.isLeaf) {

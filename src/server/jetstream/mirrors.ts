@@ -125,12 +125,13 @@ export class Mirrors {
   }
 }
 
-/** Returns the local mirrors of a stream. */
-export function mirrorsOf({ streams }: Machine["state"], name: string): Channel[] {
-  return [...streams.values()].filter(({ stream }) => {
+/** Returns the mirrors of local streams, by the name of their origin. It visits every stream. */
+export function localMirrors({ streams }: Machine["state"]): ReadonlyMap<string, readonly Channel[]> {
+  const mirrors = streams.values().filter(({ stream }) => {
     const { mirror } = stream!.config;
-    return mirror?.name === name && mirror.external === undefined;
+    return mirror !== undefined && mirror.external === undefined;
   });
+  return Map.groupBy(mirrors, ({ stream }) => stream!.config.mirror!.name);
 }
 
 /** Returns whether local streams would copy a message in a loop if `config` took effect. */

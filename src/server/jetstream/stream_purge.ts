@@ -11,7 +11,7 @@ import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { type DurabilityDependencies, whyNotDurable } from "./durability.ts";
 import { errorOf } from "./errors.ts";
-import { mirrorsOf } from "./mirrors.ts";
+import { localMirrors } from "./mirrors.ts";
 import { ATOMIC_MAX, removeInSteps, STEP_SIZE } from "./stepwise_removal.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
@@ -76,7 +76,7 @@ export async function purge(
 function advances(deps: PurgeDependencies, { last, stream }: StreamChannel, { filter, before }: PurgeRequest): boolean {
   if (filter !== ">" || before <= last + 1 || before > FIRST_SEQUENCE_MAX) return false;
   if (stream.config.mirror !== undefined || !canAdvance(deps)) return false;
-  return before - last - 1 <= MIRRORED_SKIP_MAX || mirrorsOf(deps.machine.state, stream.config.name).length === 0;
+  return before - last - 1 <= MIRRORED_SKIP_MAX || !localMirrors(deps.machine.state).has(stream.config.name);
 }
 
 function canAdvance({ journal }: CommitDependencies): boolean {

@@ -39,7 +39,7 @@ import { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
 import { mayRemoveMany, removeExcess } from "./lowered_limits.ts";
 import { apiTime, type MessageStores } from "./stored_copy.ts";
-import { formsCycle, type Mirrors, mirrorsOf } from "./mirrors.ts";
+import { formsCycle, localMirrors, type Mirrors } from "./mirrors.ts";
 import { admitStream, hasLongList } from "./stream_admission.ts";
 import { type CapacityDependencies, refusalToReserve } from "./stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
@@ -68,6 +68,8 @@ export interface StreamDependencies extends CommitDependencies, MessageStores, C
 /** The page sizes of a list of streams and a list of names. */
 const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
+/** The streams of a list whose stores are read concurrently. */
+const LISTED_AT_ONCE = 32;
 /** The attempts to delete a stream while messages are published to it. */
 const REMOVAL_TRIES = 5;
 /** When a stream becomes indexed in a cluster, further messages count at the average size. */
@@ -123,7 +125,7 @@ export function streamOperations(deps: StreamDependencies): ApiOperations {
       isRepeatable: true,
       handle: async (request) => {
         const { items, ...page } = pageOf(request, streamsFor(deps, request), LIST_MAX);
-        return { ...page, streams: await Promise.all(items.map((channel) => infoOf(deps, channel))) };
+        return { ...page, streams: await infosOf(deps, items) };
       },
     },
   };
@@ -149,15 +151,31 @@ export function messagesOf({ recorder }: { readonly recorder: Recorder }, { name
   return recorder.channels.get(name)!.messages;
 }
 
+/** Leaves out the streams that are deleted meanwhile. */
+async function infosOf(deps: StreamDependencies, channels: readonly StreamChannel[]): Promise<object[]> {
+  const { machine: { state }, clock } = deps;
+  const pauses = new Pauses(clock);
+  const mirrors = localMirrors(state);
+  const infos: object[] = [];
+  for (let i = 0; i < channels.length; i += LISTED_AT_ONCE) {
+    if (pauses.isDue) await pauses.pause();
+    const present = channels.slice(i, i + LISTED_AT_ONCE).filter((each) => state.channels.get(each.name) === each);
+    infos.push(...await Promise.all(present.map((channel) => infoOf(deps, channel, {}, mirrors))));
+  }
+  return infos;
+}
+
 async function infoOf(
   deps: StreamDependencies,
   channel: StreamChannel,
   details: Parameters<typeof streamInfo>[3] = {},
+  knownMirrors?: ReturnType<typeof localMirrors>,
 ): Promise<object> {
   const { journal, domain, mirrors, machine, clusterName, clock } = deps;
   const cluster = journal.describe?.();
   const info = await streamInfo(deps, channel, cluster, details);
-  const alternates = cluster === undefined ? [] : [channel, ...mirrorsOf(machine.state, channel.stream.config.name)];
+  const copies = cluster && (knownMirrors ?? localMirrors(machine.state)).get(channel.stream.config.name);
+  const alternates = [channel, ...copies ?? []];
   return {
     ...info,
     ...mirrors.shown(channel.name),

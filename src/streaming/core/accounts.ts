@@ -26,14 +26,14 @@ export function accountState(state: State, account: string): State {
   });
 }
 
-/** Makes a new or updated stream known by its name and subjects. */
-export function registerStream(state: State, channel: Channel): void {
+/** Makes a new or updated stream known by its name and subjects. `prepared` maps those subjects to the name. */
+export function registerStream(state: State, channel: Channel, prepared?: SubjectMap<string>): void {
   const { account, config: { name, subjects } } = channel.stream!;
   const own = state.accounts.get(account) ?? newAccountStreams();
   state.accounts.set(account, own);
   state.streams.set(qualifiedName(account, name), channel);
   own.streams.set(name, channel);
-  for (const subject of subjects) own.subjects.set(subject, name);
+  own.subjects.absorb(prepared ?? SubjectMap.of(subjects, name));
 }
 
 export function unregisterStream(state: State, channel: Channel): void {

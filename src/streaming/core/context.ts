@@ -1,6 +1,7 @@
 /** The context that the machine's functions share: the state, the leader flag and the effect queue. */
 import type { Operation, Publish } from "../../protocol/operations.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
+import type { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { SubjectIndex } from "../contents/mod.ts";
 import type { Effect } from "./effects.ts";
@@ -57,8 +58,8 @@ export class Context {
   readonly unreleased = new Set<Channel>();
   /** The indexes that were built in advance for these operations. */
   readonly builtIndexes = new WeakMap<Operation, SubjectIndex>();
-  /** The results of the subject checks that were made in advance for these operations. */
-  readonly checkedSubjects = new WeakMap<Operation, { readonly refusal: Refusal | undefined }>();
+  /** The subjects that were checked in advance for these operations: their map, or why they are refused. */
+  readonly checkedSubjects = new WeakMap<Operation, SubjectMap<string> | Refusal>();
   #effects: Effect[] = [];
   /** The last effect, if it is one whose list of sequences may still grow. */
   #run:

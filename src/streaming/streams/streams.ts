@@ -21,14 +21,7 @@ import type { Millis, Nanos } from "../../protocol/units.ts";
 import { accountOfChannel, isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
 import { limitChannel } from "./channel.ts";
-import {
-  ChannelContents,
-  DeletedSequences,
-  MessageIds,
-  MessageSchedules,
-  SubjectIndex,
-  SubjectPatterns,
-} from "../contents/mod.ts";
+import { ChannelContents, DeletedSequences, MessageIds, MessageSchedules, SubjectIndex } from "../contents/mod.ts";
 import {
   type Channel,
   CheckpointLog,
@@ -42,8 +35,6 @@ import {
 import { addIndex, buildIndex, needsIndex, seedOf } from "./index_building.ts";
 import { isStrict, limit, trim } from "./retention.ts";
 import { enableSchedules } from "./schedules.ts";
-const encoder = new TextEncoder();
-
 export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
   const { state } = context;
   const channel = state.channels.get(operation.channel);
@@ -51,11 +42,11 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   const previous = channel.stream?.config;
   const { config, version } = settingOf(context, channel, operation);
   if (config === undefined) return refused(ApiErrors.streamNotFound.description);
-  const checked = context.checkedSubjects.get(operation);
+  const checked = context.checkedSubjects.get(operation) ?? runAtOnce(checkSubjects(state, config, channel.name));
   context.checkedSubjects.delete(operation);
-  const refusal = refusalToSet(state, channel, config, version) ??
-    (checked === undefined ? refusalToCapture(state, config, channel.name) : checked.refusal);
+  const refusal = refusalToSet(state, channel, config, version);
   if (refusal !== undefined) return refusal;
+  if (!(checked instanceof SubjectMap)) return checked;
   if (channel.stream === undefined) channel.stream = createStream(channel, config, operation.created, version);
   else {
     if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
@@ -67,7 +58,7 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
     channel.stream.version = version;
   }
   enableSchedules(context, channel.stream, channel.last);
-  registerStream(state, channel);
+  registerStream(state, channel, checked);
   limitChannel(context, channel, now);
   context.emit({ kind: "metadata", channel: channel.name, key: STREAM_KEY, text: encodeStreamRecord(channel.stream) });
   enforceLimits(context, channel);
@@ -81,7 +72,7 @@ export function* prepareSetStream(context: Context, operation: SetStream): Steps
   if (channel === undefined) return;
   const { config, version } = settingOf(context, channel, operation);
   if (config === undefined) return;
-  context.checkedSubjects.set(operation, { refusal: yield* checkCapture(context.state, config, channel.name) });
+  context.checkedSubjects.set(operation, yield* checkSubjects(context.state, config, channel.name));
   if (needsIndex(channel, config, version)) {
     context.builtIndexes.set(operation, yield* buildIndex(context, channel, operation));
   }
@@ -127,31 +118,34 @@ function refusalToSet(state: State, channel: Channel, config: StreamConfig, vers
  * Returns why a stream cannot capture its subjects: another stream or a STAN channel has one. `own`: its own channel.
  */
 export function refusalToCapture(state: State, config: StreamConfig, own: string): Refusal | undefined {
-  return runAtOnce(checkCapture(state, config, own));
+  const checked = runAtOnce(checkSubjects(state, config, own));
+  return checked instanceof SubjectMap ? undefined : checked;
 }
 
-function* checkCapture(state: State, { name, subjects }: StreamConfig, own: string): Steps<Refusal | undefined> {
+/** As {@link refusalToCapture}. Without a refusal, returns the map of the subjects to the stream's name. */
+function* checkSubjects(
+  state: State,
+  { name, subjects }: StreamConfig,
+  own: string,
+): Steps<SubjectMap<string> | Refusal> {
   const taken = streamsOf(state, accountOfChannel(own)).subjects;
   const other = yield* findInSteps(
     subjects,
     (subject) => taken.findOverlapping(subject, ({ value }) => value !== name),
   );
   if (other !== undefined) return refused(ApiErrors.subjectOverlap.description);
+  const captured = new SubjectMap<string>();
+  yield* findInSteps(subjects, (subject) => void captured.set(subject, name));
   const isOwnPlain = state.channels.has(own) && state.channels.get(own)!.stream === undefined;
-  if (
-    subjects.length === 0 || isAccountChannel(own) || state.channels.size === state.streams.size + Number(isOwnPlain)
-  ) return undefined;
-  const captured = new SubjectPatterns(subjects);
+  if (isAccountChannel(own) || state.channels.size === state.streams.size + Number(isOwnPlain)) return captured;
   for (const { name: channel, stream } of state.channels.values()) {
     if (stream !== undefined || channel === own || channel.startsWith(STREAM_CHANNEL_PREFIX)) continue;
-    const bytes = encoder.encode(channel);
-    if (!captured.matches({ bytes, start: 0, end: bytes.length })) continue;
-    const subject = SubjectMap.of(subjects, true).findCovering(channel)?.pattern;
+    const subject = captured.findCovering(channel)?.pattern;
     if (subject !== undefined) {
       return refused(`"${subject}" takes in the channel "${channel}" of streaming clients: name other subjects`);
     }
   }
-  return undefined;
+  return captured;
 }
 
 /** Whether a new stream in this channel is an indexed one. */

@@ -88,6 +88,10 @@ const READS: Readonly<Record<string, Request>> = {
 };
 
 const CHANGES: Readonly<Record<string, Request>> = {
+  "transfer the leadership": async ({ client }) => {
+    await client.api("STREAM.LEADER.STEPDOWN.S");
+    await eventually(() => client.state("S", 1_000).catch(() => undefined), "the next leader");
+  },
   "stream with 10,000 subjects": stream({ subjects: longList((i) => `new.${i}.*`) }),
   "stream with 10,000 sources": stream({ subjects: [], sources: longList((i) => ({ name: `absent${i}` })) }),
   "consumer with a filter": consumer({ filter_subject: "S.new.*" }),
@@ -118,9 +122,10 @@ const CHANGES: Readonly<Record<string, Request>> = {
   "admin: channel.purge": admin("channel.purge", { channel: CHANNEL, before: 100_001 }),
   "STAN: unsubscribe": ({ durable }) => durable.unsubscribe(),
   "close all connections": async ({ connections, node }) => {
+    const count = async () => (await node.page<{ connections: number }>("/varz"))!.connections;
+    const others = await count() - connections.length;
     for (const connection of connections) connection.close();
-    const isClosed = async () => (await node.page<{ connections: number }>("/varz"))!.connections < 10 || undefined;
-    await eventually(isClosed, "the end of the connections");
+    await eventually(async () => await count() <= others || undefined, "the end of the connections");
   },
 };
 
