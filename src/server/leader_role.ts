@@ -70,7 +70,7 @@ export class LeaderRole implements ReplicaListener {
     this.#deps.clusterLimits?.propose();
     if (ahead.length > 0) await repropose(ahead, this.#deps, isOver);
     if (isOver()) return;
-    const times = pendingTimes(machine.state, this.#deps.recorder.channels, clock.wall());
+    const times = pendingTimes(machine.state, this.#deps.recorder.channels, clock);
     const timeOf = isLater(times) ? await times : times;
     if (isOver()) return;
     journal.restate(machine.statement());

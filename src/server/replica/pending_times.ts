@@ -1,19 +1,25 @@
 /** Reads the timestamps of unacknowledged messages, from which a new leader computes their ack deadlines. */
+import type { Clock } from "../../ports/clock.ts";
 import { type MessageLog, StoreFailed } from "../../ports/store.ts";
 import { MsgProto } from "../../protocol/client_messages.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import type { State } from "../../streaming/mod.ts";
 import type { Recorder } from "./recorder.ts";
+import { runInSlices } from "./time_slices.ts";
 
 /** Bytes of one read. */
 const READ_BYTES = 4 * 1024 * 1024;
+/** One step reads the timestamps of about this many messages. */
+const STEP_SIZE = 1_024;
 
 /** Returns a message's timestamp, or 0 if it has been removed. */
 export type TimeOf = (channel: string, sequence: Sequence) => Nanos;
 
-/** Reads all timestamps, synchronously if the store does. An unreadable message counts as stored at `now`. */
-export function pendingTimes(state: State, channels: Recorder["channels"], now: Nanos): Awaitable<TimeOf> {
+/** Reads all timestamps, synchronously if they are few and the store does. An unreadable message counts as stored now. */
+export function pendingTimes(state: State, channels: Recorder["channels"], clock: Clock): Awaitable<TimeOf> {
+  const now = clock.wall();
   const known = new Map<string, Map<Sequence, Nanos>>();
   const timeOf: TimeOf = (channel, sequence) => {
     const time = known.get(channel)?.get(sequence);
@@ -21,24 +27,43 @@ export function pendingTimes(state: State, channels: Recorder["channels"], now: 
     const { first = 0, last = 0 } = channels.get(channel)?.messages ?? {};
     return sequence >= first && sequence <= last ? now : 0n;
   };
+  const finish = (waiting: readonly Promise<unknown>[]) =>
+    waiting.length === 0 ? timeOf : Promise.all(waiting).then(() => timeOf);
+  const begun = runInSlices(beginReads(state, channels, known), clock);
+  return isLater(begun) ? begun.then(finish) : finish(begun);
+}
+
+/** Fills `known`, by channel. Returns the reads that are still in flight. */
+function* beginReads(
+  state: State,
+  channels: Recorder["channels"],
+  known: Map<string, Map<Sequence, Nanos>>,
+): Steps<Promise<unknown>[]> {
   const waiting: Promise<unknown>[] = [];
+  let count = 0;
   for (const { name, subscriptions } of state.channels.values()) {
-    const pending = new Set([...subscriptions.values()].flatMap((each) => [...each.pending.keys()]));
+    const pending = new Set<Sequence>();
+    for (const each of subscriptions.values()) for (const sequence of each.pending.keys()) pending.add(sequence);
     const messages = channels.get(name)?.messages;
     if (pending.size === 0 || messages === undefined) continue;
     const runs = runsOf([...pending].sort((a, b) => a - b));
     const times = new Map<Sequence, Nanos>();
     known.set(name, times);
     for (let i = 0; i < runs.length; i += 2) {
-      try {
-        const read = readTimes(messages, runs[i]!, runs[i + 1]!, times);
-        if (isLater(read)) waiting.push(read.catch(ignoreStoreFailure));
-      } catch (error) {
-        ignoreStoreFailure(error);
+      for (let from = runs[i]!; from <= runs[i + 1]!; from += STEP_SIZE) {
+        if (count >= STEP_SIZE) yield;
+        const to = Math.min(runs[i + 1]!, from + STEP_SIZE - 1);
+        count = count % STEP_SIZE + to + 1 - from;
+        try {
+          const read = readTimes(messages, from, to, times);
+          if (isLater(read)) waiting.push(read.catch(ignoreStoreFailure));
+        } catch (error) {
+          ignoreStoreFailure(error);
+        }
       }
     }
   }
-  return waiting.length === 0 ? timeOf : Promise.all(waiting).then(() => timeOf);
+  return waiting;
 }
 
 /** Records the timestamp of each message from `from` to `to`, and 0 for removed ones. */

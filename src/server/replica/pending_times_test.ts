@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { put, START } from "../../../tests/support/store_messages.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { openMemoryStore } from "../../store/mod.ts";
@@ -16,7 +17,7 @@ async function scene(pending: readonly number[]) {
 
 Deno.test("pending messages keep their timestamps, and removed ones have none", async () => {
   const { messages, state } = await scene([1, 3, 4, 5, 6, 9]);
-  const timeOf = pendingTimes(state, new Map([["foo", { messages }]]) as never, NOW);
+  const timeOf = pendingTimes(state, new Map([["foo", { messages }]]) as never, new VirtualClock(NOW));
   assert.ok(!(timeOf instanceof Promise));
   const times = [1, 3, 4, 5, 6, 9].map((sequence) => timeOf("foo", sequence));
   assert.deepEqual(times, [0n, START + 3n, START + 4n, 0n, START + 6n, START + 9n]);
@@ -29,7 +30,7 @@ Deno.test("an asynchronous store with partial reads returns the same timestamps"
     last: 9,
     read: async (from: number, to: number, _bytes: number, visit: never) => await messages.read(from, to, 1, visit),
   };
-  const timeOf = await pendingTimes(state, new Map([["foo", { messages: later }]]) as never, NOW);
+  const timeOf = await pendingTimes(state, new Map([["foo", { messages: later }]]) as never, new VirtualClock(NOW));
   const times = [1, 3, 4, 5, 6, 9].map((sequence) => timeOf("foo", sequence));
   assert.deepEqual(times, [0n, START + 3n, START + 4n, 0n, START + 6n, START + 9n]);
 });
@@ -44,13 +45,27 @@ Deno.test("a corrupt message does not block a new leader, and the others keep th
       return messages.read(from, to, bytes, visit);
     },
   };
-  const timeOf = await pendingTimes(state, new Map([["foo", { messages: corrupt }]]) as never, NOW);
+  const timeOf = await pendingTimes(state, new Map([["foo", { messages: corrupt }]]) as never, new VirtualClock(NOW));
   assert.deepEqual([3, 4, 6, 7, 9].map((each) => timeOf("foo", each)), [START + 3n, START + 4n, NOW, NOW, START + 9n]);
 });
 
 Deno.test("a temporarily unreadable message does not count as removed", async () => {
   const { state } = await scene([3, 4]);
   const away = { first: 3, last: 9, read: () => Promise.reject(new StoreFailed("full", "away")) };
-  const timeOf = await pendingTimes(state, new Map([["foo", { messages: away }]]) as never, NOW);
+  const timeOf = await pendingTimes(state, new Map([["foo", { messages: away }]]) as never, new VirtualClock(NOW));
   assert.deepEqual([2, 3, 4].map((sequence) => timeOf("foo", sequence)), [0n, NOW, NOW]);
+});
+
+Deno.test("many timestamps are read in slices", async () => {
+  const sequences = Array.from({ length: 3_000 }, (_, i) => i + 10);
+  const { messages, state } = await scene(sequences);
+  for (const sequence of sequences) put(messages, "foo", sequence, "x", START + BigInt(sequence));
+  const clock = new VirtualClock(NOW);
+  let elapsed = 0;
+  clock.now = () => elapsed += 5;
+  const reading = pendingTimes(state, new Map([["foo", { messages }]]) as never, clock);
+  assert.ok(reading instanceof Promise);
+  await clock.settle();
+  const timeOf = await reading;
+  assert.deepEqual(sequences.map((each) => timeOf("foo", each)), sequences.map((each) => START + BigInt(each)));
 });
