@@ -19,11 +19,15 @@ const REMOVALS: Record<string, (client: ApiClient) => Promise<unknown>> = {
 };
 
 /** Every thousandth message is large. */
+function fill(client: ApiClient, count: number): Promise<void> {
+  return client.publish(count, (i) => i % 5 > 0 ? "s.most" : `s.${i % 3}`, (i) => "x".repeat(i % 1_000 > 0 ? 9 : 5e5));
+}
+
 async function statesAfterRemovals(client: ApiClient): Promise<object[]> {
   const states = [];
   for (const [removal, remove] of Object.entries(REMOVALS)) {
     await client.create("S", STREAM);
-    await client.publish(COUNT, (i) => i % 5 > 0 ? "s.most" : `s.${i % 3}`, (i) => "x".repeat(i % 1_000 > 0 ? 9 : 5e5));
+    await fill(client, COUNT);
     await remove(client);
     const { messages, bytes, first_seq, last_seq, subjects } = await eventually(async () => {
       const { state } = await client.api("STREAM.INFO.S", { subjects_filter: ">" });
@@ -35,11 +39,36 @@ async function statesAfterRemovals(client: ApiClient): Promise<object[]> {
   return states;
 }
 
+/** Twelve consumers share each filter, so that this server tells them of changes in batches. */
+async function consumersAfterRemovals(client: ApiClient): Promise<object[]> {
+  const filters = ["s.*", "s.most", "s.1"];
+  const names = Array.from({ length: 12 * filters.length }, (_, i) => `c${i}`);
+  const states = [];
+  for (const [removal, remove] of Object.entries(REMOVALS)) {
+    await client.create("S", STREAM);
+    for (const [i, name] of names.entries()) await client.consumer("S", name, { filter_subject: filters[i % 3] });
+    await fill(client, 1_500);
+    for (const name of names.slice(0, 6)) await client.ack(await client.next("S", name));
+    await remove(client);
+    await eventually(async () => (await client.api("STREAM.INFO.S")).state.messages < 1_500 || undefined, removal);
+    const { state: { subjects } } = await client.api("STREAM.INFO.S", { subjects_filter: ">" });
+    const pending = [];
+    for (const name of names) pending.push((await client.api(`CONSUMER.INFO.S.${name}`)).num_pending);
+    states.push({ removal, subjects, pending });
+    // Release 2.14 has recovered a deleted stream's messages when the stream was created again at once.
+    await client.api("STREAM.PURGE.S");
+    await client.api("STREAM.DELETE.S");
+  }
+  return states;
+}
+
 // Release 2.9 does not enforce a lowered limit per subject.
 for (const [release, path] of Object.entries(newerNatsServers)) {
-  scenario(`${release}: large removals leave the same messages`, async (fixture) => {
-    const servers = [await JetStreamServer.start(fixture, path), await fixture.server(["-js", "-sd", "store"])];
-    const [expected, actual] = await Promise.all(servers.map(({ url }) => ApiClient.use(url, statesAfterRemovals)));
-    assert.deepEqual(actual, expected);
-  });
+  for (const [what, run] of [["messages", statesAfterRemovals], ["pending counts", consumersAfterRemovals]] as const) {
+    scenario(`${release}: large removals leave the same ${what}`, async (fixture) => {
+      const servers = [await JetStreamServer.start(fixture, path), await fixture.server(["-js", "-sd", "store"])];
+      const [expected, actual] = await Promise.all(servers.map(({ url }) => ApiClient.use(url, run)));
+      assert.deepEqual(actual, expected);
+    });
+  }
 }
