@@ -218,7 +218,10 @@ export class ConsumerIndex implements IndexWatcher {
     }
   }
 
-  /** Visits each consumer that matches the subject once, until `visitor` returns `true`. It must not look up another. `narrow` selects among the consumers of one filter. */
+  /**
+   * Visits each consumer that matches the subject once, until `visitor` returns `true`. The visitor must not look up
+   * another subject. `narrow` selects among the consumers of one filter.
+   */
   #some(
     subject: ByteRun,
     visitor: (entry: Entry) => boolean | void,

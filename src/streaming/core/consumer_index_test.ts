@@ -77,7 +77,7 @@ Deno.test("a large batch costs each consumer a bounded number of calls", () => {
     for (let sequence = 1; sequence <= 3_000; sequence++) index.add(sequence, "a.x", 1);
     index.removeBefore(11);
   });
-  assert.ok(calls <= 101_000, `${calls} calls`);
+  assert.ok(calls <= 501_000, `${calls} calls`);
   assert.deepEqual(new Set(members.map(({ selection }) => selection.countAfter(0))), new Set([2_990]));
   assert.equal(ConsumerIndex.of(index).takeArrivals(3_000).length, 400);
 });

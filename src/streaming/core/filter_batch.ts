@@ -8,8 +8,8 @@ import type { Sequence } from "../../protocol/units.ts";
 
 /** The first changes are reported at once, because a batch of one publish makes no more. */
 const REPORTED_FIRST = 2;
-/** More reports to the consumers that take no batches would stall the server. */
-const REPORTS_MAX = 100_000;
+/** More reports to the consumers that take no batches would stall the server. Counting again costs more CPU time. */
+const REPORTS_MAX = 500_000;
 
 export class FilterBatch<Member> {
   /** The changes for {@link batched}. The additions are ascending. */
