@@ -57,9 +57,13 @@ export function countMatching(index: SubjectIndex, patterns: SubjectPatterns, fr
 export function countSubjects(index: SubjectIndex, patterns: SubjectPatterns, after: Sequence = 0): number {
   const { table } = index;
   if (patterns.isLiteral) return [...index.subjectsOf(patterns)].filter(({ last }) => last > after).length;
-  if (after < index.first && table.allMatch(patterns)) return table.size;
   let count = 0;
-  for (let id = 0; (id = table.nextMatch(patterns, id)) > 0;) if (table.last(id) > after) count++;
+  if (!table.allMatch(patterns)) {
+    for (let id = 0; (id = table.nextMatch(patterns, id)) > 0;) if (table.last(id) > after) count++;
+    return count;
+  }
+  if (after < index.first) return table.size;
+  for (let id = 1; id <= table.highest; id++) if (table.count(id) > 0 && table.last(id) > after) count++;
   return count;
 }
 
