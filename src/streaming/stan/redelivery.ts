@@ -15,6 +15,7 @@ import {
   pendingInOrder,
   type QueueGroup,
   queueRedelivery,
+  recordDeadline,
   repeatsOf,
   repeatWait,
   setDeadline,
@@ -263,7 +264,12 @@ export function redeliverAll(context: Context, subscription: Subscription, now: 
   const name = group === undefined ? subscription.durableName : group.name;
   context.debug(() => `[Client:${clientId}] Redelivering to subid=${id}, durable=${name}`);
   subscription.unsent.clear();
-  subscription.toResend = pendingInOrder(subscription);
+  const { pending } = subscription;
+  const sequences = subscription.toResend = pendingInOrder(subscription);
+  if (pending.keys().some((sequence, i) => sequence !== sequences[i])) {
+    pending.clear();
+    for (const sequence of sequences) pending.set(sequence, now);
+  }
   resendSome(context, subscription, now);
 }
 
@@ -272,7 +278,12 @@ function resendSome(context: Context, subscription: Subscription, now: Millis): 
   const { pending, group } = subscription;
   const sequences = subscription.toResend!.splice(0, RESENT_AT_ONCE).filter((sequence) => pending.has(sequence));
   const deadline = now + ackWait(subscription);
-  for (const sequence of sequences) setDeadline(subscription, sequence, deadline);
+  for (const sequence of sequences) {
+    // Moving an entry to the end makes a large map rehash. Only a group's member gets other entries meanwhile.
+    if (group === undefined) pending.set(sequence, deadline);
+    else setDeadline(subscription, sequence, deadline);
+  }
+  recordDeadline(subscription, deadline);
   emitAgain(context, subscription, withoutExhausted(context, subscription, sequences, now));
   if (subscription.toResend!.length > 0) return armAtMost(context, subscription, now + RESEND_INTERVAL);
   subscription.toResend = undefined;
