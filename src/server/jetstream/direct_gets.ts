@@ -15,6 +15,7 @@ import {
   findMessage,
   type GetRequest,
   isContradictory,
+  readCurrent,
   readGetRequest,
   selectsNothing,
   sequenceAt,
@@ -26,7 +27,7 @@ const MULTI_LAST_MAX = 1_024;
 const BATCH_MAX = 100_000;
 /** Half of the default `max_pending`, so that a batch alone does not make its client a slow consumer. */
 const BATCH_BYTES_MAX = 32 * 1024 * 1024;
-/** Other work runs during a longer batch, but not during a `multi_last` reply, which is a consistent snapshot. */
+/** Other work runs during a longer batch, but not during a `multi_last` reply. */
 const SLICE = MULTI_LAST_MAX;
 
 const NONE = new Uint8Array(0);
@@ -39,6 +40,8 @@ interface Batch {
   readonly more: number;
   /** Set for `multi_last`: the sequence as of which the messages are the last of their subjects. */
   readonly upTo?: Sequence;
+  /** Set for `multi_last` of the current values: the subject of each message, in case a write replaces it. */
+  readonly subjects?: ReadonlyMap<Sequence, string>;
 }
 
 /** Throws WrongField and SyntaxError. */
@@ -89,14 +92,18 @@ async function lastMessages(
   const subjects = await matchingSubjects(deps, channel, multiLast, { until, most: MULTI_LAST_MAX });
   if (subjects === undefined) return "413 Too Many Results";
   const upTo = until === Infinity ? channel.last : until;
-  const found = new Set<Sequence>();
+  const found = new Map<Sequence, string>();
   for (const subject of subjects) {
-    const sequence = subject.lastUpTo(upTo);
-    if (sequence > 0 && found.add(sequence).size > MULTI_LAST_MAX) return "413 Too Many Results";
+    // A write in flight has already removed the message that it replaces from the index.
+    const sequence = subject.lastUpTo(upTo) || (until === Infinity ? subject.last : 0);
+    if (sequence > 0 && found.set(sequence, subject.name).size > MULTI_LAST_MAX) return "413 Too Many Results";
   }
-  const all = [...found].filter((sequence) => sequence >= from).sort((a, b) => a - b);
+  const all = [...found.keys()].filter((sequence) => sequence >= from).sort((a, b) => a - b);
   const sequences = all.slice(0, batch || all.length);
-  return { sequences, more: all.length - sequences.length, upTo };
+  const more = all.length - sequences.length;
+  return until === Infinity
+    ? { sequences, more, upTo: Math.max(upTo, ...all), subjects: found }
+    : { sequences, more, upTo };
 }
 
 async function nextMessages(deps: StreamDependencies, channel: StreamChannel, wanted: GetRequest): Promise<Batch> {
@@ -118,7 +125,7 @@ async function sendBatch(
   channel: StreamChannel,
   reply: Uint8Array,
   { maxBytes, omitsHeaders }: GetRequest,
-  { sequences, more, upTo }: Batch,
+  { sequences, more, upTo, subjects }: Batch,
 ): Promise<undefined> {
   const { bus } = deps;
   const pauses = new Pauses(deps.clock);
@@ -132,7 +139,8 @@ async function sendBatch(
     }
     // The stream was deleted meanwhile, and another one may have its name.
     if (deps.machine.state.channels.get(channel.name) !== channel) break;
-    const message = await readStored(deps, channel, sequence);
+    const subject = subjects?.get(sequence);
+    const message = await readStored(deps, channel, sequence) ?? await readReplacement(deps, channel, subject);
     pending--;
     if (message === undefined) continue;
     const position = `Nats-Num-Pending: ${pending}\r\nNats-Last-Sequence: ${previous}\r\n`;
@@ -144,6 +152,17 @@ async function sendBatch(
   if (previous === 0) return sendStatus(bus, reply, upTo === undefined ? "404 Message Not Found" : "404 No Results");
   const end = { "Nats-Num-Pending": pending, "Nats-Last-Sequence": previous };
   return sendStatus(bus, reply, "204 EOB", upTo === undefined ? end : { ...end, "Nats-UpTo-Sequence": upTo });
+}
+
+/** Returns the current value of a subject whose message was replaced since the lookup, so that no key is left out. */
+async function readReplacement(
+  deps: StreamDependencies,
+  channel: StreamChannel,
+  subject: string | undefined,
+): Promise<StoredCopy | undefined> {
+  const { index } = channel.stream;
+  if (subject === undefined || index === undefined) return undefined;
+  return await readCurrent(deps, channel, () => index.subject(subject)?.last ?? 0);
 }
 
 /** `lines`: further header lines; `undefined` sends the message without any headers. */

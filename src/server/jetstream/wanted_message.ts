@@ -82,7 +82,7 @@ export async function findMessage(
  * With an asynchronous store, a write can replace the message between the lookup and the read, and the index can name a
  * message that the store does not have yet. "Not found" would then be wrong for a key that always had a value.
  */
-async function readCurrent(
+export async function readCurrent(
   deps: StreamDependencies,
   channel: StreamChannel,
   lookUp: () => Sequence,

@@ -106,13 +106,14 @@ export class Client {
     const inbox = createInbox();
     const replies = this.connection.subscribe(inbox);
     this.connection.publish(`$JS.API.DIRECT.GET.${stream}`, JSON.stringify(request), { reply: inbox });
-    let count = 0;
+    let [count, status] = [0, ""];
     for await (const { headers } of replies) {
+      status = headers!.status;
       if (headers!.code !== 0) break;
       count++;
     }
     if (count === (expected ?? count)) return;
-    throw new Error(`${JSON.stringify(request)} returned ${count} instead of ${expected}`);
+    throw new Error(`${JSON.stringify(request)} returned ${count} instead of ${expected}, and "${status}"`);
   }
 
   /** Pulls `count` messages in batches. */
