@@ -41,7 +41,7 @@ export interface BaseJournal {
   /** Schedules a report to the followers, which reads the subscription's state when it is sent. */
   report(subscription: ReportedSubscription, news: DeliveryNews): void;
 
-  /** Sends a new leader's complete delivery state to the followers, ahead of any later report. */
+  /** Sends the next part of a new leader's complete delivery state to the followers, ahead of any later report. */
   restate(facts: readonly DeliveryFact[]): void;
 
   /** Sends the scheduled reports now, so that they precede the next commit. */

@@ -6,6 +6,18 @@ export type Steps<Result = void> = Generator<void, Result, void>;
 /** Cheap items that make up one step. */
 const ITEMS_PER_STEP = 256;
 
+/** Divides nested loops into steps: they share one budget. */
+export class StepBudget {
+  #spent = 0;
+
+  /** Counts cheap items, and returns whether they complete a step. */
+  spend(items = 1): boolean {
+    if ((this.#spent += items) < ITEMS_PER_STEP) return false;
+    this.#spent = 0;
+    return true;
+  }
+}
+
 export function runAtOnce<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const step = steps.next();

@@ -11,8 +11,6 @@ import type { Millis, Sequence } from "../protocol/units.ts";
 const MANY = 100;
 const SHORT_INTERVAL: Millis = 100;
 const LONG_INTERVAL: Millis = 1000;
-/** The complete subscription states per entry. Each may list all of a subscription's pending sequences. */
-const STATEMENTS_AT_ONCE = 16;
 
 /** The changes of a subscription since its last report. */
 interface Change {
@@ -33,8 +31,8 @@ interface Change {
 export class DeliveryReports {
   readonly #clock: Clock;
   readonly #send: (facts: readonly DeliveryFact[]) => boolean;
-  /** The part of a new leader's complete state that has not been sent yet. */
-  #statements: readonly DeliveryFact[] = [];
+  /** The parts of a new leader's complete state that have not been sent yet. Each becomes one entry. */
+  #statements: (readonly DeliveryFact[])[] = [];
   #changes = new Map<ReportedSubscription, Change>();
   /**
    * The last reported positions of subscriptions and queue groups. Without an entry, the followers' knowledge is
@@ -78,10 +76,9 @@ export class DeliveryReports {
     if (this.#count > 0 && this.#clock.now() - this.#since >= SHORT_INTERVAL) this.flush();
   }
 
-  /** Sends complete states, which supersede the pending changes and precede later ones. */
+  /** Sends complete states, after those of earlier calls and before any unreported change. */
   state(facts: readonly DeliveryFact[]): void {
-    this.drop();
-    this.#statements = facts;
+    this.#statements.push(facts);
     this.flush();
   }
 
@@ -113,8 +110,8 @@ export class DeliveryReports {
 
   #sendStatements(): boolean {
     while (this.#statements.length > 0) {
-      if (!this.#send(this.#statements.slice(0, STATEMENTS_AT_ONCE))) return false;
-      this.#statements = this.#statements.slice(STATEMENTS_AT_ONCE);
+      if (!this.#send(this.#statements[0]!)) return false;
+      this.#statements.shift();
     }
     return true;
   }

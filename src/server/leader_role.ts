@@ -5,11 +5,19 @@ import type { Clock } from "../ports/clock.ts";
 import { isClusterJournal, type Journal } from "../ports/journal.ts";
 import type { Log } from "../ports/log.ts";
 import type { PackedMessages } from "../protocol/operations.ts";
+import type { Steps } from "../protocol/steps.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import { isLater } from "../protocol/units.ts";
 import type { Machine } from "../streaming/mod.ts";
 import { type ClusterLimits, type FailoverBuffers, repeatAcks, repropose } from "./failover/mod.ts";
-import { type Expiry, type Outbound, pendingTimes, type Recorder, type ReplicaListener } from "./replica/mod.ts";
+import {
+  type Expiry,
+  type Outbound,
+  pendingTimes,
+  type Recorder,
+  type ReplicaListener,
+  type TimeOf,
+} from "./replica/mod.ts";
 import type { JetStream } from "./jetstream/mod.ts";
 import type { Deliverer, Publisher, Router } from "./requests/mod.ts";
 
@@ -33,7 +41,7 @@ export interface LeaderRoleDependencies {
   /** Receives admin commands; absent if they are disabled. */
   readonly administration: { open(): void; close(): void } | undefined;
   /** Serves JetStream clients; absent if JetStream is disabled. */
-  readonly jetstream: Pick<JetStream, "lead" | "follow" | "restored" | "skipPublishes"> | undefined;
+  readonly jetstream: Pick<JetStream, "prepareToLead" | "lead" | "follow" | "restored" | "skipPublishes"> | undefined;
   readonly info: () => ServerInfo;
   readonly clustered: boolean;
 }
@@ -61,7 +69,7 @@ export class LeaderRole implements ReplicaListener {
   }
 
   async lead(ahead: readonly string[], unfinished: boolean): Promise<void> {
-    const { machine, journal, outbound, clock, log, router, expiry, publisher, buffers, clustered } = this.#deps;
+    const { machine, outbound, clock, log, router, expiry, publisher, buffers, clustered } = this.#deps;
     if (clustered) log.notice("server became leader, performing leader promotion actions");
     publisher.clientsChanged();
     outbound.activate();
@@ -73,8 +81,10 @@ export class LeaderRole implements ReplicaListener {
     const times = pendingTimes(machine.state, this.#deps.recorder.channels, clock);
     const timeOf = isLater(times) ? await times : times;
     if (isOver()) return;
-    journal.restate(machine.statement());
-    machine.lead(clock.now(), clock.wall(), timeOf, unfinished);
+    const promoted = outbound.whileLeading(this.#promote(timeOf, unfinished));
+    if (isLater(promoted)) await promoted;
+    if (isOver()) return;
+    machine.beginServing(clock.now());
     outbound.perform(machine.takeEffects());
     // NATS receives the ack subscriptions before any delivery, so clients need not wait for its confirmation.
     const replied = buffers?.lead(unfinished);
@@ -90,6 +100,23 @@ export class LeaderRole implements ReplicaListener {
     const unsure = this.#unsure;
     this.#unsure = [];
     void repeatAcks(unsure, (messages) => publisher.acknowledgeAgain(messages), { clock, replied, isOver });
+  }
+
+  /**
+   * Rebuilds the leader-only state and performs its effects. Client requests are buffered and no timer fires until the
+   * last step, so nothing but `set limits` is applied while the state is incomplete.
+   */
+  *#promote(timestampOf: TimeOf, unfinished: boolean): Steps {
+    const { machine, journal, outbound, clock, jetstream, buffers, clustered } = this.#deps;
+    for (const facts of clustered ? machine.statement() : []) yield journal.restate(facts);
+    outbound.hold();
+    for (const _ of machine.lead({ now: clock.now(), wall: clock.wall(), timestampOf, unfinished })) {
+      yield outbound.perform(machine.takeEffects());
+    }
+    outbound.perform(machine.takeEffects());
+    if (jetstream !== undefined) yield* jetstream.prepareToLead();
+    if (buffers !== undefined) yield* buffers.prepareToLead();
+    yield* outbound.releaseHeld();
   }
 
   follow(): void {

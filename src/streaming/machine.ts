@@ -5,7 +5,7 @@
 import type { DeliveryFact, Operation, PackedMessages, Publish, SetStream } from "../protocol/operations.ts";
 import type { Outcome, Refusal } from "../protocol/outcomes.ts";
 import { runAtOnce, type Steps } from "../protocol/steps.ts";
-import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
+import type { Millis, Sequence } from "../protocol/units.ts";
 import {
   afterStreamChange,
   beforeStreamChange,
@@ -54,7 +54,8 @@ import {
   type WakeKey,
 } from "./core/mod.ts";
 import { digestAfter } from "./digest.ts";
-import { follow, lead, learn, restorePending, statement, type TimestampOf } from "./leader_state.ts";
+import { learn, statement } from "./delivery_facts.ts";
+import { type Beginning, beginServing, follow, lead, restorePending } from "./leader_state.ts";
 import {
   type AckedDelivery,
   acknowledgeUpTo,
@@ -106,9 +107,10 @@ export class Machine {
     return new Machine(this.#changing.unreplicated.settings, accountState(this.state, account), this.#changing);
   }
 
-  /** Whether {@link lead} was called last, rather than {@link follow}. */
+  /** Whether {@link lead} has finished, and {@link follow} was not called since. */
   get leading(): boolean {
-    return this.#changing.unreplicated.leading;
+    const { leading, isPromoting } = this.#changing.unreplicated;
+    return leading && !isPromoting;
   }
 
   /** Whether a Raft log, rather than the store, restores the state after a restart. */
@@ -210,7 +212,8 @@ export class Machine {
   /** As {@link restore}. The state changes in the last step only. */
   *restoreInSteps(restored: StateSnapshot, now: Millis): Steps {
     const fresh = yield* stateOf(restored);
-    const context = this.#changing.everything();
+    yield* this.#changing.completeSnapshot();
+    const context = this.#changing.unreplicated;
     replaceState(context.state, fresh);
     for (const messages of recentPublishes(restored)) context.recentPublishes.add(messages, now);
   }
@@ -218,11 +221,21 @@ export class Machine {
   // Leader only.
 
   /**
-   * Rebuilds the leader-only state, and requests ack subscriptions, heartbeats, idle timers and redeliveries.
-   * `unfinished`: the previous leader's last deliveries may have been lost.
+   * Rebuilds the leader-only state, and requests ack subscriptions, heartbeats and redeliveries. Between
+   * the steps, the caller may take snapshots and apply `set limits`, and {@link follow} abandons the remaining steps. The
+   * effects that cause input, such as timers, must wait for the last step.
    */
-  lead(now: Millis, wall: Nanos, timestampOf: TimestampOf, unfinished = false): void {
-    lead(this.#changing.everything(), { now, wall, timestampOf, unfinished });
+  *lead(beginning: Beginning): Steps {
+    const steps = lead(this.#changing.unreplicated, beginning);
+    for (;; yield) {
+      yield* this.#changing.completeSnapshot();
+      if (steps.next().done === true) return;
+    }
+  }
+
+  /** Called after {@link lead}, when client requests are handled again: requests delivery rounds and idle timers. */
+  beginServing(now: Millis): void {
+    beginServing(this.#changing.unreplicated, now);
   }
 
   /** The leader is changing: recent publishes are kept for as long as clients may retry them. */
@@ -236,7 +249,7 @@ export class Machine {
   }
 
   /** Returns the recently applied publishes, covering at least the last `publishMemory` milliseconds. */
-  knownPublishes(now: Millis): KnownPublishes {
+  knownPublishes(now: Millis): Steps<KnownPublishes> {
     return this.#changing.unreplicated.recentPublishes.known(now);
   }
 
@@ -245,14 +258,14 @@ export class Machine {
     return !this.#changing.unreplicated.recentPublishes.isEmpty(now);
   }
 
-  /** Returns the complete delivery state, which a new leader sends to replicas whose own may differ. */
-  statement(): DeliveryFact[] {
+  /** Returns the complete delivery state in parts, which a new leader sends to replicas whose own may differ. */
+  statement(): Iterable<DeliveryFact[]> {
     return statement(this.state);
   }
 
-  /** Discards the leader-only state. */
+  /** Discards the leader-only state, which no snapshot contains. */
   follow(): void {
-    follow(this.#changing.everything());
+    follow(this.#changing.unreplicated);
   }
 
   /** The client has its subscribe reply: redelivers a durable's pending messages, then delivers new ones. */
@@ -272,7 +285,7 @@ export class Machine {
    */
   deliver(channel: string, first: Sequence, now: Millis): void {
     const known = this.state.channels.get(channel);
-    if (known === undefined) return;
+    if (known === undefined || this.#changing.unreplicated.isPromoting) return;
     known.first = Math.max(first, known.expiredBefore);
     deliver(this.#changing.channel(known), known, now);
   }

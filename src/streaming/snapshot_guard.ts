@@ -3,6 +3,7 @@
  * and hands it out only to a caller that names what it is about to change. That part is written to the snapshot first.
  */
 import type { Operation } from "../protocol/operations.ts";
+import type { Steps } from "../protocol/steps.ts";
 import type { Channel, Consumer, Context, Subscription } from "./core/mod.ts";
 import type { SnapshotWriter } from "./snapshot.ts";
 
@@ -52,10 +53,9 @@ export class SnapshotGuard {
     return this.#context;
   }
 
-  /** Completes the snapshot at once. */
-  everything(): Context {
-    while (this.writer?.step() === true);
-    return this.#context;
+  /** Writes the rest of the snapshot. In the step in which this ends, the caller may change everything. */
+  *completeSnapshot(): Steps {
+    while (this.writer?.step() === true) yield;
   }
 
   #named(name: string): void {

@@ -3,6 +3,7 @@
  * `deno run tests/bench/machine_bench.ts [seconds for each case]`.
  */
 import { DEFAULT_LIMITS } from "../../src/protocol/limits.ts";
+import { runAtOnce } from "../../src/protocol/steps.ts";
 import { Machine, type Subscription } from "../../src/streaming/mod.ts";
 
 interface Case {
@@ -27,7 +28,7 @@ const MESSAGES = { bytes: new Uint8Array(0), bounds: new Int32Array(0) };
 /** A leading machine with one client and `subscribers` subscriptions on `foo`. */
 function prepare({ subscribers, queueGroup }: Case): { machine: Machine; subscriptions: Subscription[] } {
   const machine = new Machine({ heartbeatInterval: 30_000, heartbeatTimeout: 10_000, heartbeatFailCount: 10 });
-  machine.lead(0, 0n, () => 0n);
+  runAtOnce(machine.lead({ now: 0, wall: 0n, timestampOf: () => 0n, unfinished: false }));
   machine.apply({ kind: "set limits", ...DEFAULT_LIMITS }, 1, 0);
   const settings = { protocol: 1, pingInterval: 5, pingMaxOut: 3, replace: false };
   machine.apply(

@@ -6,6 +6,7 @@ import type { DeliveryNews } from "../../src/ports/journal.ts";
 import { DEFAULT_LIMITS, type ResolvedLimits } from "../../src/protocol/limits.ts";
 import type { DeliveryFact, Operation } from "../../src/protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../src/protocol/outcomes.ts";
+import { runAtOnce, type Steps } from "../../src/protocol/steps.ts";
 import type { ClientInfo } from "../../src/protocol/stored_records.ts";
 import {
   type Consumer,
@@ -101,11 +102,16 @@ export class MachineHost {
 
   /** `unfinished` means that the previous leader's last deliveries may be lost. */
   lead(unfinished = false): void {
+    runAtOnce(this.leadInSteps(unfinished));
+  }
+
+  *leadInSteps(unfinished = false): Steps {
     const timeOf = (name: string, sequence: number) => {
       const channel = this.channels.get(name);
       return channel === undefined || !holds(channel, sequence) ? 0n : channel.times[sequence - 1]!;
     };
-    this.machine.lead(this.now, this.wall, timeOf, unfinished);
+    yield* this.machine.lead({ now: this.now, wall: this.wall, timestampOf: timeOf, unfinished });
+    this.machine.beginServing(this.now);
     this.perform();
   }
 

@@ -6,10 +6,11 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { DecisionObserver } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
-import { doInSlices, type RecentRequests } from "../replica/mod.ts";
+import { doInSlices, type RecentRequests, runInSlices } from "../replica/mod.ts";
 import { ARRIVAL_SKEW, clientRequests, type RequestHandlers, type RequestLedger } from "../requests/mod.ts";
 import { DecisionTracker } from "./decision_tracker.ts";
 import { PublishBuffer, type TakeLate } from "./publish_buffer.ts";
@@ -118,6 +119,11 @@ export class FailoverBuffers {
     this.#requests.clear();
   }
 
+  /** Does the slow part of {@link lead} in advance. Requests are buffered meanwhile. */
+  prepareToLead(): Steps {
+    return this.#publishes.prepare(!this.#hasFollowed);
+  }
+
   /**
    * Executes the undecided requests in arrival order, and later ones as they arrive. Resolves when the buffered publishes
    * have their replies. `unfinished` is true unless the previous leader transferred its leadership.
@@ -134,6 +140,7 @@ export class FailoverBuffers {
 
   follow(): void {
     this.#leading = this.#decisions.isLeading = false;
+    this.#publishes.cancel();
     this.#handlers.publisher.expectAgain(undefined);
   }
 
@@ -162,7 +169,7 @@ export class FailoverBuffers {
   /** Waits for the replayed publishes, because they may use the same reply subjects. */
   async #repeatStreamReplies(total: number, since: Millis, replied: Awaitable<void>): Promise<void> {
     await replied;
-    const replies = this.#decisions.replies.repeatable(total, since);
+    const replies = await runInSlices(this.#decisions.replies.repeatable(total, since), this.#clock);
     await doInSlices(() => {
       // The newest publishes come first: their clients are the most likely to wait.
       const reply = this.#leading ? replies.pop() : undefined;

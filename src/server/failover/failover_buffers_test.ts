@@ -4,6 +4,7 @@ import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { CloseRequest } from "../../protocol/client_messages.ts";
+import { runAtOnce } from "../../protocol/steps.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import { Machine } from "../../streaming/mod.ts";
 import { RecentRequests } from "../replica/recent_requests.ts";
@@ -30,6 +31,7 @@ class Fixture {
       replies,
       handle: note("publish"),
       handleLate: note("late publish"),
+      isKnown: ({ buffer, payloadStart }: Inbound) => buffer[payloadStart + 2] === "stored".charCodeAt(0),
       expectAgain() {},
       flush() {},
     };
@@ -90,6 +92,19 @@ Deno.test("requests that an installed snapshot may include are not replayed", as
   await fixture.ask("after");
   fixture.buffers.lead();
   assert.deepEqual(fixture.told(), ["late publish after", "close after"]);
+});
+
+Deno.test("preparing to lead drops only stored publishes, and keeps those that arrive meanwhile", async () => {
+  const fixture = new Fixture();
+  const askLater = (name: string) => fixture.clock.advance(200).then(() => fixture.ask(name));
+  for (const name of ["stored", "one", "stored"]) await askLater(name);
+  const steps = fixture.buffers.prepareToLead();
+  steps.next();
+  await askLater("two");
+  runAtOnce(steps);
+  assert.deepEqual(fixture.told(), []);
+  fixture.buffers.lead();
+  assert.deepEqual(fixture.told().filter((each) => each.startsWith("late")), ["late publish one", "late publish two"]);
 });
 
 Deno.test("stopped buffers receive and hold nothing", async () => {

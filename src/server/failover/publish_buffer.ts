@@ -3,6 +3,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import type { RequestKey } from "../../protocol/request_keys.ts";
+import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { KnownPublishes, Machine } from "../../streaming/mod.ts";
 import { ARRIVAL_SKEW, type Publisher, type RequestLedger } from "../requests/mod.ts";
@@ -45,6 +46,8 @@ export class PublishBuffer {
   readonly #maxBytes: number;
   #slabs: Slab[] = [];
   #bytes = 0;
+  /** Set from {@link prepare} until {@link release}. */
+  #known: KnownPublishes | undefined;
   /** The clock is read once for consecutive requests in one receive buffer. */
   #now: Millis = 0;
   #lastBuffer: Uint8Array | undefined;
@@ -66,17 +69,47 @@ export class PublishBuffer {
     this.#maxBytes = deps.maxBytes ?? bufferSizes().keptPublishes;
   }
 
+  /** Does the slow part of {@link release} in advance: indexes the stored publishes, and drops the decided slabs. */
+  *prepare(isFirst: boolean): Steps {
+    if (this.#isUnused(isFirst)) return;
+    const known = this.#known = yield* this.#machine.knownPublishes(this.#clock.now());
+    for (const slab of [...this.#slabs]) {
+      const at = this.#slabs.indexOf(slab);
+      if (at >= 0 && this.#isDecided(slab, known)) this.#bytes -= this.#slabs.splice(at, 1)[0]!.bytes.length;
+      yield;
+    }
+  }
+
+  /** This server does not lead after all. */
+  cancel(): void {
+    this.#known = undefined;
+  }
+
+  /** Whether no publisher has missed an ack. None retries then, and new publishes need no duplicate check. */
+  #isUnused(isFirst: boolean): boolean {
+    return isFirst && this.#slabs.length === 0 && !this.#machine.hasKnownPublishes(this.#clock.now());
+  }
+
+  /** A decision is final: if an identical publish arrives later, {@link #select} takes that copy. */
+  #isDecided(slab: Slab, known: KnownPublishes): boolean {
+    return slab.streams.every((stream, i) =>
+      stream === undefined
+        ? this.#publisher.isKnown(messageAt(slab, i), known)
+        : !this.#ledger.isUndecided(slab.keys[i]!)
+    );
+  }
+
   /**
    * Replays the undecided publishes in arrival order, and resolves when they have their replies. `isFirst` is true if
    * this server knows of no earlier leader.
    */
   release(isFirst: boolean): Awaitable<void> {
+    if (this.#known === undefined && this.#isUnused(isFirst)) return;
     const now = this.#clock.now();
+    const known = this.#known ?? runAtOnce(this.#machine.knownPublishes(now));
     const slabs = this.#slabs;
+    this.#known = undefined;
     this.clear();
-    // No publisher has missed an ack, so none retries, and new publishes need no duplicate check.
-    if (isFirst && slabs.length === 0 && !this.#machine.hasKnownPublishes(now)) return;
-    const known = this.#machine.knownPublishes(now);
     this.#publisher.expectAgain(known);
     if (slabs.length === 0) return;
     // A publish whose decision may have been forgotten could be stored twice.

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import type { KnownPublishes } from "../../streaming/mod.ts";
 import { RequestLedger } from "../requests/request_ledger.ts";
 import { PublishBuffer } from "./publish_buffer.ts";
@@ -41,9 +42,14 @@ class Fixture {
           return this.replied;
         },
       },
-      machine: { knownPublishes: () => this.known, hasKnownPublishes: () => this.remembers },
+      machine: { knownPublishes: () => this.#index(), hasKnownPublishes: () => this.remembers },
     } as never);
     this.net.connect("node").subscribe("_STAN.pub.cid.>", (message) => this.buffer.keep(message));
+  }
+
+  *#index(): Steps<KnownPublishes> {
+    yield;
+    return this.known;
   }
 
   async publish(text: string, reply = "r"): Promise<void> {

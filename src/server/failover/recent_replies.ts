@@ -8,6 +8,7 @@ import { copyBytes } from "../../protocol/bytes.ts";
 import type { ApiError } from "../../protocol/jetstream/mod.ts";
 import type { Stored } from "../../protocol/publish_outcomes.ts";
 import { stanKey } from "../../protocol/request_keys.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 
 const SLAB_BYTES = 48 * 1024;
@@ -34,6 +35,8 @@ class Slab {
   /** The outcomes that are more than a sequence. */
   readonly unstored = new Map<number, Stored | ApiError>();
   count = 0;
+  /** A search in steps may still read the slab, so it is not reused. */
+  isSearched = false;
 
   subjectKey(i: number): number {
     return stanKey(this.subjects, this.offsets[i]!, this.offsets[i + 1]!);
@@ -76,21 +79,24 @@ export class RecentReplies {
   }
 
   /** Returns the repeatable replies, oldest first, among the first `total` publishes that were applied at `since` or later. */
-  repeatable(total: number, since: Millis): StreamReply[] {
+  *repeatable(total: number, since: Millis): Steps<StreamReply[]> {
+    const slabs = [...this.#slabs];
+    for (const slab of slabs) slab.isSearched = true;
+    let position = slabs.reduce((first, { count }) => first - count, this.#total);
     const uses = new Map<number, number>();
-    let position = this.#total;
-    for (const slab of this.#slabs) {
-      position -= slab.count;
+    for (const slab of slabs) {
       for (let i = 0; i < slab.count; i++) {
         const key = slab.subjectKey(i);
         uses.set(key, (uses.get(key) ?? 0) + 1);
       }
+      yield;
     }
     const replies: StreamReply[] = [];
-    for (const slab of this.#slabs) {
+    for (const slab of slabs) {
       for (let i = 0; i < slab.count && position++ < total; i++) {
         if (slab.times[i]! >= since && uses.get(slab.subjectKey(i)) === 1) replies.push(slab.reply(i));
       }
+      yield;
     }
     return replies;
   }
@@ -106,7 +112,8 @@ export class RecentReplies {
     if (last !== undefined && last.count < SLAB_REPLIES && last.offsets[last.count]! + length <= SLAB_BYTES) {
       return last;
     }
-    const slab = this.#slabs.length === MAX_SLABS ? this.#slabs.shift()! : new Slab();
+    const oldest = this.#slabs.length === MAX_SLABS ? this.#slabs.shift() : undefined;
+    const slab = oldest?.isSearched === false ? oldest : new Slab();
     slab.count = 0;
     slab.unstored.clear();
     this.#slabs.push(slab);

@@ -3,6 +3,7 @@ import { AtTurnEnd } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
+import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Consumer } from "../../streaming/mod.ts";
 import { ByteTable, commitBarrier, type CommitDependencies, replyTo } from "../requests/mod.ts";
@@ -56,13 +57,16 @@ export class Acks {
     });
   }
 
-  /**
-   * Called when this server becomes leader. Replays the buffered acks, which the previous leader may not have reported.
-   */
+  /** Called when this server becomes leader. Replays the acks that are still buffered, and handles all further ones. */
   open(): void {
     this.listen();
     this.#isLeading = true;
-    this.#held.release(this.#deps.clock.now(), (message, at) => this.#replay(message, at));
+    runAtOnce(this.replayBuffered());
+  }
+
+  /** Replays the buffered acks, which the previous leader may not have reported. The machine must be leading. */
+  replayBuffered(): Steps {
+    return this.#held.release(this.#deps.clock.now(), (message, at) => this.#replay(message, at));
   }
 
   /** Called when this server stops leading. */

@@ -73,7 +73,7 @@ export class ConsumerService {
 
   close(): void {
     this.#isClosed = true;
-    this.#deps.timers.cancel(this.#timerKey);
+    if (this.#wakeAt < Infinity) this.#deps.timers.cancel(this.#timerKey);
   }
 
   /** Sends what the receivers can take now. */

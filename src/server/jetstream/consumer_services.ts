@@ -31,6 +31,8 @@ export class ConsumerServices {
   readonly #turnEnd: AtTurnEnd;
   /** The consumers whose create request has no reply yet, by channel and name. */
   readonly #starting = new Set<string>();
+  /** No pass runs before this server handles acks and flow-control replies. */
+  #isOpen = false;
 
   constructor(deps: ServicesDependencies) {
     this.#deps = {
@@ -75,8 +77,15 @@ export class ConsumerServices {
     for (const { receivers } of this.#services.values()) receivers.end("shutdown");
   }
 
+  /** This server has begun to serve clients. */
+  open(): void {
+    this.#isOpen = true;
+    if (this.#due.size > 0) this.#turnEnd.schedule();
+  }
+
   /** This server no longer leads. */
   close(): void {
+    this.#isOpen = false;
     for (const service of this.#services.values()) service.close();
     this.#services.clear();
     this.#due.clear();
@@ -196,6 +205,7 @@ export class ConsumerServices {
   /** A field, so that it waits for the lease only once however often it is passed. */
   readonly #runPasses = (): void => {
     const { outbound, clock } = this.#deps;
+    if (!this.#isOpen) return;
     if (!outbound.holdsLease) return outbound.whenLeased(this.#runPasses);
     const until = clock.now() + TURN_MAX;
     // A service that becomes due again goes to the end, and runs in the next turn.

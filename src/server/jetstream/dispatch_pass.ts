@@ -37,7 +37,7 @@ export class DispatchPass {
   readonly #deps: PassDependencies;
   readonly #consumer: Consumer;
   /** The consumer as it was when the messages were chosen. */
-  readonly #chosenFor: Pick<Consumer, "dispatch" | "config">;
+  readonly #chosenFor: Pick<Consumer, "dispatch" | "config"> & Pick<Outbound, "leaderEpoch">;
   readonly #sequences: readonly Sequence[];
   readonly #offer: Offer;
   /** The position in `#sequences` of the message that is offered next. */
@@ -51,7 +51,7 @@ export class DispatchPass {
   constructor(deps: PassDependencies, consumer: Consumer, sequences: readonly Sequence[], offer: Offer) {
     this.#deps = deps;
     this.#consumer = consumer;
-    this.#chosenFor = { dispatch: consumer.dispatch, config: consumer.config };
+    this.#chosenFor = { dispatch: consumer.dispatch, config: consumer.config, leaderEpoch: deps.outbound.leaderEpoch };
     this.#sequences = sequences;
     this.#offer = offer;
   }
@@ -124,7 +124,9 @@ export class DispatchPass {
   #isCurrent(): boolean {
     const { machine, outbound } = this.#deps;
     const { name, dispatch, config, sub: { channel } } = this.#consumer;
-    return outbound.holdsLease && dispatch === this.#chosenFor.dispatch && config === this.#chosenFor.config &&
+    const chosen = this.#chosenFor;
+    return outbound.holdsLease && outbound.leaderEpoch === chosen.leaderEpoch &&
+      dispatch === chosen.dispatch && config === chosen.config &&
       channel.consumers.get(name) === this.#consumer && machine.state.channels.get(channel.name) === channel;
   }
 

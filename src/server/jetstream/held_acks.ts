@@ -1,5 +1,6 @@
 /** Buffers the acks that a follower received recently, so that it can replay them when it becomes leader. */
 import type { Inbound } from "../../ports/message_bus.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 
 /** Clients wait five seconds by default, and the reply takes time too. */
@@ -39,8 +40,8 @@ export class HeldAcks {
     slab.newest = now;
   }
 
-  /** Passes the buffered acks to `take` in arrival order, and clears the buffer. */
-  release(now: Millis, take: (message: Inbound, at: Millis) => void): void {
+  /** Passes the buffered acks to `take` in arrival order. Acks that arrive between the steps are kept for the next call. */
+  *release(now: Millis, take: (message: Inbound, at: Millis) => void): Steps {
     const slabs = this.#slabs;
     this.clear();
     for (const { bytes: buffer, marks, newest } of slabs) {
@@ -53,6 +54,7 @@ export class HeldAcks {
         const payload = { headersStart: payloadStart, payloadStart, payloadEnd, noResponders: false };
         take({ buffer, subjectStart, subjectEnd, replyStart, replyEnd, ...payload }, at);
       }
+      yield;
     }
   }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { Inbound } from "../../ports/message_bus.ts";
+import { runAtOnce } from "../../protocol/steps.ts";
 import { HeldAcks } from "./held_acks.ts";
 
 /** A message as the bus delivers it: inside a buffer with other messages. */
@@ -15,11 +16,11 @@ function inbound(subject: string, reply: string, payload: string): Inbound {
 
 function released(acks: HeldAcks, now: number): string[] {
   const texts: string[] = [];
-  acks.release(now, ({ buffer, ...at }, time) => {
+  runAtOnce(acks.release(now, ({ buffer, ...at }, time) => {
     const text = (from: number, to: number) => new TextDecoder().decode(buffer.subarray(from, to));
     const parts = [[at.subjectStart, at.subjectEnd], [at.replyStart, at.replyEnd], [at.payloadStart, at.payloadEnd]];
     texts.push([...parts.map(([from, to]) => text(from!, to!)), time].join());
-  });
+  }));
   return texts;
 }
 

@@ -4,6 +4,7 @@ import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
 import { latin1 } from "../../protocol/bytes.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
+import { StepBudget, type Steps } from "../../protocol/steps.ts";
 import type { Consumer, StreamEffect } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
@@ -54,6 +55,8 @@ export interface AccountDependencies
 
 /** The reason in the advisory for a pending message that has left its stream. */
 const REMOVED_BY_LIMITS = "Unacknowledged message was deleted";
+/** The work of resuming a stream or a consumer, in the items of a {@link StepBudget}. */
+const RESUME_COST = 4;
 
 export class AccountJetStream {
   /** Loads streams from backups and from the stores of nats-server. */
@@ -160,11 +163,16 @@ export class AccountJetStream {
     this.#publishes.skipPublishes(skipsPublishes);
   }
 
+  /** Does the slow part of {@link lead} in advance. The machine must be leading. */
+  *prepareToLead(): Steps {
+    yield* this.#publishes.followRemaining();
+    yield* this.#acks.replayBuffered();
+  }
+
   /** Called when this server becomes leader. */
   lead(): void {
-    for (const { consumers } of this.#deps.machine.state.streams.values()) {
-      for (const consumer of consumers.values()) this.#services.changed(consumer);
-    }
+    this.#services.open();
+    void this.#deps.outbound.whileLeading(this.#resumeConsumers());
     this.#acks.open();
     this.#flow ??= this.#deps.bus.subscribe(FLOW_SUBJECTS, (message) => this.#receiveFlowReply(message));
     if (this.#deps.clustered) this.#serve();
@@ -176,8 +184,31 @@ export class AccountJetStream {
     this.#api.open();
     this.#mirrors.lead();
     this.#scheduler.lead();
-    for (const channel of this.#deps.machine.state.streams.values()) this.#ackedRemover.lookAtAll(channel);
+    void this.#deps.outbound.whileLeading(this.#resumeStreams());
     void this.#times.watch();
+  }
+
+  /** Clients are served meanwhile: a consumer that a client uses earlier gets its service then. */
+  *#resumeConsumers(): Steps {
+    const { streams, channels } = this.#deps.machine.state;
+    const budget = new StepBudget();
+    for (const channel of streams.values()) {
+      for (const consumer of channel.consumers.values()) {
+        if (channels.get(channel.name) !== channel) break;
+        this.#services.changed(consumer);
+        if (budget.spend(RESUME_COST)) yield;
+      }
+    }
+  }
+
+  *#resumeStreams(): Steps {
+    const budget = new StepBudget();
+    for (const channel of this.#deps.machine.state.streams.values()) {
+      this.#mirrors.changed(channel.name);
+      this.#scheduler.changed(channel.name);
+      this.#ackedRemover.lookAtAll(channel);
+      if (budget.spend(RESUME_COST)) yield;
+    }
   }
 
   /** Rebuilds the streams' indexes from the store, and then starts to serve publishes and requests. */

@@ -29,9 +29,9 @@ export class Mirrors {
     this.#deps = deps;
   }
 
+  /** The caller then passes every stream to {@link changed}. */
   lead(): void {
     this.#isLeading = true;
-    for (const { name } of this.#deps.machine.state.streams.values()) this.changed(name);
   }
 
   follow(): void {

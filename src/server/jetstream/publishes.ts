@@ -17,9 +17,11 @@ import type { AckDetails, Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts";
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
+import { runAtOnce, StepBudget, type Steps } from "../../protocol/steps.ts";
 import { type Awaitable, millisFromNanos } from "../../protocol/units.ts";
 import { type Channel, firstRefusalOfBatch, isIndexed, type Machine, type Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
+import { runInSlices } from "../replica/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../requests/mod.ts";
 import type { Advisories } from "./advisories.ts";
 import { refusalOfFastBatch } from "./fast_batch_limits.ts";
@@ -42,6 +44,8 @@ const CLOSING_BRACE = 0x7d;
 const STAN_ENVELOPE_BYTES = 64;
 /** What nats-server's size formula adds to a message's subject, headers and data. */
 const RECORD_OVERHEAD_BYTES = 30;
+/** The work of subscribing to a subject, in the items of a {@link StepBudget}. */
+const SUBJECT_COST = 4;
 
 export interface PublishDependencies extends UncapturedDependencies {
   readonly machine: Machine;
@@ -75,6 +79,8 @@ export class StreamPublishes implements PlainReplies {
   readonly #deps: PublishDependencies;
   /** By channel. */
   readonly #endpoints = new Map<string, Endpoint>();
+  /** The channels that {@link followAll} has not reached yet. */
+  readonly #unfollowed = new Set<string>();
   readonly #batches: OpenBatches;
   #ackBuffer = new Uint8Array(512);
   #isLeading = false;
@@ -130,10 +136,25 @@ export class StreamPublishes implements PlainReplies {
     return this.#endpoints.get(channel)?.subscriptions.ready;
   }
 
-  /** Calls {@link follow} for every stream. */
+  /** Calls {@link follow} for every stream, in slices. */
   followAll(): void {
-    const channels = [...this.#deps.machine.state.streams.values()].map(({ name }) => name);
-    for (const channel of new Set([...this.#endpoints.keys(), ...channels])) this.follow(channel, false);
+    this.#markAll();
+    void runInSlices(this.followRemaining(), this.#deps.clock);
+  }
+
+  #markAll(): void {
+    for (const channel of this.#endpoints.keys()) this.#unfollowed.add(channel);
+    for (const { name } of this.#deps.machine.state.streams.values()) this.#unfollowed.add(name);
+  }
+
+  /** Completes {@link followAll}. Several callers may share the work. */
+  *followRemaining(): Steps {
+    const budget = new StepBudget();
+    for (const channel of this.#unfollowed) {
+      this.#unfollowed.delete(channel);
+      this.follow(channel, false);
+      if (budget.spend(SUBJECT_COST * (1 + (this.#endpoints.get(channel)?.subjects.length ?? 0)))) yield;
+    }
   }
 
   /** While `skipsPublishes`, this follower does not buffer publishes; the preferred successor does. */
@@ -145,7 +166,9 @@ export class StreamPublishes implements PlainReplies {
   /** This server has become the leader. */
   open(): void {
     this.#isLeading = true;
-    this.followAll();
+    // A standalone server has not subscribed before.
+    if (!this.#deps.machine.isClustered) this.#markAll();
+    runAtOnce(this.followRemaining());
   }
 
   /** This server is no longer the leader. */
@@ -155,6 +178,7 @@ export class StreamPublishes implements PlainReplies {
   }
 
   close(): void {
+    this.#unfollowed.clear();
     for (const channel of [...this.#endpoints.keys()]) this.#unsubscribe(channel, false);
   }
 
@@ -164,6 +188,8 @@ export class StreamPublishes implements PlainReplies {
   }
 
   #receive(channel: string, endpoint: Endpoint, message: Inbound): void {
+    // The ledger no longer counts decisions, so it would take a publish on a remaining subscription for undecided.
+    if (this.#isUnsubscribed) return;
     if (!this.#isLeading) return this.#deps.keep?.(message, endpoint.buffered);
     const { ledger } = this.#deps.publisher.replies;
     // The publish may have reached the previous leader sooner than this one.

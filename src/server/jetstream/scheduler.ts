@@ -63,9 +63,9 @@ export class Scheduler {
     this.#deps = deps;
   }
 
+  /** The caller then passes every stream to {@link changed}. */
   lead(): void {
     this.#isLeading = true;
-    for (const { name } of this.#deps.machine.state.streams.values()) this.changed(name);
   }
 
   follow(): void {

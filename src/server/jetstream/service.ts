@@ -11,6 +11,7 @@ import type { JetStreamAccounts } from "../../ports/jetstream_accounts.ts";
 import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
 import { accountOfChannel, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { StreamEffect } from "../../streaming/mod.ts";
 import { Timers } from "../replica/mod.ts";
@@ -104,6 +105,11 @@ export class JetStream {
   skipPublishes(skipsPublishes: boolean): void {
     this.#skipsPublishes = skipsPublishes;
     for (const service of this.#services.values()) service.skipPublishes(skipsPublishes);
+  }
+
+  /** Does the slow part of {@link lead} in advance. The machine must be leading. */
+  *prepareToLead(): Steps {
+    for (const service of this.#services.values()) yield* service.prepareToLead();
   }
 
   /** Called when this server becomes leader. */

@@ -113,8 +113,8 @@ export class StreamLoader {
   /** Deletes the loading streams that this server is not loading. The leader calls it about once a second. */
   async deleteAbandoned(): Promise<void> {
     while (this.#cleanup !== undefined) await this.#cleanup;
-    const { machine: { state }, outbound } = this.#deps;
-    if (!outbound.leading) return;
+    const { state, leading } = this.#deps.machine;
+    if (!leading) return;
     const abandoned = [...state.streams.values()]
       .filter(({ stream }) => isLoading(stream) && !this.#active.has(stream!.config.name));
     if (abandoned.length > 0) {

@@ -10,7 +10,7 @@ export { Expiry } from "./expiry.ts";
 export { Losses } from "./losses.ts";
 export { MessageReader } from "./message_reader.ts";
 export { Outbound, type Performers } from "./outbound.ts";
-export { pendingTimes } from "./pending_times.ts";
+export { pendingTimes, type TimeOf } from "./pending_times.ts";
 export { closeKey, connectKey, RecentRequests, subscribeKey, unsubscribeKey } from "./recent_requests.ts";
 export { Recorder } from "./recorder.ts";
 export { adopt, readStore } from "./recovery.ts";

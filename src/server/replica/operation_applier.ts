@@ -17,6 +17,7 @@ import {
   type SetStream,
 } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
+import { findInSteps, type Steps } from "../../protocol/steps.ts";
 import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { type Channel, loadingChannel, type Machine, timestampsOf } from "../../streaming/mod.ts";
 import type { Arrivals } from "./arrivals.ts";
@@ -108,8 +109,8 @@ export class OperationApplier {
   }
 
   /** Passes the committed limits to the stores of all channels. */
-  limitAll(): void {
-    for (const channel of this.#machine.state.channels.keys()) this.#limit(channel);
+  *limitAll(): Steps {
+    yield* findInSteps(this.#machine.state.channels.keys(), (channel) => void this.#limit(channel));
   }
 
   #limit(channel: string): void {
@@ -314,8 +315,12 @@ export class OperationApplier {
         const { byOperator = false } = operation;
         this.#recorder.evictBefore(operation.channel, operation.first, byOperator);
         this.#recorder.removals[byOperator ? "operator" : "max_age"] += before - this.#messagesOf(operation.channel);
-      } else if (operation.kind === "set limits") this.limitAll();
-      else if (operation.kind === "set stream" || operation.kind === "begin load" || operation.kind === "finish load") {
+      } else if (operation.kind === "set limits") {
+        const limited = runInSlices(this.limitAll(), this.#clock);
+        if (isLater(limited)) (waiting ??= []).push(limited);
+      } else if (
+        operation.kind === "set stream" || operation.kind === "begin load" || operation.kind === "finish load"
+      ) {
         this.#limit(operation.channel);
         updated.push(operation.channel);
       } else if (operation.kind === "delete message" && !isRefusal(outcome)) deletions.push(operation);

@@ -8,7 +8,8 @@ import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { PackedMessages } from "../../protocol/operations.ts";
-import type { Sequence } from "../../protocol/units.ts";
+import { StepBudget, type Steps } from "../../protocol/steps.ts";
+import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { type Effect, redeliveriesKey, type StreamEffect, type Subscription } from "../../streaming/mod.ts";
 import { LeaseQueue } from "./lease_queue.ts";
 import type { Recorder } from "./recorder.ts";
@@ -45,6 +46,7 @@ export interface RefusedRecord {
 
 const NONE: readonly Sequence[] = [];
 const UNSUBSCRIBED_AT_ONCE = 256;
+const EFFECT_COST = 4;
 
 export class Outbound {
   readonly #bus: MessageBus;
@@ -55,10 +57,12 @@ export class Outbound {
   readonly #listening = new Map<Subscription, BusSubscription>();
   /** Ack subscriptions that are ignored already, and are yet to be ended. */
   readonly #obsolete: BusSubscription[] = [];
-  readonly #clock: Clock;
+  readonly clock: Clock;
   #performers: Performers | undefined;
   #leading = false;
   #leaderEpoch = 0;
+  /** The leader's effects that wait for {@link releaseHeld}, in order; `undefined` if none must wait. */
+  #held: Effect[] | undefined;
   readonly #leaseQueue: LeaseQueue;
   /** The subscription records that the store refused since the last {@link takeRefused}. */
   #refused: RefusedRecord[] = [];
@@ -71,7 +75,7 @@ export class Outbound {
     this.#recorder = deps.recorder;
     this.#timers = deps.timers;
     this.#log = deps.log;
-    this.#clock = deps.clock;
+    this.clock = deps.clock;
     this.#leaseQueue = new LeaseQueue(this, deps.clock);
   }
 
@@ -112,6 +116,12 @@ export class Outbound {
     this.#leaseQueue.reply(send);
   }
 
+  /** Runs the steps in slices, and abandons them if this server loses the leadership. */
+  whileLeading(steps: Steps): Awaitable<void> {
+    const epoch = this.#leaderEpoch;
+    return doInSlices(() => this.#leaderEpoch === epoch && steps.next().done !== true, this.clock);
+  }
+
   /** Sends the result of a committed operation, if the request has a reply subject. */
   sendReply(reply: Uint8Array | undefined, payload: Uint8Array): void {
     if (reply !== undefined && this.#leading) this.#bus.publish(reply, payload);
@@ -123,21 +133,47 @@ export class Outbound {
     this.#leaderEpoch++;
   }
 
+  /** From now on, effects are recorded at once, but those of a leader and its timers wait for {@link releaseHeld}. */
+  hold(): void {
+    this.#held = [];
+    this.#timers.pause();
+  }
+
+  /**
+   * Performs the held effects. Effects that arise between the steps keep their place in the order. They take the last
+   * step together, so that busy subscribers cannot prolong the hold.
+   */
+  *releaseHeld(): Steps {
+    const budget = new StepBudget();
+    for (const effect of this.#held!.splice(0)) {
+      this.#performAsLeader(effect);
+      if (budget.spend(costOf(effect))) yield;
+    }
+    const rest = this.#held!;
+    for (let i = 0; i < rest.length; i++) this.#performAsLeader(rest[i]!);
+    this.#held = undefined;
+    this.#timers.resume();
+  }
+
   /** Stops acting as the leader: ends all ack subscriptions and cancels all deadlines. */
   deactivate(): void {
     this.#leading = false;
     this.#leaderEpoch++;
-    for (const listening of [...this.#listening.values(), ...this.#obsolete.splice(0)]) listening.unsubscribe();
+    this.#held = undefined;
+    for (const listening of this.#listening.values()) this.#obsolete.push(listening);
     this.#listening.clear();
+    this.#unsubscribeObsolete();
     this.#timers.clear();
     this.#leaseQueue.clear();
   }
 
   perform(effects: readonly Effect[]): void {
     for (const effect of effects) {
-      if (!this.#record(effect) && this.#leading) this.#performAsLeader(effect);
+      if (this.#record(effect) || !this.#leading) continue;
+      if (this.#held === undefined) this.#performAsLeader(effect);
+      else this.#held.push(effect);
     }
-    if (this.#obsolete.length > 0) void doInSlices(this.#unsubscribeSome, this.#clock);
+    this.#unsubscribeObsolete();
   }
 
   /** Performs an effect that every node records. Returns `false` for any other effect. */
@@ -313,8 +349,17 @@ export class Outbound {
     if (this.#listening.delete(subscription)) this.#obsolete.push(listening!);
   }
 
+  #unsubscribeObsolete(): void {
+    if (this.#obsolete.length > 0) void doInSlices(this.#unsubscribeSome, this.clock);
+  }
+
   readonly #unsubscribeSome = (): boolean => {
     for (const listening of this.#obsolete.splice(-UNSUBSCRIBED_AT_ONCE)) listening.unsubscribe();
     return this.#obsolete.length > 0;
   };
+}
+
+/** Returns the work of a leader's effect, in the items of a {@link StepBudget}. */
+function costOf(effect: Effect): number {
+  return EFFECT_COST + (effect.kind === "deliver" ? effect.sequences.length : 0);
 }

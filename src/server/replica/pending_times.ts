@@ -3,7 +3,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { type MessageLog, StoreFailed } from "../../ports/store.ts";
 import { MsgProto } from "../../protocol/client_messages.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
-import type { Steps } from "../../protocol/steps.ts";
+import { StepBudget, type Steps } from "../../protocol/steps.ts";
 import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import type { State } from "../../streaming/mod.ts";
 import type { Recorder } from "./recorder.ts";
@@ -40,20 +40,28 @@ function* beginReads(
   known: Map<string, Map<Sequence, Nanos>>,
 ): Steps<Promise<unknown>[]> {
   const waiting: Promise<unknown>[] = [];
-  let count = 0;
+  const budget = new StepBudget();
   for (const { name, subscriptions } of state.channels.values()) {
     const pending = new Set<Sequence>();
-    for (const each of subscriptions.values()) for (const sequence of each.pending.keys()) pending.add(sequence);
+    for (const each of subscriptions.values()) {
+      for (const sequence of each.pending.keys()) {
+        pending.add(sequence);
+        if (budget.spend()) yield;
+      }
+      if (budget.spend()) yield;
+    }
+    if (budget.spend()) yield;
     const messages = channels.get(name)?.messages;
     if (pending.size === 0 || messages === undefined) continue;
-    const runs = runsOf([...pending].sort((a, b) => a - b));
+    const sequences = [...pending].sort((a, b) => a - b);
+    if (budget.spend(pending.size)) yield;
+    const runs = runsOf(sequences);
     const times = new Map<Sequence, Nanos>();
     known.set(name, times);
     for (let i = 0; i < runs.length; i += 2) {
       for (let from = runs[i]!; from <= runs[i + 1]!; from += STEP_SIZE) {
-        if (count >= STEP_SIZE) yield;
         const to = Math.min(runs[i + 1]!, from + STEP_SIZE - 1);
-        count = count % STEP_SIZE + to + 1 - from;
+        if (budget.spend(to + 1 - from)) yield;
         try {
           const read = readTimes(messages, from, to, times);
           if (isLater(read)) waiting.push(read.catch(ignoreStoreFailure));

@@ -9,6 +9,7 @@ import type { Corruption, MessageVisitor } from "../../ports/store.ts";
 import { type DeliveryFact, type Operation, OPERATIONS_VERSION } from "../../protocol/operations.ts";
 import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
+import { runAtOnce } from "../../protocol/steps.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { decodeSnapshot, DIGEST_SCHEME, type Machine, type SnapshotWriter } from "../../streaming/mod.ts";
 import { Arrivals } from "./arrivals.ts";
@@ -21,7 +22,7 @@ import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { restoreMessages } from "./restore.ts";
 import { StreamCompactor } from "./stream_compactor.ts";
-import { doInSlices } from "./time_slices.ts";
+import { doInSlices, runInSlices } from "./time_slices.ts";
 
 /** What a replica tells the rest of the server. */
 export interface ReplicaListener {
@@ -162,7 +163,7 @@ export class Replica implements ReplicaPort {
       return this.#listener.lead(ahead, unfinished);
     };
     if (this.#machine.isClustered) return lead();
-    this.#applying.limitAll();
+    runAtOnce(this.#applying.limitAll());
     const measured = this.#applying.measure(this.#machine.state.channels.keys());
     return isLater(measured) ? measured.then(lead) : lead();
   }
@@ -244,7 +245,7 @@ export class Replica implements ReplicaPort {
       this.#unverified.clear();
       this.#restoring = undefined;
     } finally {
-      this.#applying.limitAll();
+      await runInSlices(this.#applying.limitAll(), this.#clock);
     }
     const measured = this.#applying.measure(this.#machine.state.channels.keys());
     if (isLater(measured)) await measured;

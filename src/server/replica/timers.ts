@@ -18,6 +18,7 @@ export class Timers {
   #heap: Deadline[] = [];
   #cancel: Cancel | undefined;
   #armedAt: Millis = Infinity;
+  #isPaused = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -45,18 +46,30 @@ export class Timers {
     this.#current.delete(key);
   }
 
-  /** Forgets every deadline. */
+  /** Forgets every deadline, and ends a pause. */
   clear(): void {
     this.#current.clear();
     this.#heap = [];
+    this.pause();
+    this.resume();
+  }
+
+  /** No deadline fires before {@link resume}. */
+  pause(): void {
+    this.#isPaused = true;
     this.#cancel?.();
     this.#cancel = undefined;
     this.#armedAt = Infinity;
   }
 
+  resume(): void {
+    this.#isPaused = false;
+    this.#arm();
+  }
+
   #arm(): void {
     const at = this.#heap[0]?.at ?? Infinity;
-    if (at >= this.#armedAt || at === Infinity) return;
+    if (at >= this.#armedAt || this.#isPaused) return;
     this.#cancel?.();
     this.#armedAt = at;
     this.#cancel = this.#clock.wakeAt(at, () => this.#fire());

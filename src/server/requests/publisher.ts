@@ -234,10 +234,13 @@ export class Publisher {
 
   /** Replays a buffered STAN publish, unless it is already stored; its ack is then repeated elsewhere. */
   handleLate(message: Inbound, known: KnownPublishes): void {
-    const { buffer, payloadStart, payloadEnd } = message;
-    const isPublish = this.#offsets.decode(buffer, payloadStart, payloadEnd);
-    const client = isPublish ? this.#names.clientOf(buffer, this.#offsets) : undefined;
-    if (!isPublish || !this.#isStored(buffer, client, known)) this.handle(message);
+    if (!this.isKnown(message, known)) this.handle(message);
+  }
+
+  /** Whether the request is a STAN publish that is already stored. */
+  isKnown({ buffer, payloadStart, payloadEnd }: Inbound, known: KnownPublishes): boolean {
+    return this.#offsets.decode(buffer, payloadStart, payloadEnd) &&
+      this.#isStored(buffer, this.#names.clientOf(buffer, this.#offsets), known);
   }
 
   /** After a leader change, a retry of one of the `known` publishes is acknowledged without being stored again. */

@@ -10,6 +10,7 @@ import { PubAck, PubMsg } from "../../protocol/client_messages.ts";
 import { DEFAULT_LIMITS } from "../../protocol/limits.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
+import { runAtOnce } from "../../protocol/steps.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { Machine } from "../../streaming/mod.ts";
@@ -181,7 +182,7 @@ Deno.test("after a change of leader a message that is stored is acknowledged tho
   const connId = encoder.encode("conn-me");
   assert.equal(await fixture.publish("foo", { connId }), "");
   fixture.disconnect("me");
-  fixture.publisher.expectAgain(fixture.machine.knownPublishes(fixture.clock.now()));
+  fixture.publisher.expectAgain(runAtOnce(fixture.machine.knownPublishes(fixture.clock.now())));
   assert.equal(await fixture.publish("foo", { connId }), "");
   assert.equal(await fixture.publish("foo", { connId, guid: "new" }), "stan: invalid publish request");
   assert.equal(fixture.machine.state.channels.get("foo")?.last, 1);
@@ -192,7 +193,7 @@ Deno.test("the publishes known from a leader change expire even without traffic"
   const connId = encoder.encode("conn-me");
   await fixture.publish("foo", { connId });
   fixture.disconnect("me");
-  const known = fixture.machine.knownPublishes(fixture.clock.now());
+  const known = runAtOnce(fixture.machine.knownPublishes(fixture.clock.now()));
   fixture.publisher.expectAgain(known);
   await fixture.clock.advance(known.until - fixture.clock.now());
   fixture.publisher.maintain();

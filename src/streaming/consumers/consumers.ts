@@ -7,6 +7,7 @@ import { Text } from "../../protocol/errors.ts";
 import { type ApiError, ApiErrors, type ConsumerConfig, SECOND } from "../../protocol/jetstream/mod.ts";
 import type { DeleteConsumer, SetConsumer, Start } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
+import { runAtOnce, StepBudget, type Steps } from "../../protocol/steps.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { findLastMatch, oldestLastValue, SubjectPatterns } from "../contents/mod.ts";
 import {
@@ -231,17 +232,18 @@ export function configureSub(sub: Subscription, config: ConsumerConfig): void {
 }
 
 /** Estimates the consumer sequences of the pending messages, assuming that each later message was delivered once. */
-export function numberPending(consumer: Consumer): void {
+export function* numberPending(consumer: Consumer, budget = new StepBudget()): Steps {
   const { sub, group, delivered, numbers } = consumer;
-  numbers.clear();
+  if (numbers.size > 0) numbers.clear();
   if (sub.pending.size === 0) return;
   // Such a consumer's pending messages may not have been sent.
   if (ordersByKey(consumer)) return applyStoredNumbers(consumer);
   const selection = selectionOf(consumer);
   const countTo = (sequence: Sequence) => selection === undefined ? sequence : -selection.countAfter(sequence);
   const last = countTo(group.lastSent);
-  for (const sequence of [...sub.pending.keys()].sort((a, b) => a - b)) {
+  for (const sequence of pendingInOrder(sub)) {
     numbers.set(sequence, Math.max(1, delivered - last + countTo(sequence)));
+    if (budget.spend()) yield;
   }
   applyStoredNumbers(consumer);
 }
@@ -250,8 +252,8 @@ export function numberPending(consumer: Consumer): void {
 export function resumeConsumers(context: Context, channel: Channel): void {
   for (const consumer of channel.consumers.values()) {
     dropSelection(consumer);
-    releaseAllRemoved(context, consumer);
-    numberPending(consumer);
+    runAtOnce(releaseAllRemoved(context, consumer));
+    runAtOnce(numberPending(consumer));
     consumer.storedAckState = undefined;
     resumeKeyOrder(context, consumer);
     context.askDispatch(consumer);

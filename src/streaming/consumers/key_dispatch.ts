@@ -1,4 +1,5 @@
 /** Dispatch for a consumer that orders by key: its cursor runs ahead, and all its messages pass the redelivery queue. */
+import { runAtOnce } from "../../protocol/steps.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
   armAtMost,
@@ -34,7 +35,7 @@ export function resumeKeyOrder(context: Context, consumer: Consumer): void {
   dispatch.keys = keys;
   for (const sequence of added) reserve(context, consumer, sequence);
   for (const sequence of removed) releaseMessage(context, consumer, sequence);
-  releaseAllRemoved(context, consumer);
+  runAtOnce(releaseAllRemoved(context, consumer));
   armAtMost(context, sub, dispatch.deadlines.next);
 }
 

@@ -3,6 +3,7 @@
  * `max_ack_pending`. Only the leader releases such messages; followers learn of that like of any ack.
  */
 import type { Operation } from "../../protocol/operations.ts";
+import { StepBudget, type Steps } from "../../protocol/steps.ts";
 import { covers } from "../../protocol/subjects.ts";
 import { decodeText } from "../../protocol/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -128,11 +129,14 @@ export function releaseBefore(context: Context, consumer: Consumer, first: Seque
 /**
  * Checks every pending message of a consumer whose removals were not tracked: after a takeover, or with new filters.
  */
-export function releaseAllRemoved(context: Context, consumer: Consumer): void {
+export function* releaseAllRemoved(context: Context, consumer: Consumer, budget = new StepBudget()): Steps {
   const { stream } = consumer.sub.channel;
   if (!stream!.contents.knowsSequences) return;
   for (const tracked of [...consumer.group.members.map(({ pending }) => pending), consumer.dispatch.undeliverable]) {
-    for (const sequence of tracked.keys()) if (!isRetained(stream!, sequence)) evict(context, consumer, sequence);
+    for (const sequence of tracked.keys()) {
+      if (!isRetained(stream!, sequence)) evict(context, consumer, sequence);
+      if (budget.spend()) yield;
+    }
   }
 }
 

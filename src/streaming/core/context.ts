@@ -41,6 +41,8 @@ export class Context {
   readonly state: State;
   readonly settings: MachineSettings;
   leading = false;
+  /** The leader-only state is being rebuilt. Invariant: `leading` is set, and the machine takes no input of a leader. */
+  isPromoting = false;
   /** Channels whose creation was allowed but is not applied yet, by lower-cased name. */
   readonly planned = new Map<string, string>();
   readonly recentPublishes: RecentPublishes;

@@ -36,6 +36,10 @@ export class DeadlineHeap {
     this.#push(sequence, deadline);
   }
 
+  clear(): void {
+    if (this.size > 0) this.#deadlines.length = this.#sequences.length = this.#checked = 0;
+  }
+
   /** Precondition: the deadlines in `pending` have moved by the same time. */
   shift(by: Millis): void {
     for (let i = 0; i < this.size; i++) this.#deadlines[i]! += by;

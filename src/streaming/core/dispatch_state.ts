@@ -43,4 +43,20 @@ export class DispatchState {
   constructor(pending: ReadonlyMap<Sequence, Millis>) {
     this.deadlines = new DeadlineHeap(pending);
   }
+
+  /** Returns to the initial state. It allocates nothing for an idle consumer. */
+  reset(): void {
+    this.demand =
+      this.quota =
+      this.pendingFloor =
+      this.purgedUpTo =
+        0;
+    this.keys = this.takeover = undefined;
+    this.hasUnrecordedCursor = false;
+    this.ackState = "stored";
+    this.deadlines.clear();
+    if (this.redeliveryQueue.size > 0) this.redeliveryQueue.clear();
+    if (this.exhausted.size > 0) this.exhausted.clear();
+    if (this.undeliverable.size > 0) this.undeliverable.clear();
+  }
 }

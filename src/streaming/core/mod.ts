@@ -96,6 +96,7 @@ export {
   subscriptionOf,
   takeOffline,
   takeOver,
+  waitOfLatest,
 } from "./subscription.ts";
 export { beginning, subscriptionLine } from "./subscription_line.ts";
 export { FIRST_RETRY } from "./subscription_state.ts";

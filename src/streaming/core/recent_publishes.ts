@@ -6,6 +6,7 @@
  */
 import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
 import { copyBytes } from "../../protocol/bytes.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { PublishKeys } from "./publish_keys.ts";
 
@@ -116,12 +117,12 @@ export class RecentPublishes {
 
   /**
    * Returns the keys that identify buffered, retried and delayed publishes as already stored. Publishes that are
-   * applied during the next {@link #span} are added.
+   * applied during the next {@link #span} are added. A slab that is reused between two steps counts as forgotten.
    */
-  known(now: Millis): KnownPublishes {
+  *known(now: Millis): Steps<KnownPublishes> {
     const keys = new PublishKeys();
-    for (const slab of this.#slabs) if (slab.newest >= now - LATE_SPAN) keys.add(viewOf(slab));
     this.#openKeys = { keys, until: now + this.#span };
+    for (const slab of this.#slabs.filter(({ newest }) => newest >= now - LATE_SPAN)) yield keys.add(viewOf(slab));
     return { keys, since: Math.max(this.#forgotten, now - this.#span), until: now + LATE_SPAN };
   }
 

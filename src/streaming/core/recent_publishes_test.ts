@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { runAtOnce } from "../../protocol/steps.ts";
 import { Machine } from "../machine.ts";
 import type { PublishKeys } from "./publish_keys.ts";
 import { RecentPublishes } from "./recent_publishes.ts";
@@ -32,6 +33,10 @@ function texts(packed: readonly PackedMessages[]): string[] {
   );
 }
 
+function lead(machine: Machine, now: number): void {
+  runAtOnce(machine.lead({ now, wall: 1n, timestampOf: () => 0n, unfinished: false }));
+}
+
 Deno.test("guid, reply and client of recent publishes are remembered, in order", () => {
   const recent = new RecentPublishes(1_000);
   recent.add(messages("a", "b-", "c"), 0);
@@ -52,7 +57,7 @@ Deno.test("the memory of expired publishes is freed", () => {
   const recent = new RecentPublishes(1_000);
   const batch = messages(...Array.from({ length: 1000 }, (_, i) => `${i}`.padStart(2_000, "g")));
   for (let i = 0; i < 10; i++) recent.add(batch, i);
-  const held = (now: number) => (recent.known(now).keys as PublishKeys).size;
+  const held = (now: number) => (runAtOnce(recent.known(now)).keys as PublishKeys).size;
   recent.maintain(1_000);
   assert.equal(held(1_000), 10_000 / 10, "each guid once");
   const slabs = recent.all(1_000).length;
@@ -69,7 +74,7 @@ Deno.test("memory is bounded: the oldest are forgotten first", () => {
   recent.add(messages("newest"), 40);
   const remembered = recent.all(40);
   assert.ok(remembered.length <= 256);
-  assert.ok(recent.known(40).since > 0, "what was forgotten is told");
+  assert.ok(runAtOnce(recent.known(40)).since > 0, "what was forgotten is told");
   const count = remembered.reduce((sum, each) => sum + each.count, 0);
   assert.ok(count > 15_000 && count < 18_000, `${count} remembered`);
   assert.equal(texts(remembered.slice(-1)).pop(), "newest>reply.newest>me");
@@ -81,7 +86,7 @@ Deno.test("a new leader acknowledges recent publishes, whichever node was leader
   machine.apply({ kind: "create channel", channel: "foo" }, 1, 0);
   machine.apply({ kind: "publish", channel: "foo", time: 1n, messages: messages("a", "b") }, 2, 0);
   machine.takeEffects();
-  machine.lead(100, 1n, () => 0n);
+  lead(machine, 100);
   const again = machine.takeEffects().flatMap((each) => each.kind === "acknowledge" ? texts([each.messages]) : []);
   assert.deepEqual(again, ["a>reply.a>me", "b>reply.b>me"]);
 });
@@ -111,16 +116,16 @@ Deno.test("a snapshot carries the recent publishes to the node that restores it"
   other.restore(snapshotOf(machine, 10_000), 100);
   publishing(other, 4, 100, "d");
   other.takeEffects();
-  other.lead(200, 1n, () => 0n);
+  lead(other, 200);
   const again = other.takeEffects().flatMap((each) => each.kind === "acknowledge" ? texts([each.messages]) : []);
   const news = ["a>reply.a>me", "b->>me", "c>reply.c>me", "d>reply.d>me"];
   assert.deepEqual(again.filter((each) => !each.startsWith("old")), ["own>reply.own>me", ...news]);
-  const { keys } = other.knownPublishes(200);
+  const { keys } = runAtOnce(other.knownPublishes(200));
   const known = () => [..."abcdef"].filter((guid) => keys.has(text("me"), 0, 2, text(guid), 0, 1));
   assert.deepEqual(known(), ["a", "c", "d"]);
   // They are kept as long after the restore as after a publish.
   other.follow();
-  other.lead(5_101, 1n, () => 0n);
+  lead(other, 5_101);
   assert.ok(other.takeEffects().every(({ kind }) => kind !== "acknowledge"));
 });
 
@@ -136,7 +141,10 @@ Deno.test("recent publishes add a bounded size to a snapshot, and are not part o
   // Compatibility in both directions with releases whose snapshots lack this field.
   const restored = new Machine(REMEMBERING);
   restored.restore(bare, 0);
-  assert.deepEqual([restored.snapshot(), restored.knownPublishes(0).keys.has(text("me"), 0, 2, text("a"), 0, 1)], [
+  assert.deepEqual([
+    restored.snapshot(),
+    runAtOnce(restored.knownPublishes(0)).keys.has(text("me"), 0, 2, text("a"), 0, 1),
+  ], [
     bare,
     false,
   ]);
@@ -148,7 +156,7 @@ Deno.test("recent publishes add a bounded size to a snapshot, and are not part o
 Deno.test("publishes are known by client and guid, those that are applied later too, for a while", () => {
   const recent = new RecentPublishes(1_000);
   recent.add(messages("a", "b-"), 0);
-  const { keys, until } = recent.known(100);
+  const { keys, until } = runAtOnce(recent.known(100));
   const known = () => [..."abcdef"].filter((guid) => keys.has(text("me"), 0, 2, text(guid), 0, 1));
   assert.deepEqual(known(), ["a"]);
   recent.add(messages("c", "d-"), 900);
@@ -166,7 +174,7 @@ Deno.test("publishes applied shortly before a leader change stay known for minut
     recent.add(messages("a"), 0);
     if (changes) recent.keep(500);
     for (let now = 1_000; now < 500_000; now += 5_000) recent.add(flood, now);
-    const isKnown = (now: number) => recent.known(now).keys.has(text("me"), 0, 2, text("a"), 0, 1);
+    const isKnown = (now: number) => runAtOnce(recent.known(now)).keys.has(text("me"), 0, 2, text("a"), 0, 1);
     assert.deepEqual([isKnown(500_000), isKnown(700_000)], [changes, false]);
     assert.ok(recent.all(500_000).length < 3, "nobody waits for these any more");
   }

@@ -3,9 +3,9 @@ import type { Subscribe } from "../../protocol/operations.ts";
 import type { SubscriptionState } from "../../protocol/stored_records.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
-import { isCounted } from "./delivery_limits.ts";
+import { isCounted, repeatsOf, repeatWait } from "./delivery_limits.ts";
 import type { Channel, Client, Consumer, QueueGroup, Subscription } from "./state.ts";
-import { initialLeaderState } from "./subscription_state.ts";
+import { initialLeaderState, resetLeaderState } from "./subscription_state.ts";
 
 /** Beyond this disorder the deadlines of a subscription are sorted again. Milliseconds. */
 const DISORDER_MAX = 100;
@@ -124,6 +124,11 @@ export function ackWait({ ackWaitInSecs, channel, consumer }: Subscription): Mil
   return backoff === undefined || consumer !== undefined ? ackWaitInSecs * 1_000 : backoff[0]!;
 }
 
+/** The ack wait of a message's latest delivery. */
+export function waitOfLatest(subscription: Subscription, sequence: Sequence): Millis {
+  return repeatWait(subscription, repeatsOf(subscription).get(sequence) ?? 0, ackWait(subscription));
+}
+
 /** Whether no new message may be sent: the in-flight limit is reached, or the JetStream receivers have no demand. */
 export function isFull(subscription: Subscription): boolean {
   const { pending, maxInFlight, consumer } = subscription;
@@ -170,7 +175,7 @@ export function recordDeadline(subscription: Subscription, deadline: Millis): vo
   if (deadline >= subscription.latestDeadline) subscription.latestDeadline = deadline;
   else {
     const earlierBy = subscription.latestDeadline - deadline;
-    if (earlierBy > subscription.disorder) subscription.disorder = earlierBy;
+    if (earlierBy > subscription.disorder) subscription.disorder = Math.ceil(earlierBy);
   }
 }
 
@@ -180,7 +185,7 @@ export function sortDeadlines(subscription: Subscription): void {
   const entries = [...subscription.pending].sort((a, b) => a[1] - b[1] || a[0] - b[0]);
   subscription.pending.clear();
   for (const [sequence, deadline] of entries) subscription.pending.set(sequence, deadline);
-  subscription.latestDeadline = entries.length === 0 ? 0 : entries[entries.length - 1]![1];
+  subscription.latestDeadline = entries.at(-1)?.[1] ?? -Infinity;
   subscription.disorder = 0;
 }
 
@@ -208,10 +213,6 @@ function wakeKey(subscription: Subscription): string {
 
 /** Discards everything that is valid only under one leader. Called at every gain and loss of leadership. */
 export function forgetLeadership(subscription: Subscription): void {
-  Object.assign(subscription, initialLeaderState());
-  // Every replica keeps the ack deadlines of a consumer.
-  for (const [sequence, deadline] of subscription.consumer === undefined ? subscription.pending : []) {
-    if (deadline > 0) subscription.pending.set(sequence, 0);
-  }
-  if (!isCounted(subscription)) subscription.redeliveries.clear();
+  resetLeaderState(subscription);
+  if (subscription.redeliveries.size > 0 && !isCounted(subscription)) subscription.redeliveries.clear();
 }

@@ -36,7 +36,7 @@ interface DeliveryState {
   lastSent: Sequence;
   /**
    * The messages that are delivered and not acknowledged, with their ack deadlines (monotonic; 0 if unknown). Only the
-   * keys are replicated. Invariant: a message is pending for at most one member of a group.
+   * keys are replicated, and a follower ignores the deadlines of a STAN subscription. Invariant: a message is pending for at most one member of a group.
    */
   readonly pending: Map<Sequence, Millis>;
   /** The redelivery count of each pending message. It is replicated only in a channel with a delivery limit. */
@@ -86,6 +86,10 @@ interface LocalState {
 /** The first backoff for messages that could not be sent. It doubles, at most up to the ack wait. */
 export const FIRST_RETRY: Millis = 250;
 
+/**
+ * Times start as floats. The first float in a field that has held only integers makes V8 convert every subscription at its
+ * next use, which takes 50 ms for 10,000 of them.
+ */
 export function initialLeaderState(): LeaderState {
   return {
     initialised: false,
@@ -94,11 +98,22 @@ export function initialLeaderState(): LeaderState {
     suspect: false,
     freshAcks: 0,
     unsent: new Set(),
-    retryAt: 0,
+    retryAt: -Infinity,
     retryAfter: FIRST_RETRY,
     uncertainUpTo: 0,
     wakeAt: Infinity,
-    latestDeadline: 0,
+    latestDeadline: -Infinity,
     disorder: 0,
   };
+}
+
+/** Returns to {@link initialLeaderState} without allocating. */
+export function resetLeaderState(state: LeaderState): void {
+  state.initialised = state.onHold = state.suspect = false;
+  state.toResend = undefined;
+  state.freshAcks = state.uncertainUpTo = state.disorder = 0;
+  state.retryAt = state.latestDeadline = -Infinity;
+  state.retryAfter = FIRST_RETRY;
+  state.wakeAt = Infinity;
+  if (state.unsent.size > 0) state.unsent.clear();
 }

@@ -82,7 +82,7 @@ export function newChannel(state: State, name: string, incarnation: number): Cha
     stream: undefined,
     consumers: new Map(),
     lastSubscriptionId: 0,
-    lastActivity: 0,
+    lastActivity: -Infinity,
     deleting: false,
     first: 0,
     moreAsked: false,

@@ -1,6 +1,6 @@
 /** The JetStream requests of the growth benchmark. They are the same for both servers. */
 import { connect, createInbox, type Msg, type MsgHdrs, type NatsConnection } from "@nats-io/transport-node";
-import { TEST_TIMEOUT } from "../../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 
 /** A pipelined publisher waits for the ack of every message whose number is a multiple of this. */
 const WINDOW = 1_000;
@@ -57,6 +57,15 @@ export class Client {
 
   async state(stream: string, timeout = TEST_TIMEOUT): Promise<StreamState> {
     return (await this.api<{ state: StreamState }>(`STREAM.INFO.${stream}`, {}, timeout)).state;
+  }
+
+  /** Transfers the leadership of a stream, and waits until the next leader replies. */
+  async stepDown(stream: string): Promise<void> {
+    const leader = async () =>
+      (await this.api<{ cluster?: { leader: string } }>(`STREAM.INFO.${stream}`, {}, 1_000)).cluster?.leader;
+    const before = await leader();
+    await this.api(`STREAM.LEADER.STEPDOWN.${stream}`);
+    await eventually(async () => await leader().catch(() => before) !== before || undefined, "the next leader");
   }
 
   /** Publishes `count` messages, and returns when the last one is acknowledged. */

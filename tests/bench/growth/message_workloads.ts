@@ -1,7 +1,7 @@
 /** Workloads that grow in messages or keys. */
 import { headers, type MsgHdrs } from "@nats-io/transport-node";
 import { canLimitMemory } from "../../support/control_group.ts";
-import { eventually } from "../../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 import { repeat } from "./client.ts";
 import { MB, sleep } from "./usage.ts";
 import type { Run, Workload } from "./workload.ts";
@@ -164,6 +164,19 @@ async function singleDeletes({ servers, client, figures, size }: Run): Promise<v
   figures.cost("delete every other message", await servers.costOf(() => repeat(size, remove, 16)));
 }
 
+/** The next leader has buffered the publishes and acks of the last seconds, and must find the undecided ones. */
+async function stepDown({ servers, client, figures, size }: Run): Promise<void> {
+  await client.createStream("S");
+  await client.createConsumer("S", "worker", { max_ack_pending: -1 });
+  const publish = () => client.connection.request("S.x", "", { timeout: TEST_TIMEOUT });
+  const after = async (row: string, load: Promise<void>) => {
+    await load;
+    figures.cost(row, await servers.costOf(() => client.stepDown("S")));
+  };
+  await after("after publishes", repeat(size, publish, 1_000));
+  await after("after acks", client.pull("S", "worker", size, (message) => message.respond()));
+}
+
 export const MESSAGE_WORKLOADS: readonly Workload[] = [
   { name: "overwrites", unit: "writes to 1,001 keys", size: 100_000, run: overwrite },
   { name: "replicated overwrites", unit: "writes to 1,001 keys", size: 100_000, nodes: 3, run: overwrite },
@@ -174,5 +187,6 @@ export const MESSAGE_WORKLOADS: readonly Workload[] = [
   { name: "replicated keys", unit: "keys", size: 100_000, nodes: 3, run: replicatedKeys },
   { name: "ids", unit: "messages with ID and TTL", size: 100_000, run: messageIds },
   { name: "replicated ids", unit: "messages with ID and TTL", size: 100_000, nodes: 3, run: messageIds },
+  { name: "step-down", unit: "messages", size: 10_000, nodes: 3, run: stepDown },
   { name: "deletes", unit: "deletes", size: 2_000, run: singleDeletes },
 ];

@@ -88,13 +88,7 @@ const READS: Readonly<Record<string, Request>> = {
 };
 
 const CHANGES: Readonly<Record<string, Request>> = {
-  "transfer the leadership": async ({ client }) => {
-    const leader = async () =>
-      (await client.api<{ cluster?: { leader: string } }>("STREAM.INFO.S", {}, 1_000)).cluster?.leader;
-    const before = await leader();
-    await client.api("STREAM.LEADER.STEPDOWN.S");
-    await eventually(async () => await leader().catch(() => before) !== before || undefined, "the next leader");
-  },
+  "transfer the leadership": ({ client }) => client.stepDown("S"),
   "stream with 10,000 subjects": stream({ subjects: longList((i) => `new.${i}.*`) }),
   "stream with 10,000 sources": stream({ subjects: [], sources: longList((i) => ({ name: `absent${i}` })) }),
   "consumer with a filter": consumer({ filter_subject: "S.new.*" }),
