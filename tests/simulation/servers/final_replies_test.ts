@@ -135,9 +135,9 @@ const PLANTED_BUGS = [
     takeDecided: () => false,
   }],
   ["repeats acks to a shared reply subject", /ack was repeated/, RecentReplies.prototype, {
-    repeatable(this: RecentReplies, total: number, since: number) {
+    *repeatable(this: RecentReplies, total: number, since: number) {
       const outcome = { sequence: 1, isDuplicate: false };
-      return [...repeatable.call(this, total, since), {
+      return [...yield* repeatable.call(this, total, since), {
         channel: "",
         subject: encoder.encode("reply.shared"),
         outcome,
