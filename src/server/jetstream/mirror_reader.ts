@@ -22,6 +22,7 @@ import {
   type Status,
   statusIn,
 } from "./mirror_protocol.ts";
+import type { RequestThrottle } from "./request_throttle.ts";
 
 const SILENCE_MAX: Millis = 3 * HEARTBEAT;
 const RETRY_FIRST: Millis = 250;
@@ -56,6 +57,14 @@ export interface ReaderDependencies {
   readonly nuid: Nuid;
 }
 
+/** What a reader reads. */
+export interface ReadOrigin {
+  readonly origin: StreamSource;
+  readonly identity: ConsumerIdentity;
+  /** Shared by the readers of a stream, which often fail together. */
+  readonly throttle: RequestThrottle;
+}
+
 /** One consumer on the origin, from its creation or reset until the first failure. */
 interface Session {
   readonly consumer: OriginConsumer;
@@ -74,6 +83,7 @@ export class MirrorReader {
   readonly #deps: ReaderDependencies;
   readonly #origin: StreamSource;
   readonly #api: OriginApi;
+  readonly #throttle: RequestThrottle;
   readonly #sink: MessageSink;
   #subscription: BusSubscription | undefined;
   #session: Session | undefined;
@@ -91,15 +101,20 @@ export class MirrorReader {
   /** Why nothing is being read. */
   error: ApiError | undefined;
 
-  constructor(deps: ReaderDependencies, origin: StreamSource, identity: ConsumerIdentity, sink: MessageSink) {
+  constructor(deps: ReaderDependencies, { origin, identity, throttle }: ReadOrigin, sink: MessageSink) {
     this.#deps = deps;
     this.#origin = origin;
     this.#api = new OriginApi(deps.bus, origin, identity);
+    this.#throttle = throttle;
     this.#sink = sink;
   }
 
   /** Starts a session after the sink's position. */
-  async start(): Promise<void> {
+  start(): void {
+    this.#throttled(() => void this.#connect());
+  }
+
+  async #connect(): Promise<void> {
     this.stop();
     // The first release stored prefixes without validating them.
     this.error = externalProblem(this.#origin.external ?? {}) ?? this.error;
@@ -135,7 +150,17 @@ export class MirrorReader {
 
   #startAfter(delay: Millis): void {
     const { clock } = this.#deps;
-    this.#timer = clock.wakeAt(clock.now() + delay, () => void this.start());
+    this.#timer = clock.wakeAt(clock.now() + delay, () => this.start());
+  }
+
+  /** Runs `act` within the stream's rate limit, unless `stop` is called first. */
+  #throttled(act: () => void): void {
+    const epoch = this.#epoch;
+    this.#throttle.run(() => {
+      if (epoch !== this.#epoch) return false;
+      act();
+      return true;
+    });
   }
 
   stop(): void {
@@ -160,18 +185,14 @@ export class MirrorReader {
   }
 
   /**
-   * Stops permanently. Returns the function that deletes the durable consumer, which would make the origin retain
-   * messages, unless the user created it. `stop` cancels the deletion.
+   * Stops permanently, and deletes the durable consumer, which would make the origin retain messages, unless the user
+   * created it. `stop` cancels the deletion.
    */
-  retire(done: () => void): () => void {
+  retire(done: () => void): void {
     const isEphemeral = this.#session?.consumer.isDurable === false;
     this.stop();
-    const epoch = this.#epoch;
-    return () => {
-      if (epoch !== this.#epoch) return;
-      if (isEphemeral || this.#origin.consumer !== undefined || !this.#isAddressable) done();
-      else this.#deleteConsumer(done);
-    };
+    if (isEphemeral || this.#origin.consumer !== undefined || !this.#isAddressable) done();
+    else this.#throttled(() => this.#deleteConsumer(done));
   }
 
   #deleteConsumer(done: () => void): void {

@@ -25,7 +25,7 @@ import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import { isStrict, type Machine, type Stream } from "../../streaming/mod.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
-import { type MessageSink, MirrorReader, type OriginMessage } from "./mirror_reader.ts";
+import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } from "./mirror_reader.ts";
 import { Republishing } from "./republishing.ts";
 import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
 
@@ -67,7 +67,8 @@ export class MirrorWriter implements MessageSink {
   #isWriting = false;
   #isStopped = false;
 
-  constructor(deps: WriterDependencies, channel: string, origin: StreamSource, identity: ConsumerIdentity) {
+  constructor(deps: WriterDependencies, copy: ReadOrigin & { readonly channel: string }) {
+    const { channel, origin, identity } = copy;
     this.#deps = deps;
     this.#channel = channel;
     this.#origin = origin;
@@ -75,12 +76,11 @@ export class MirrorWriter implements MessageSink {
     this.#created = stream.created;
     this.position = stream.origins.get(sourceKey(origin)) ?? 0;
     this.consumerName = identity.name;
-    this.#reader = new MirrorReader(deps, origin, identity, this);
+    this.#reader = new MirrorReader(deps, copy, this);
   }
 
-  /** Does nothing if the writer was stopped first. */
   start(): void {
-    if (!this.#isStopped) void this.#reader.start();
+    this.#reader.start();
   }
 
   stop(): void {
@@ -88,10 +88,10 @@ export class MirrorWriter implements MessageSink {
     this.#reader.stop();
   }
 
-  /** Stops, and returns the function that deletes the consumer on the origin. */
-  retire(done: () => void): () => void {
+  /** Stops, and deletes the consumer on the origin. */
+  retire(done: () => void): void {
     this.#isStopped = true;
-    return this.#reader.retire(done);
+    this.#reader.retire(done);
   }
 
   push(message: OriginMessage): void {

@@ -1,25 +1,33 @@
 /** Runs the mirrors and sources of all streams while this server leads. */
-import { type Cancel, yieldAfter } from "../../ports/clock.ts";
+import type { Cancel } from "../../ports/clock.ts";
 import { sourceKey, type StreamConfig, type StreamSource } from "../../protocol/jetstream/mod.ts";
-import type { Millis } from "../../protocol/units.ts";
-import type { Channel, Machine } from "../../streaming/mod.ts";
+import { findInSteps, runAtOnce, StepBudget, type Steps } from "../../protocol/steps.ts";
+import type { Channel, Machine, Stream } from "../../streaming/mod.ts";
+import { doInSlices } from "../replica/mod.ts";
 import { hasCycle, originsOf } from "./mirror_cycles.ts";
 import type { ConsumerIdentity } from "./mirror_origin.ts";
 import { consumerIdentities, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
+import { RequestThrottle } from "./request_throttle.ts";
 
-/** The sources of a stream start and end in groups, so that their requests and retries do not all fall into one turn. */
-const GROUP_SIZE = 50;
-const GROUP_INTERVAL: Millis = 20;
-/** Updating more writers takes turns of its own. */
-const UPDATED_AT_ONCE = 1_000;
+/** Starting or ending a writer costs as much as this many cheap items of a step. */
+const WRITER_COST = 4;
 
 /** The origins to copy from, by consumer name. */
 type WantedOrigins = Map<string, { readonly origin: StreamSource; readonly identity: ConsumerIdentity }>;
 
+/** The mirror or the sources of one stream. */
+interface Copies {
+  /** By origin key. */
+  readonly writers: Map<string, MirrorWriter>;
+  readonly throttle: RequestThrottle;
+  /** The update in progress. A later one replaces it, and begins with the writers that exist by then. */
+  update: Steps | undefined;
+}
+
 export class Mirrors {
   readonly #deps: WriterDependencies;
-  /** By channel, then by origin key. */
-  readonly #writers = new Map<string, Map<string, MirrorWriter>>();
+  /** By channel. */
+  readonly #copies = new Map<string, Copies>();
   /** Writers that are deleting their consumer on the origin, by consumer name. */
   readonly #removing = new Map<string, MirrorWriter>();
   readonly #timers = new Set<Cancel>();
@@ -36,10 +44,12 @@ export class Mirrors {
 
   follow(): void {
     this.#isLeading = false;
-    for (const writers of [...this.#writers.values(), this.#removing]) {
-      for (const writer of writers.values()) writer.stop();
+    for (const copies of this.#copies.values()) {
+      copies.update = undefined;
+      for (const writer of copies.writers.values()) writer.stop();
     }
-    this.#writers.clear();
+    for (const writer of this.#removing.values()) writer.stop();
+    this.#copies.clear();
     this.#removing.clear();
     for (const cancel of this.#timers) cancel();
     this.#timers.clear();
@@ -47,81 +57,81 @@ export class Mirrors {
 
   /** The channel's stream was created, updated or deleted. */
   changed(channel: string): void {
-    if (!this.#isLeading) return;
-    const count = (this.#configOf(channel)?.sources?.length ?? 0) + (this.#writers.get(channel)?.size ?? 0);
-    if (count > UPDATED_AT_ONCE) void this.#updateLater(channel);
-    else this.#update(channel, this.#wantedOrigins(channel));
+    if (!this.#isLeading || (!this.#copies.has(channel) && this.#originsOf(channel).length === 0)) return;
+    const { clock } = this.#deps;
+    const copies = this.#copies.get(channel) ??
+      { writers: new Map(), throttle: new RequestThrottle(clock, this.#timers), update: undefined };
+    this.#copies.set(channel, copies);
+    const update = copies.update = this.#update(channel, copies);
+    void doInSlices(() => copies.update === update && update.next().done !== true, clock);
   }
 
-  async #updateLater(channel: string): Promise<void> {
-    await yieldAfter(this.#deps.clock, Infinity);
-    const config = this.#configOf(channel);
-    const wanted = this.#wantedOrigins(channel);
-    await yieldAfter(this.#deps.clock, Infinity);
-    // A later change makes its own update.
-    if (this.#isLeading && this.#configOf(channel) === config) this.#update(channel, wanted);
-  }
-
-  #configOf(channel: string): StreamConfig | undefined {
-    return this.#deps.machine.state.channels.get(channel)?.stream?.config;
-  }
-
-  /** Starts and ends writers so that they match `wanted`, which it consumes. */
-  #update(channel: string, wanted: WantedOrigins): void {
-    const writers = this.#writers.get(channel) ?? new Map<string, MirrorWriter>();
-    const tasks: (() => void)[] = [];
+  /** Starts and ends writers so that they match the stream's configuration. */
+  *#update(channel: string, copies: Copies): Steps {
+    const { writers, throttle } = copies;
+    const budget = new StepBudget();
+    const wanted = yield* this.#wantedOrigins(channel, budget);
     for (const [key, writer] of writers) {
-      if (wanted.delete(writer.consumerName)) continue;
-      writers.delete(key);
-      this.#removing.set(writer.consumerName, writer);
-      tasks.push(writer.retire(() => this.#removing.delete(writer.consumerName)));
+      if (!wanted.delete(writer.consumerName)) {
+        writers.delete(key);
+        this.#removing.set(writer.consumerName, writer);
+        writer.retire(() => this.#removing.delete(writer.consumerName));
+      }
+      if (budget.spend(WRITER_COST)) yield;
     }
     for (const [consumerName, { origin, identity }] of wanted) {
       this.#removing.get(consumerName)?.stop();
       this.#removing.delete(consumerName);
-      const writer = new MirrorWriter(this.#deps, channel, origin, identity);
+      const writer = new MirrorWriter(this.#deps, { channel, origin, identity, throttle });
       writers.set(sourceKey(origin), writer);
-      tasks.push(() => writer.start());
+      writer.start();
+      if (budget.spend(WRITER_COST)) yield;
     }
-    if (writers.size === 0) this.#writers.delete(channel);
-    else this.#writers.set(channel, writers);
-    this.#runInGroups(tasks, 0);
-  }
-
-  #runInGroups(tasks: readonly (() => void)[], from: number): void {
-    const { clock } = this.#deps;
-    for (const task of tasks.slice(from, from + GROUP_SIZE)) task();
-    if (from + GROUP_SIZE >= tasks.length) return;
-    const cancel = clock.wakeAt(clock.now() + GROUP_INTERVAL, () => {
-      this.#timers.delete(cancel);
-      this.#runInGroups(tasks, from + GROUP_SIZE);
-    });
-    this.#timers.add(cancel);
+    if (writers.size === 0) this.#copies.delete(channel);
   }
 
   /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
   shown(channel: string): object {
-    const { mirror, sources } = this.#configOf(channel) ?? {};
-    const show = (origin: StreamSource) => {
-      const { opt_start_seq: _sequence, opt_start_time: _time, consumer: _consumer, ...shown } = origin;
-      return { ...shown, ...this.#writers.get(channel)?.get(sourceKey(origin))?.status() ?? { lag: 0, active: -1 } };
-    };
-    if (mirror !== undefined) return { mirror: show(mirror) };
-    return sources === undefined ? {} : { sources: sources.map(show) };
+    return runAtOnce(this.shownInSteps(channel));
   }
 
-  #wantedOrigins(channel: string): WantedOrigins {
-    const { machine, domain } = this.#deps;
-    const stream = machine.state.channels.get(channel)?.stream;
+  *shownInSteps(channel: string): Steps<object> {
+    const { mirror, sources } = this.#streamOf(channel)?.config ?? {};
+    const writers = this.#copies.get(channel)?.writers;
+    const show = (origin: StreamSource) => {
+      const { opt_start_seq: _sequence, opt_start_time: _time, consumer: _consumer, ...shown } = origin;
+      return { ...shown, ...writers?.get(sourceKey(origin))?.status() ?? { lag: 0, active: -1 } };
+    };
+    if (mirror !== undefined) return { mirror: show(mirror) };
+    if (sources === undefined) return {};
+    const states: object[] = [];
+    yield* findInSteps(sources, (origin) => void states.push(show(origin)));
+    return { sources: states };
+  }
+
+  #streamOf(channel: string): Stream | undefined {
+    return this.#deps.machine.state.channels.get(channel)?.stream;
+  }
+
+  #originsOf(channel: string): readonly StreamSource[] {
+    const stream = this.#streamOf(channel);
     // The position of a stream that could not be read at startup is unknown.
-    if (stream === undefined || stream.config.sealed || !stream.contents.knowsSequences) return new Map();
-    const identityOf = consumerIdentities(stream, domain);
-    return new Map(
-      originsOf(stream.config).map((origin) => {
-        const identity = identityOf(origin);
-        return [identity.name, { origin, identity }];
-      }),
-    );
+    return stream === undefined || stream.config.sealed || !stream.contents.knowsSequences
+      ? []
+      : originsOf(stream.config);
+  }
+
+  *#wantedOrigins(channel: string, budget: StepBudget): Steps<WantedOrigins> {
+    const wanted: WantedOrigins = new Map();
+    const origins = this.#originsOf(channel);
+    if (origins.length === 0) return wanted;
+    const identityOf = consumerIdentities(this.#streamOf(channel)!, this.#deps.domain);
+    for (const origin of origins) {
+      const identity = identityOf(origin);
+      wanted.set(identity.name, { origin, identity });
+      if (budget.spend()) yield;
+    }
+    return wanted;
   }
 }
 

@@ -28,7 +28,7 @@ import { foldCase, overlap } from "../../protocol/subjects.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import { admitChannelRemoval, type Machine, needsIndex, refusalToCapture } from "../../streaming/mod.ts";
-import type { Outbound, Recorder } from "../replica/mod.ts";
+import { type Outbound, type Recorder, runInSlices } from "../replica/mod.ts";
 import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { limitsOf } from "./account_quota.ts";
 import type { Advisories } from "./advisories.ts";
@@ -174,11 +174,15 @@ async function infoOf(
   const { journal, domain, mirrors, machine, clusterName, clock } = deps;
   const cluster = journal.describe?.();
   const info = await streamInfo(deps, channel, cluster, details);
+  const pauses = new Pauses(clock);
+  const origins = await runInSlices(mirrors.shownInSteps(channel.name), clock);
+  // Encoding a long list takes a turn of its own.
+  if (pauses.isDue) await pauses.pause();
   const copies = cluster && (knownMirrors ?? localMirrors(machine.state)).get(channel.stream.config.name);
   const alternates = [channel, ...copies ?? []];
   return {
     ...info,
-    ...mirrors.shown(channel.name),
+    ...origins,
     ...(domain === "" ? {} : { domain }),
     ts: apiTime(clock.wall()),
     // Its mirrors can serve its messages too.
