@@ -34,6 +34,7 @@ export function subjectFilter(pattern: string): SubjectFilter {
 export type ByteFilter = (subject: ByteRun) => boolean;
 
 const DOT = 0x2e;
+const encoder = new TextEncoder();
 
 /** Returns a predicate for the subjects that match `pattern`. */
 export function byteFilter(pattern: string): ByteFilter {
@@ -45,7 +46,7 @@ export function byteFilter(pattern: string): ByteFilter {
   const parts: (Uint8Array | undefined)[] = [];
   let literal = "";
   const close = () => {
-    if (literal !== "") parts.push(new TextEncoder().encode(literal));
+    if (literal !== "") parts.push(encoder.encode(literal));
     literal = "";
   };
   tokens.forEach((token, i) => {

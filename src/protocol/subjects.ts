@@ -85,16 +85,32 @@ export function matches(pattern: string, subject: string): boolean {
 
 /** Whether everything that `narrow` matches is matched by `wide` too. */
 export function covers(wide: string, narrow: string): boolean {
-  const outer = wide.split(".");
-  const inner = narrow.split(".");
-  for (let i = 0; i < outer.length; i++) {
-    if (outer[i] === ">" && i === outer.length - 1) return inner.length > i;
-    if (i >= inner.length) return false;
+  // A purge calls this for every consumer, so the patterns are not split.
+  let inner = 0;
+  for (let outer = 0; outer <= wide.length;) {
+    if (inner > narrow.length) return false;
+    if (isFinalWildcard(wide, outer)) return true;
     // The `>` of the narrow pattern can match more than one token.
-    if (inner[i] === ">" && i === inner.length - 1) return false;
-    if (outer[i] !== "*" && outer[i] !== inner[i]) return false;
+    if (isFinalWildcard(narrow, inner)) return false;
+    const outerEnd = tokenEnd(wide, outer);
+    const innerEnd = tokenEnd(narrow, inner);
+    if (outerEnd !== outer + 1 || wide.charCodeAt(outer) !== STAR) {
+      if (outerEnd - outer !== innerEnd - inner) return false;
+      while (outer < outerEnd) if (wide.charCodeAt(outer++) !== narrow.charCodeAt(inner++)) return false;
+    }
+    outer = outerEnd + 1;
+    inner = innerEnd + 1;
   }
-  return inner.length === outer.length;
+  return inner > narrow.length;
+}
+
+function isFinalWildcard(pattern: string, tokenStart: number): boolean {
+  return tokenStart === pattern.length - 1 && pattern.charCodeAt(tokenStart) === GREATER;
+}
+
+function tokenEnd(pattern: string, at: number): number {
+  while (at < pattern.length && pattern.charCodeAt(at) !== DOT) at++;
+  return at;
 }
 
 /** Whether some subject matches both patterns. */

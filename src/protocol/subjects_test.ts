@@ -1,0 +1,15 @@
+import fc from "fast-check";
+import assert from "node:assert/strict";
+import { covers, matches } from "./subjects.ts";
+
+Deno.test("a pattern covers another exactly if it matches all subjects of the other", () => {
+  const token = fc.constantFrom("a", "ab", "*", "*a");
+  const pattern = fc.tuple(fc.array(token, { maxLength: 2 }), fc.oneof(token, fc.constant(">")))
+    .map(([head, last]) => [...head, last].join("."));
+  const subjects = ["a", "ab", "*a", "z"];
+  for (let i = 0; i < 4 + 16 + 64; i++) subjects.push(...subjects.slice(0, 4).map((last) => `${subjects[i]}.${last}`));
+  const property = fc.property(pattern, pattern, (wide, narrow) => {
+    assert.equal(covers(wide, narrow), subjects.every((each) => !matches(narrow, each) || matches(wide, each)));
+  });
+  fc.assert(property, { seed: 44, numRuns: 1_000 });
+});
