@@ -12,7 +12,6 @@ import {
   type Context,
   DELIVERY_BATCH,
   isCounted,
-  pendingInOrder,
   type QueueGroup,
   queueRedelivery,
   recordDeadline,
@@ -34,9 +33,9 @@ const NO_MEMBER_RETRY = 100;
 /** The longest backoff for messages that could not be sent. Milliseconds. */
 const LONGEST_RETRY = 2_000;
 
-/** A resumed durable gets this many pending messages per step. The interval is longer than a step takes. */
-const RESENT_AT_ONCE = 5_000;
-const RESEND_INTERVAL: Millis = 10;
+/** A resumed durable gets this many pending messages per step. */
+const RESENT_AT_ONCE = DELIVERY_BATCH;
+const RESEND_INTERVAL: Millis = 2;
 
 /** A subscription's due messages in deadline order, and its next deadline. */
 interface Due {
@@ -265,8 +264,9 @@ export function redeliverAll(context: Context, subscription: Subscription, now: 
   context.debug(() => `[Client:${clientId}] Redelivering to subid=${id}, durable=${name}`);
   subscription.unsent.clear();
   const { pending } = subscription;
-  const sequences = subscription.toResend = pendingInOrder(subscription);
-  if (pending.keys().some((sequence, i) => sequence !== sequences[i])) {
+  const sequences = subscription.toResend = [...pending.keys()];
+  if (sequences.some((sequence, i) => i > 0 && sequence < sequences[i - 1]!)) {
+    sequences.sort((a, b) => a - b);
     pending.clear();
     for (const sequence of sequences) pending.set(sequence, now);
   }

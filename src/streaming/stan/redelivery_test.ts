@@ -281,34 +281,34 @@ Deno.test("thousands of overdue messages come in bounded effects, none left out"
   assert.equal(new Set(driver.deliveries.map((each) => each.sequence)).size, 5_000);
 });
 
-/** Returns a durable that has resumed with more pending messages than one step redelivers. Message 5,101 is new. */
+/** Returns a durable that has resumed with more pending messages than one step redelivers. Message 1,101 is new. */
 function resumingInSteps() {
   const driver = connected();
   const options = { durable: "dur", inFlight: 20_000, ackWait: 1_000 };
   const first = driver.sub(options);
-  driver.publish(5_100);
+  driver.publish(1_100);
   driver.close(first);
   driver.publish();
   driver.deliveries.length = 0;
   const durable = driver.sub(options);
-  assert.equal(driver.deliveries.splice(0).length, 5_000);
+  assert.equal(driver.deliveries.splice(0).length, 1_024);
   return { driver, durable, options };
 }
 
 Deno.test("a resume in steps skips what is acked meanwhile, and then delivers new messages", () => {
   const { driver, durable } = resumingInSteps();
-  driver.ack(durable, ...Array.from({ length: 5_098 }, (_, i) => i + 2));
+  driver.ack(durable, ...Array.from({ length: 1_098 }, (_, i) => i + 2));
   driver.advance(10);
-  assert.deepEqual(driver.received(), ["5100#1", 5_101]);
+  assert.deepEqual(driver.received(), ["1100#1", 1_101]);
   driver.advance(1_000);
-  assert.deepEqual(driver.received(), ["1#2", "5100#2", "5101#1"]);
+  assert.deepEqual(driver.received(), ["1#2", "1100#2", "1101#1"]);
 });
 
 Deno.test("a resume in steps ends its hold if every message is acked meanwhile", () => {
   const { driver, durable } = resumingInSteps();
   driver.ack(durable, ...durable.pending.keys());
   driver.advance(10);
-  assert.deepEqual(driver.received(), [5_101]);
+  assert.deepEqual(driver.received(), [1_101]);
 });
 
 Deno.test("a resume in steps stops when the client vanishes, and begins again when it returns", () => {
@@ -319,7 +319,7 @@ Deno.test("a resume in steps stops when the client vanishes, and begins again wh
   driver.connect();
   driver.sub(options);
   driver.advance(10);
-  assert.deepEqual(driver.deliveries.map(({ sequence }) => sequence), Array.from({ length: 5_101 }, (_, i) => i + 1));
+  assert.deepEqual(driver.deliveries.map(({ sequence }) => sequence), Array.from({ length: 1_101 }, (_, i) => i + 1));
 });
 
 Deno.test("the next leader redelivers what a resume in steps has left", () => {
@@ -327,5 +327,5 @@ Deno.test("the next leader redelivers what a resume in steps has left", () => {
   driver.follow();
   driver.lead();
   driver.advance(1_000);
-  assert.equal(new Set(driver.deliveries.map(({ sequence }) => sequence)).size, 5_101);
+  assert.equal(new Set(driver.deliveries.map(({ sequence }) => sequence)).size, 1_101);
 });
