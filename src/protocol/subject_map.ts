@@ -41,18 +41,21 @@ export class SubjectMap<T> {
     }
   }
 
-  delete(pattern: string): void {
+  /** Returns whether the pattern had an entry. */
+  delete(pattern: string): boolean {
     const tokens = pattern.split(".");
     const path = [this.#root];
     for (const token of tokens) {
       const child = path.at(-1)!.child(token);
-      if (child === undefined) return;
+      if (child === undefined) return false;
       path.push(child);
     }
+    if (path.at(-1)!.entry === undefined) return false;
     path.at(-1)!.entry = undefined;
     for (let i = tokens.length; i > 0 && path[i]!.entry === undefined && path[i]!.isLeaf; i--) {
       path[i - 1]!.deleteChild(tokens[i - 1]!);
     }
+    return true;
   }
 
   /** Returns an entry that `accept`s and whose pattern matches some subject that `pattern` matches too. */

@@ -2,7 +2,7 @@
  * The state machine: the only API that changes the streaming state. It is synchronous and does no I/O. Time is passed
  * in, and what must happen is returned as effects. Standalone servers and cluster nodes run the same machine.
  */
-import type { DeliveryFact, Operation, PackedMessages, Publish, SetStream } from "../protocol/operations.ts";
+import type { DeliveryFact, Operation, PackedMessages, Publish } from "../protocol/operations.ts";
 import type { Outcome, Refusal } from "../protocol/outcomes.ts";
 import { runAtOnce, type Steps } from "../protocol/steps.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
@@ -13,7 +13,6 @@ import {
   keepChannel,
   measured,
   planChannel,
-  prepareSetStream,
   refusalBySeal,
   restoreSourcePosition,
   stage,
@@ -48,11 +47,11 @@ import {
   isQuiescent,
   type KnownPublishes,
   type MachineSettings,
-  recordRemovals,
   type State,
   type Subscription,
   type WakeKey,
 } from "./core/mod.ts";
+import { doDeferredStep, hasDeferredWork } from "./deferred_work.ts";
 import { digestAfter } from "./digest.ts";
 import { learn, statement } from "./delivery_facts.ts";
 import { type Beginning, beginServing, follow, lead, restorePending } from "./leader_state.ts";
@@ -62,11 +61,10 @@ import {
   endDispatch,
   learnDelivered,
   markSent,
+  moveSomeCursors,
   nextDeliveries,
   postpone,
-  recordCursors,
   releaseRemoved,
-  releaseSome,
   skipMissing,
 } from "./consumers/mod.ts";
 import type { StoredId } from "./contents/mod.ts";
@@ -82,6 +80,7 @@ import {
 } from "./snapshot.ts";
 import { SnapshotGuard } from "./snapshot_guard.ts";
 import { applyOperation } from "./apply.ts";
+import { needsPreparation, prepare } from "./preparation.ts";
 import { Replay } from "./stream_replay.ts";
 
 export type { MachineSettings } from "./core/mod.ts";
@@ -131,6 +130,7 @@ export class Machine {
    */
   apply(operation: Operation, index: number, now: Millis): Outcome {
     const context = this.#changing.operation(operation);
+    while (context.cursorMoves !== undefined) moveSomeCursors(context);
     const channel = "channel" in operation ? this.state.channels.get(operation.channel) : undefined;
     if (channel?.stream !== undefined) beforeStreamChange(context, channel, operation);
     const outcome = refusalBySeal(this.state, operation) ?? applyOperation(context, operation, index, now);
@@ -142,9 +142,14 @@ export class Machine {
     return outcome;
   }
 
-  /** Does the slow part of an update in advance, and changes nothing. The operation must be the next one applied. */
-  prepare(operation: SetStream): Steps {
-    return prepareSetStream(this.#changing.unreplicated, operation);
+  /** Whether applying the operation without {@link prepare} could stall the server. */
+  needsPreparation(operation: Operation): boolean {
+    return needsPreparation(this.state, operation);
+  }
+
+  /** Does the slow part of an operation in advance. Each step may have effects. The operation must be applied next. */
+  prepare(operation: Operation, now: Millis): Steps {
+    return prepare(this.#changing, operation, now);
   }
 
   /**
@@ -337,19 +342,12 @@ export class Machine {
 
   /** Whether {@link apply} has left work to {@link doDeferredStep}. */
   get hasDeferredWork(): boolean {
-    const { unrecordedCursors, unrecordedRemovals, unreleased } = this.#changing.unreplicated;
-    return unrecordedCursors.length + unrecordedRemovals.size + unreleased.size > 0;
+    return hasDeferredWork(this.#changing.unreplicated);
   }
 
-  /** Releases and records a part of what a large removal has changed. Returns whether more is left. */
+  /** Returns whether more is left. */
   doDeferredStep(): boolean {
-    const { unreleased } = this.#changing.unreplicated;
-    const [channel] = unreleased;
-    if (channel !== undefined && unreleased.delete(channel) && this.state.channels.get(channel.name) === channel) {
-      releaseSome(this.#changing.channel(channel), channel);
-    }
-    recordCursors(this.#changing.unreplicated);
-    recordRemovals(this.#changing.unreplicated);
+    doDeferredStep(this.#changing);
     return this.hasDeferredWork;
   }
 

@@ -88,7 +88,14 @@ export {
   timestampsOf,
   type WakeKey,
 } from "./core/mod.ts";
-export { ackCapacity, consumerGroup, consumerInUse, hasDeliveries, priorDeliveries } from "./consumers/mod.ts";
+export {
+  ackCapacity,
+  consumerGroup,
+  consumerInUse,
+  hasDeliveries,
+  priorDeliveries,
+  purgeFilterOf,
+} from "./consumers/mod.ts";
 export {
   type Arrival,
   conditionsOfCopy,

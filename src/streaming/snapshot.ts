@@ -17,7 +17,7 @@ import {
   string,
   uint64,
 } from "../protocol/schema.ts";
-import type { Steps } from "../protocol/steps.ts";
+import { StepBudget, type Steps } from "../protocol/steps.ts";
 import { ClientInfo } from "../protocol/stored_records.ts";
 import type { Sequence } from "../protocol/units.ts";
 import {
@@ -46,6 +46,7 @@ import {
   recordOf,
   recordRedeliveries,
   repeatsOfPending,
+  selectInAdvance,
   type State,
   type Subscription,
   subscriptionOf,
@@ -389,6 +390,7 @@ function* restoreChannel(state: State, from: ChannelSnapshot): Steps {
     channel.groups.set(name, group);
     return group;
   });
+  const budget = new StepBudget();
   for (const record of from.subscriptions) {
     const group = record.group === 0 ? undefined : groups[record.group - 1];
     const queueGroup = group?.name ?? "";
@@ -402,16 +404,18 @@ function* restoreChannel(state: State, from: ChannelSnapshot): Steps {
       recordRedeliveries(subscription, redeliveries[i]!, redeliveries[i + 1]!);
     }
     attachRestored(state, channel, subscription);
+    if (budget.spend(1 + record.pending.length)) yield;
   }
-  from.groups.forEach(({ consumers: [consumer] }, i) => {
+  for (const [i, { consumers: [consumer] }] of from.groups.entries()) {
     if (consumer !== undefined) restoredConsumer(channel, groups[i]!, consumer);
-  });
+    if (budget.spend()) yield;
+  }
 }
 
 function restoredConsumer(channel: Channel, group: QueueGroup, from: Message<typeof ConsumerSnapshot>): void {
   const sub = channel.subscriptions.get(from.sub);
   if (sub === undefined) return;
-  attachConsumer(channel, group, sub, { ...from, config: JSON.parse(from.config) });
+  selectInAdvance(attachConsumer(channel, group, sub, { ...from, config: JSON.parse(from.config) }));
   for (let i = 0; i < from.redeliveries.length; i += 2) {
     group.redeliveries.set(from.redeliveries[i]!, from.redeliveries[i + 1]!);
   }

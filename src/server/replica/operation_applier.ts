@@ -14,12 +14,11 @@ import {
   type Operation,
   type Original,
   type Publish,
-  type SetStream,
 } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { findInSteps, type Steps } from "../../protocol/steps.ts";
 import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
-import { type Channel, loadingChannel, type Machine, timestampsOf } from "../../streaming/mod.ts";
+import { type Channel, loadingChannel, type Machine, purgeFilterOf, timestampsOf } from "../../streaming/mod.ts";
 import type { Arrivals } from "./arrivals.ts";
 import { storeLoaded } from "./loaded_messages.ts";
 import type { Outbound, RefusedRecord } from "./outbound.ts";
@@ -30,10 +29,6 @@ import { doInSlices, runInSlices } from "./time_slices.ts";
 
 /** A client's publish is applied sooner than this after it got its timestamp. */
 const RESTORED_AGE: Nanos = 10_000_000_000n;
-/** An update indexes up to this many messages without yielding. */
-const INDEXED_AT_ONCE = 10_000;
-/** A stream configuration with more characters may have too many subjects to check in one turn. */
-const LONG_CONFIG = 20_000;
 
 export interface ApplierDependencies {
   readonly machine: Machine;
@@ -127,23 +122,23 @@ export class OperationApplier {
       if (this.#failure !== undefined) return this.#postpone(operations.slice(i), this.#failure, outcomes);
       const start = i;
       const isMessages = isPublishing(operations[i++]!);
-      while (i < operations.length && isPublishing(operations[i]!) === isMessages && !this.#isSlow(operations[i]!)) i++;
+      while (i < operations.length && this.#shareRun(operations[i - 1]!, operations[i]!)) i++;
       const run = operations.slice(start, i);
       const done = isMessages ? this.#applyPublishing(run, index, outcomes) : this.#prepare(run, index, outcomes);
       if (isLater(done)) return done.then(() => this.#applyFrom(operations, i, index, outcomes));
     }
   }
 
-  /** Whether the operation may check many subjects or index many messages. It then begins a run, so that it can be prepared. */
-  #isSlow(operation: Operation): operation is SetStream {
-    if (operation.kind !== "set stream") return false;
-    if (operation.config.length > LONG_CONFIG) return true;
-    const stream = this.#machine.state.channels.get(operation.channel)?.stream;
-    return stream !== undefined && stream.index === undefined && stream.contents.size > INDEXED_AT_ONCE;
+  /** Work in steps happens only between runs: the preparation of an operation, and the cursor moves after a purge. */
+  #shareRun(previous: Operation, next: Operation): boolean {
+    return isPublishing(previous) === isPublishing(next) && purgeFilterOf(previous) === undefined &&
+      !this.#machine.needsPreparation(next);
   }
 
   #prepare(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
-    const prepared = this.#isSlow(run[0]!) ? runInSlices(this.#machine.prepare(run[0]), this.#clock) : undefined;
+    if (!this.#machine.needsPreparation(run[0]!)) return this.#applyRest(run, index, outcomes);
+    const steps = this.#machine.prepare(run[0]!, this.#clock.now());
+    const prepared = doInSlices(() => this.#performAfter(steps.next().done !== true), this.#clock);
     if (isLater(prepared)) return prepared.then(() => this.#applyRest(run, index, outcomes));
     return this.#applyRest(run, index, outcomes);
   }
@@ -337,11 +332,13 @@ export class OperationApplier {
     if (waiting !== undefined) return Promise.all(waiting).then(() => undefined);
   }
 
-  readonly #doDeferredStep = (): boolean => {
-    const hasMore = this.#machine.doDeferredStep();
+  readonly #doDeferredStep = (): boolean => this.#performAfter(this.#machine.doDeferredStep());
+
+  /** Performs the effects of a step, and passes on whether more steps follow. */
+  #performAfter(hasMore: boolean): boolean {
     this.#outbound.perform(this.#machine.takeEffects());
     return hasMore;
-  };
+  }
 
   /** A message is erased only after its deletion is durable: a replay may need it until then. */
   #finishStreams(deletions: readonly DeleteMessage[], updated: readonly string[]): Awaitable<void> {

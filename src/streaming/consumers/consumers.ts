@@ -33,6 +33,7 @@ import {
   pendingInOrder,
   type QueueGroup,
   queueRedelivery,
+  selectInAdvance,
   selectionOf,
   storeAckState,
   storeConsumer,
@@ -86,6 +87,7 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   consumer.since = now;
   // Otherwise the next overlap check would look for this consumer among all.
   if (channel.stream.config.retention === "workqueue") selectionOf(consumer);
+  else selectInAdvance(consumer);
   sub.initialised = context.leading;
   // As for a resumed member, the pending messages are redelivered first.
   if (context.leading) { for (const sequence of pendingInOrder(sub)) queueRedelivery(consumer, sequence, now); }
@@ -104,6 +106,7 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
     dropSelection(consumer);
   }
   consumer.config = config;
+  selectInAdvance(consumer);
   if (changesFilters && dispatch.purgedUpTo > consumer.group.lastSent) {
     const next = firstUndelivered(sub.channel, consumer.group.lastSent, sub.channel.expiredBefore, consumer);
     dispatch.purgedUpTo = Math.min(dispatch.purgedUpTo, (next ?? Infinity) - 1);

@@ -26,4 +26,4 @@ export {
   skipMissing,
 } from "./dispatch.ts";
 export { resumeKeyOrder } from "./key_dispatch.ts";
-export { recordCursors, releaseAllRemoved, releaseRemoved, releaseSome } from "./removed_messages.ts";
+export { moveSomeCursors, purgeFilterOf, releaseAllRemoved, releaseRemoved, releaseSome } from "./removed_messages.ts";

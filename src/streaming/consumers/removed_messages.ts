@@ -33,8 +33,11 @@ export function releaseRemoved(context: Context, operation: Operation): void {
   if (channel?.stream === undefined) return;
   const { stream, consumers } = channel;
   const deleted = operation.kind === "delete message" ? operation.sequence : undefined;
-  if (operation.kind === "purge") skipPurged(context, channel, operation.filter);
-  else if (operation.kind === "expire" && operation.byOperator === true) skipPurged(context, channel, ">");
+  const purged = purgeFilterOf(operation);
+  if (purged !== undefined) {
+    context.cursorMoves = skipPurged(context, channel, purged);
+    moveSomeCursors(context);
+  }
   for (const rollup of context.appliedRollups.length > 0 ? context.appliedRollups.splice(0) : []) {
     reportRollup(channel, rollup);
   }
@@ -57,12 +60,28 @@ export function releaseSome(context: Context, channel: Channel): void {
   if (removals.length === RELEASED_AT_ONCE) context.unreleased.add(channel);
 }
 
-/** A purge moves the cursors of the consumers that it concerns past the purged messages, as clients expect. */
-function skipPurged(context: Context, channel: Channel, filter: string): void {
+/** Returns the filter of an operation that moves the cursors of a stream's consumers. */
+export function purgeFilterOf(operation: Operation): string | undefined {
+  if (operation.kind === "purge") return operation.filter;
+  return operation.kind === "expire" && operation.byOperator === true ? ">" : undefined;
+}
+
+/** Takes the next step of the last purge's {@link skipPurged}. */
+export function moveSomeCursors(context: Context): void {
+  if (context.cursorMoves?.next().done === true) context.cursorMoves = undefined;
+}
+
+/**
+ * A purge moves the cursors of the consumers that it concerns past the purged messages, as clients expect. No operation
+ * is applied between the steps, so all replicas compute the same positions. Dispatch skips purged messages meanwhile, and
+ * also after a crash before the last step; the purge has not been acknowledged then.
+ */
+function* skipPurged(context: Context, channel: Channel, filter: string): Steps {
   const { contents } = channel.stream!;
   let firstOfFilter: Sequence | undefined;
-  let moved = 0;
+  let visited = 0;
   for (const consumer of channel.consumers.values()) {
+    if (++visited % CURSORS_AT_ONCE === 0) yield;
     const { group, sub } = consumer;
     // The filters make no difference if the purge has covered all subjects.
     const own = filter === ">" ? [] : filtersOf(consumer.config);
@@ -73,8 +92,8 @@ function skipPurged(context: Context, channel: Channel, filter: string): void {
     reportPurged(consumer, next);
     if (next - 1 <= group.lastSent) continue;
     group.lastSent = sub.lastSent = next - 1;
-    if (context.settings.clustered === false && ++moved > CURSORS_AT_ONCE) context.unrecordedCursors.push(consumer);
-    else recordCursor(context, consumer);
+    storeRecord(context, sub, "update");
+    keepDelivered(context, consumer);
   }
 }
 
@@ -93,24 +112,6 @@ function reportRollup(channel: Channel, { subject, sequence, first }: Rollup): v
 /** `next`: the first sequence that may still hold a message for the consumer. */
 function reportPurged({ dispatch }: Consumer, next: Sequence): void {
   dispatch.purgedUpTo = Math.max(dispatch.purgedUpTo, next - 1);
-}
-
-/**
- * Writes the records of some cursors that a purge has moved. Deliveries may happen between
- * two calls, so each record states the consumer's current position. A crash before the last call leaves cursors before
- * purged messages, which dispatch skips; the purge has not been acknowledged then.
- */
-export function recordCursors(context: Context): void {
-  for (const consumer of context.unrecordedCursors.splice(-CURSORS_AT_ONCE)) {
-    const { channel } = consumer.sub;
-    const exists = context.state.channels.get(channel.name) === channel;
-    if (exists && channel.consumers.get(consumer.name) === consumer) recordCursor(context, consumer);
-  }
-}
-
-function recordCursor(context: Context, consumer: Consumer): void {
-  storeRecord(context, consumer.sub, "update");
-  keepDelivered(context, consumer);
 }
 
 /** Releases the pending messages below `first`. Costs nothing while `first` stays the same. */

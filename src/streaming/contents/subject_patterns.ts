@@ -11,16 +11,20 @@ const encoder = new TextEncoder();
 export class SubjectPatterns {
   /** Without patterns, all subjects match. */
   readonly patterns: readonly string[];
-  readonly matches: ByteFilter;
   readonly matchesAll: boolean;
   readonly isLiteral: boolean;
+  #matches: ByteFilter | undefined;
   #queries: readonly TokenQuery[] | undefined;
 
   constructor(patterns: readonly string[]) {
     this.patterns = patterns;
     this.matchesAll = patterns.length === 0 || patterns.includes(">");
     this.isLiteral = !this.matchesAll && !patterns.some(hasWildcard);
-    this.matches = patterns.length <= FEW ? anyByteFilter(patterns) : trieFilter(patterns);
+  }
+
+  /** Compiled on first use, which may never come on a follower. */
+  get matches(): ByteFilter {
+    return this.#matches ??= this.patterns.length <= FEW ? anyByteFilter(this.patterns) : trieFilter(this.patterns);
   }
 
   /** `undefined` if there are too many patterns to compare their token hashes. */

@@ -1,7 +1,8 @@
 /** The streams of each account. Names and subjects are unique only within an account. */
 import { qualifiedName, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
+import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
-import type { AccountStreams, Channel, State } from "./state.ts";
+import type { AccountStreams, Channel, State, Stream } from "./state.ts";
 
 /** Stands in for an account without streams. It is never changed. */
 const NO_STREAMS = newAccountStreams();
@@ -26,21 +27,27 @@ export function accountState(state: State, account: string): State {
   });
 }
 
-/** Makes a new or updated stream known by its name and subjects. `prepared` maps those subjects to the name. */
-export function registerStream(state: State, channel: Channel, prepared?: SubjectMap<string>): void {
+/** Makes a new or updated stream known by its name and subjects. `added` maps the new ones, by default all, to the name. */
+export function registerStream(state: State, channel: Channel, added?: SubjectMap<string>): void {
   const { account, config: { name, subjects } } = channel.stream!;
   const own = state.accounts.get(account) ?? newAccountStreams();
   state.accounts.set(account, own);
   state.streams.set(qualifiedName(account, name), channel);
   own.streams.set(name, channel);
-  own.subjects.absorb(prepared ?? SubjectMap.of(subjects, name));
+  own.subjects.absorb(added ?? SubjectMap.of(subjects, name));
 }
 
-export function unregisterStream(state: State, channel: Channel): void {
-  const { account, config: { name, subjects } } = channel.stream!;
+export function* unregisterSubjects(state: State, { account }: Stream, subjects: readonly string[]): Steps {
+  const registered = streamsOf(state, account).subjects;
+  yield* findInSteps(subjects, (subject) => void registered.delete(subject));
+}
+
+/** `subjects`: those that are still registered. */
+export function unregisterStream(state: State, channel: Channel, subjects = channel.stream!.config.subjects): void {
+  const { account, config: { name } } = channel.stream!;
   const own = state.accounts.get(account)!;
   state.streams.delete(qualifiedName(account, name));
   own.streams.delete(name);
-  for (const subject of subjects) own.subjects.delete(subject);
+  runAtOnce(unregisterSubjects(state, channel.stream!, subjects));
   if (own.streams.size === 0 && account !== STREAMING_ACCOUNT) state.accounts.delete(account);
 }

@@ -32,6 +32,8 @@ interface Entry {
   lookup: number;
   /** The newest message that has arrived for the consumer; `undefined` while the entry is not among the arrivals. */
   newest: Sequence | undefined;
+  /** The end of the stream when the entry was last returned as an arrival that is not durable yet. */
+  returnedAt: Sequence;
 }
 
 export class ConsumerIndex implements IndexWatcher {
@@ -79,6 +81,7 @@ export class ConsumerIndex implements IndexWatcher {
       overlapsItself: undefined,
       lookup: 0,
       newest: undefined,
+      returnedAt: -1,
     };
     this.#entries.set(consumer, entry);
     this.#all = undefined;
@@ -184,18 +187,27 @@ export class ConsumerIndex implements IndexWatcher {
   }
 
   /**
-   * Returns the consumers that got a message since the last call. A message enters the index before it is durable, so a
-   * consumer is returned again until `last`, the end of the stream, has reached its newest message.
+   * Returns up to `most` consumers that got a message since they were last returned. A message enters the index before it
+   * is durable, so a consumer rejoins the queue until `last`, the end of the stream, has reached its newest message.
    */
-  takeArrivals(last: Sequence): Consumer[] {
+  takeArrivals(last: Sequence, most = Infinity): Consumer[] {
     const consumers: Consumer[] = [];
+    const count = Math.min(most, this.#arrivals.size);
+    if (count === 0) return consumers;
     for (const entry of this.#arrivals) {
-      consumers.push(entry.consumer);
-      if (entry.newest! > last) continue;
       this.#arrivals.delete(entry);
-      entry.newest = undefined;
+      entry.returnedAt = entry.newest! > last ? last : -1;
+      if (entry.newest! > last) this.#arrivals.add(entry);
+      else entry.newest = undefined;
+      if (consumers.push(entry.consumer) === count) break;
     }
     return consumers;
+  }
+
+  /** Whether the next of the arrivals has not been returned since the stream reached `last`. */
+  hasArrivals(last: Sequence): boolean {
+    for (const entry of this.#arrivals) return entry.returnedAt !== last;
+    return false;
   }
 
   /** Returns up to `most` pending messages that may have left the stream. */

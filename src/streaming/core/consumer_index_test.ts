@@ -81,3 +81,20 @@ Deno.test("a large batch costs each consumer a bounded number of calls", () => {
   assert.deepEqual(new Set(members.map(({ selection }) => selection.countAfter(0))), new Set([2_990]));
   assert.equal(ConsumerIndex.of(index).takeArrivals(3_000).length, 400);
 });
+
+Deno.test("arrivals are returned in parts, each once per end of the stream, until their message is durable", () => {
+  const index = new SubjectIndex();
+  const members = Array.from({ length: 25 }, (_, i) => addConsumer(index, [i % 2 === 0 ? "a.*" : "*.x"], 0).consumer);
+  const consumers = ConsumerIndex.of(index);
+  const takeAll = (last: number) => {
+    const taken = new Set<Consumer>();
+    for (let rounds = 0; rounds < 4 && consumers.hasArrivals(last); rounds++) {
+      for (const consumer of consumers.takeArrivals(last, 10)) taken.add(consumer);
+    }
+    assert.equal(consumers.hasArrivals(last), false);
+    return members.filter((each) => taken.has(each)).length;
+  };
+  index.add(1, "a.x", 1);
+  index.add(2, "a.y", 1);
+  assert.deepEqual([takeAll(1), takeAll(1), takeAll(2), takeAll(3)], [25, 0, 13, 0]);
+});

@@ -1,6 +1,8 @@
 /** The context that the machine's functions share: the state, the leader flag and the effect queue. */
+import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Operation, Publish } from "../../protocol/operations.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import type { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { SubjectIndex } from "../contents/mod.ts";
@@ -34,6 +36,15 @@ export interface MachineSettings {
   readonly debugging?: boolean;
 }
 
+/** A stream's creation or update that has passed its checks. */
+export interface StreamChange {
+  readonly config: StreamConfig;
+  readonly version: number;
+  /** The subjects that the stream does not have yet, each mapped to its name. */
+  readonly addedSubjects: SubjectMap<string>;
+  readonly removedSubjects: readonly string[];
+}
+
 /** The most messages that one call assigns to one subscription or group. */
 export const DELIVERY_BATCH = 1024;
 
@@ -52,16 +63,20 @@ export class Context {
   readonly appliedRollups: Rollup[] = [];
   /** Members of groups that have fresh acks. */
   readonly withFreshAcks: Subscription[] = [];
-  /** Standalone: consumers whose cursors a purge has moved, and whose records are yet to be written. */
-  readonly unrecordedCursors: Consumer[] = [];
+  /** The remaining steps in which the last purge moves the cursors of its stream's consumers. */
+  cursorMoves: Steps | undefined;
   /** Standalone: streams with more removals than one checkpoint should list. */
   readonly unrecordedRemovals = new Set<Channel>();
   /** Indexed streams whose consumers may still have removed messages pending. */
   readonly unreleased = new Set<Channel>();
+  /** The consumers of streams that have just got an index, until {@link selectInAdvance} has seen them. */
+  readonly unselected: Consumer[] = [];
   /** The indexes that were built in advance for these operations. */
   readonly builtIndexes = new WeakMap<Operation, SubjectIndex>();
-  /** The subjects that were checked in advance for these operations: their map, or why they are refused. */
-  readonly checkedSubjects = new WeakMap<Operation, SubjectMap<string> | Refusal>();
+  /** What these operations will do to a stream, as determined in advance. */
+  readonly streamChanges = new WeakMap<Operation, StreamChange | Refusal>();
+  /** The deletions of streams whose subjects were unregistered in advance. */
+  readonly withoutSubjects = new WeakSet<Operation>();
   #effects: Effect[] = [];
   /** The last effect, if it is one whose list of sequences may still grow. */
   #run:

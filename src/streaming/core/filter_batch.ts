@@ -6,8 +6,6 @@
  */
 import type { Sequence } from "../../protocol/units.ts";
 
-/** The first changes are reported at once, because a batch of one publish makes no more. */
-const REPORTED_FIRST = 2;
 /** More reports to the consumers that take no batches would stall the server. Counting again costs more CPU time. */
 const REPORTS_MAX = 500_000;
 
@@ -15,28 +13,20 @@ export class FilterBatch<Member> {
   /** The changes for {@link batched}. The additions are ascending. */
   readonly added: Sequence[] = [];
   readonly removed: Sequence[] = [];
-  batched: readonly Member[] = [];
+  readonly batched: Member[] = [];
   /** Consumers that have missed changes, and must count their messages again. */
   skipped: readonly Member[] = [];
-  #immediate: readonly Member[];
-  readonly #takesBatches: (member: Member) => boolean;
-  #changes = 0;
+  #immediate: Member[] = [];
 
   constructor(members: readonly Member[], takesBatches: (member: Member) => boolean) {
-    this.#immediate = members;
-    this.#takesBatches = takesBatches;
+    for (const member of members) (takesBatches(member) ? this.batched : this.#immediate).push(member);
   }
 
   /** Returns the consumers that must learn of the change now. */
   record(kind: "added" | "removed", sequence: Sequence): readonly Member[] {
-    if (++this.#changes <= REPORTED_FIRST) return this.#immediate;
-    if (this.#changes === REPORTED_FIRST + 1) {
-      const [batched, immediate]: [Member[], Member[]] = [[], []];
-      for (const member of this.#immediate) (this.#takesBatches(member) ? batched : immediate).push(member);
-      [this.batched, this.#immediate] = [batched, immediate];
-    }
     this[kind].push(sequence);
-    if (this.#changes * this.#immediate.length > REPORTS_MAX) [this.skipped, this.#immediate] = [this.#immediate, []];
+    const reports = (this.added.length + this.removed.length) * this.#immediate.length;
+    if (reports > REPORTS_MAX) [this.skipped, this.#immediate] = [this.#immediate, []];
     return this.#immediate;
   }
 }

@@ -35,7 +35,7 @@ export {
   storeConsumer,
   storeDelivered,
 } from "./consumer_records.ts";
-export { Context, DELIVERY_BATCH, type MachineSettings } from "./context.ts";
+export { Context, DELIVERY_BATCH, type MachineSettings, type StreamChange } from "./context.ts";
 export {
   isCounted,
   isExhausted,
@@ -59,6 +59,7 @@ export {
   filtersOf,
   firstUndelivered,
   isForNone,
+  selectInAdvance,
   selectionOf,
 } from "./selection.ts";
 export type { Rollup, StagedPublish } from "./staged_publish.ts";
@@ -75,7 +76,7 @@ export {
   type StreamLimits,
   type Subscription,
 } from "./state.ts";
-export { accountState, registerStream, streamsOf, unregisterStream } from "./accounts.ts";
+export { accountState, registerStream, streamsOf, unregisterStream, unregisterSubjects } from "./accounts.ts";
 export { countUsage, reservedBytes, type StorageBytes } from "./stream_usage.ts";
 export {
   ackWait,

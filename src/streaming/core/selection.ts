@@ -7,6 +7,9 @@ import { ConsumerIndex } from "./consumer_index.ts";
 import type { Channel, Consumer, Stream } from "./state.ts";
 import { countSubjects, type Subject, SubjectIndex, SubjectPatterns } from "../contents/mod.ts";
 
+/** The number of consumers whose selections one operation may have to create. */
+const UNSELECTED_MAX = 100;
+
 export function filtersOf({ filter_subject: one, filter_subjects: several = [] }: ConsumerConfig): readonly string[] {
   return one === undefined ? several : [one];
 }
@@ -20,6 +23,14 @@ export function selectionOf(consumer: Consumer): Selection | undefined {
   const selection = consumer.selection = new Selection(index, filters, consumer.lastOnlyUpTo);
   ConsumerIndex.of(index).add(consumer, selection, filters);
   return selection;
+}
+
+/**
+ * Creates the selection now if the stream has many consumers. A follower reads no selections, and would otherwise create
+ * all of them in the first operation that needs {@link allConsumersOf}.
+ */
+export function selectInAdvance(consumer: Consumer): void {
+  if (consumer.sub.channel.consumers.size > UNSELECTED_MAX) selectionOf(consumer);
 }
 
 /** Discards the selection of a consumer that was deleted or got other filters. */

@@ -5,9 +5,8 @@ import type { Connect, Disconnect } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { ClientInfo } from "../../protocol/stored_records.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { startIdling } from "../streams/mod.ts";
-import type { Channel, Client, Context, State } from "../core/mod.ts";
-import { end } from "./subscription_lifecycle.ts";
+import type { Client, Context, State } from "../core/mod.ts";
+import { close } from "./subscription_lifecycle.ts";
 
 const DONE: Outcome = { kind: "done" };
 /** The delay before the next heartbeat to a client that pings although it missed heartbeats. Milliseconds. */
@@ -40,9 +39,9 @@ export function addClient(state: State, client: Client): void {
 
 export function connect(context: Context, operation: Connect, now: Millis): Outcome {
   const { state } = context;
-  const old = state.clients.get(operation.clientId);
-  if (old !== undefined && !operation.replace) return refused(Text.clientIdRegistered);
+  const old = clientRemovedBy(state, operation);
   if (old !== undefined) removeClient(context, old, now);
+  else if (state.clients.has(operation.clientId)) return refused(Text.clientIdRegistered);
   const client = newClient({ ...operation, id: operation.clientId });
   addClient(state, client);
   context.emit({ kind: "store client", client });
@@ -53,12 +52,18 @@ export function connect(context: Context, operation: Connect, now: Millis): Outc
 }
 
 export function disconnect(context: Context, operation: Disconnect, now: Millis): Outcome {
-  const client = context.state.clients.get(operation.clientId);
+  const client = clientRemovedBy(context.state, operation);
   if (client === undefined) return refused(Text.unknownClientId);
-  const { heartbeatInbox = "" } = operation;
-  if (heartbeatInbox !== "" && heartbeatInbox !== client.heartbeatInbox) return refused(Text.unknownClientId);
   removeClient(context, client, now);
   return DONE;
+}
+
+/** Returns the registered client that the operation closes or replaces. */
+export function clientRemovedBy(state: State, operation: Connect | Disconnect): Client | undefined {
+  const client = state.clients.get(operation.clientId);
+  if (operation.kind === "connect") return operation.replace ? client : undefined;
+  const { heartbeatInbox = "" } = operation;
+  return heartbeatInbox === "" || heartbeatInbox === client?.heartbeatInbox ? client : undefined;
 }
 
 /**
@@ -67,15 +72,10 @@ export function disconnect(context: Context, operation: Disconnect, now: Millis)
  */
 function removeClient(context: Context, client: Client, now: Millis): void {
   const { state } = context;
-  const channels = new Set<Channel>();
-  for (const subscription of [...client.subscriptions]) {
-    channels.add(subscription.channel);
-    end(context, subscription, false, now);
-  }
+  for (const subscription of [...client.subscriptions]) close(context, subscription, now);
   state.clients.delete(client.id);
   const key = connIdKey(client.connId);
   if (state.clientsByConnId.get(key) === client) state.clientsByConnId.delete(key);
-  for (const channel of channels) startIdling(context, channel, now);
   context.emit({ kind: "forget client", clientId: client.id });
   context.debug(() => `[Client:${client.id}] Closed (Inbox=${client.heartbeatInbox})`);
   armHeartbeat(context, client, Infinity);

@@ -25,16 +25,13 @@ import {
 import { askIfCapacity, forgetRedeliveries, release, reportDone } from "./pending.ts";
 import { chooseForNew, holderOf, loadOf } from "./queue_group.ts";
 
+/** One round requests dispatch passes for this many consumers. */
+const ARRIVALS_AT_ONCE = 500;
+
 /** Runs one delivery round on a channel: plain subscriptions and durables first, then groups. */
 export function deliver(context: Context, channel: Channel, now: Millis): void {
   channel.moreAsked = false;
-  if (isIndexed(channel)) {
-    // An indexed stream has only JetStream consumers.
-    for (const consumer of consumerIndexOf(channel)?.takeArrivals(channel.last) ?? []) {
-      askDispatchIfWanted(context, consumer);
-    }
-    return;
-  }
+  if (isIndexed(channel)) return dispatchArrivals(context, channel);
   if (!context.leading) return;
   let more = false;
   for (const subscription of channel.subscriptions.values()) {
@@ -44,6 +41,15 @@ export function deliver(context: Context, channel: Channel, now: Millis): void {
     if (deliverToGroup(context, channel, group, now)) more = true;
   }
   if (more) context.askMore(channel);
+}
+
+/** An indexed stream has only JetStream consumers. */
+function dispatchArrivals(context: Context, channel: Channel): void {
+  const index = consumerIndexOf(channel);
+  if (index === undefined) return;
+  const consumers = index.takeArrivals(channel.last, ARRIVALS_AT_ONCE);
+  for (const consumer of consumers) askDispatchIfWanted(context, consumer);
+  if (consumers.length === ARRIVALS_AT_ONCE && index.hasArrivals(channel.last)) context.askMore(channel);
 }
 
 /** Whether the subscription is confirmed to its client and not on hold. */

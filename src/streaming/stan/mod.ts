@@ -26,7 +26,17 @@ export {
   type SubscribeContext,
 } from "./admission.ts";
 export { type Backlog, backlogOf, type Durable, durablesOf, missedBy, namesOf } from "./backlog.ts";
-export { addClient, armHeartbeat, connect, disconnect, heartbeat, heartbeatDue, newClient, pinged } from "./clients.ts";
+export {
+  addClient,
+  armHeartbeat,
+  clientRemovedBy,
+  connect,
+  disconnect,
+  heartbeat,
+  heartbeatDue,
+  newClient,
+  pinged,
+} from "./clients.ts";
 export { acknowledgeOriginal, COPY_PREFIX, copyKey, deadLetterChannelOf } from "./dead_letters.ts";
 export { acknowledge, deliver } from "./delivery.ts";
 export { type Destination, inboxOf, movedTo } from "./moved.ts";
@@ -58,4 +68,4 @@ export {
   nextFor,
   undeliveredTo,
 } from "./subscription_condition.ts";
-export { positionBefore, revoke, subscribe, unsubscribe } from "./subscription_lifecycle.ts";
+export { close, positionBefore, revoke, subscribe, unsubscribe } from "./subscription_lifecycle.ts";

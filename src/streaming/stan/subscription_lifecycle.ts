@@ -165,6 +165,12 @@ export function revoke(context: Context, subscription: Subscription, now: Millis
   startIdling(context, subscription.channel, now);
 }
 
+/** Ends a subscription of a client that is being removed. */
+export function close(context: Context, subscription: Subscription, now: Millis): void {
+  end(context, subscription, false, now);
+  startIdling(context, subscription.channel, now);
+}
+
 /** Ends an online subscription: `remove` forgets a durable, otherwise it goes offline. */
 export function end(context: Context, subscription: Subscription, remove: boolean, now: Millis): void {
   const client = context.state.clients.get(subscription.clientId);

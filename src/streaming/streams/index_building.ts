@@ -38,7 +38,10 @@ export function addIndex(context: Context, channel: Channel, operation: SetStrea
   const index = context.builtIndexes.get(operation) ?? runAtOnce(buildIndex(context, channel, operation));
   context.builtIndexes.delete(operation);
   channel.stream = { ...channel.stream!, index, contents: index };
-  for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer changed", consumer });
+  for (const consumer of channel.consumers.values()) {
+    context.unselected.push(consumer);
+    context.emit({ kind: "consumer changed", consumer });
+  }
 }
 
 /** The hash seed of the subjects and message ids. Only clients that may read the stream's info know its creation time. */

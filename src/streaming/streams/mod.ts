@@ -13,6 +13,7 @@ export {
   keepChannel,
   newChannel,
   planChannel,
+  prepareDeleteChannel,
   publish,
   refusalToCreate,
   setLimits,

@@ -30,7 +30,9 @@ import {
   registerStream,
   type State,
   type Stream,
+  type StreamChange,
   streamsOf,
+  unregisterSubjects,
 } from "../core/mod.ts";
 import { addIndex, buildIndex, needsIndex, seedOf } from "./index_building.ts";
 import { isStrict, limit, trim } from "./retention.ts";
@@ -39,26 +41,21 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   const { state } = context;
   const channel = state.channels.get(operation.channel);
   if (channel === undefined) return refused(Text.channelBeingDeleted);
-  const previous = channel.stream?.config;
-  const { config, version } = settingOf(context, channel, operation);
-  if (config === undefined) return refused(ApiErrors.streamNotFound.description);
-  const checked = context.checkedSubjects.get(operation) ?? runAtOnce(checkSubjects(state, config, channel.name));
-  context.checkedSubjects.delete(operation);
-  const refusal = refusalToSet(state, channel, config, version);
-  if (refusal !== undefined) return refusal;
-  if (!(checked instanceof SubjectMap)) return checked;
+  const change = context.streamChanges.get(operation) ?? runAtOnce(changeOf(context, channel, operation));
+  context.streamChanges.delete(operation);
+  if ("kind" in change) return change;
+  const { config, version } = change;
   if (channel.stream === undefined) channel.stream = createStream(channel, config, operation.created, version);
   else {
     if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
-    const { subjects } = streamsOf(state, channel.stream.account);
-    for (const subject of new Set(previous!.subjects).difference(new Set(config.subjects))) subjects.delete(subject);
+    runAtOnce(unregisterSubjects(state, channel.stream, change.removedSubjects));
     // The bytes are counted again after the operation, under the new configuration.
     countUsage(state, channel.stream, 0);
     channel.stream.config = config;
     channel.stream.version = version;
   }
   enableSchedules(context, channel.stream, channel.last);
-  registerStream(state, channel, checked);
+  registerStream(state, channel, change.addedSubjects);
   limitChannel(context, channel, now);
   context.emit({ kind: "metadata", channel: channel.name, key: STREAM_KEY, text: encodeStreamRecord(channel.stream) });
   enforceLimits(context, channel);
@@ -66,24 +63,41 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   return { kind: "done" };
 }
 
-/** Checks the subjects and builds the index for {@link setStream}, in steps. No operation may be applied before this one. */
+/** Checks the subjects, builds the index and unregisters the removed subjects for {@link setStream}, in steps. */
 export function* prepareSetStream(context: Context, operation: SetStream): Steps {
   const channel = context.state.channels.get(operation.channel);
   if (channel === undefined) return;
-  const { config, version } = settingOf(context, channel, operation);
-  if (config === undefined) return;
-  context.checkedSubjects.set(operation, yield* checkSubjects(context.state, config, channel.name));
-  if (needsIndex(channel, config, version)) {
+  const change = yield* changeOf(context, channel, operation);
+  context.streamChanges.set(operation, "kind" in change ? change : { ...change, removedSubjects: [] });
+  if ("kind" in change) return;
+  if (needsIndex(channel, change.config, change.version)) {
     context.builtIndexes.set(operation, yield* buildIndex(context, channel, operation));
   }
-  // The operation parses and records the configuration again, which takes a turn of its own.
+  if (channel.stream !== undefined) yield* unregisterSubjects(context.state, channel.stream, change.removedSubjects);
+  // Recording a long configuration takes a turn of its own.
   yield;
 }
 
-function settingOf({ settings }: Context, { stream }: Channel, operation: SetStream) {
+function* changeOf(
+  { state, settings }: Context,
+  channel: Channel,
+  operation: SetStream,
+): Steps<StreamChange | Refusal> {
+  const { stream } = channel;
   const config = operation.config === "" ? stream?.config : JSON.parse(operation.config) as StreamConfig;
+  if (config === undefined) return refused(ApiErrors.streamNotFound.description);
   const proposed = settings.clustered === false ? OPERATIONS_VERSION : operation.version ?? JETSTREAM_VERSION;
-  return { config, version: Math.max(proposed, stream?.version ?? 0) };
+  const version = Math.max(proposed, stream?.version ?? 0);
+  const captured = refusalToSet(state, channel, config, version) ?? (yield* checkSubjects(state, config, channel.name));
+  if (!(captured instanceof SubjectMap)) return captured;
+  if (stream === undefined) return { config, version, addedSubjects: captured, removedSubjects: [] };
+  const removedSubjects: string[] = [];
+  // A subject that stays is registered already.
+  yield* findInSteps(
+    new Set(stream.config.subjects),
+    (each) => void (captured.delete(each) || removedSubjects.push(each)),
+  );
+  return { config, version, addedSubjects: captured, removedSubjects };
 }
 
 function enforceLimits(context: Context, channel: Channel): void {

@@ -58,6 +58,36 @@ virtualTest("every group of a stream's sources starts, and removes its consumers
   assert.equal((await client.api("INFO")).consumers, 0);
 });
 
+virtualTest("a source survives updates that overtake each other, and a leader change", threeNodes, async (servers) => {
+  const { client, clock, harness } = servers;
+  await client.createStream({ name: "Q", subjects: ["q"], retention: "workqueue" });
+  await client.json("q", "x");
+  const absent = (from: number) => range(from, from + 299).map((i) => ({ name: `absent${i}` }));
+  const withSources = (from: number) => ({ name: "S", sources: [...absent(from), { name: "Q" }] });
+  await client.createStream(withSources(1));
+  await Promise.all([100, 200, 300].map((from) => client.api("STREAM.UPDATE.S", withSources(from))));
+  await harness.failOver();
+  await client.json("q", "y");
+  await clock.advance(1_000);
+  assert.deepEqual([await client.countIn("S"), await client.countIn("Q")], [2, 0]);
+  await client.api("STREAM.DELETE.S");
+  await clock.advance(500);
+  assert.equal((await client.api("INFO")).consumers, 0);
+});
+
+virtualTest("a publish reaches every one of 1,100 consumers", standalone, async (servers) => {
+  const { client, clock } = servers;
+  await client.createStream({ name: "S", subjects: ["s.>"] });
+  const inboxes = [];
+  for (const i of range(1, 1_100)) {
+    await TestConsumer.create(servers, "S", `c${i}`, {});
+    inboxes.push(client.send(`$JS.API.CONSUMER.MSG.NEXT.S.c${i}`, { batch: 2 }));
+  }
+  await Promise.all([client.json("s.a", "x"), client.json("s.b", "x")]);
+  await clock.advance(100);
+  assert.deepEqual(new Set(inboxes.map(({ length }) => length)), new Set([2]));
+});
+
 virtualTest("a long list is refused for its last entry, and leaves nothing behind", threeNodes, async (servers) => {
   const { client, harness } = servers;
   await client.createStream({ name: "T", subjects: ["taken.>"] });
