@@ -11,7 +11,7 @@ import type { ServerCode } from "./simulated_node.ts";
 export interface ServerMutant {
   /** What the server does wrong. */
   readonly bug: string;
-  /** The first seed to try; it exposed the bug when the mutant was written. */
+  /** The first seed to try. A seed that exposes the bug keeps the test short. */
   readonly seed: number;
   readonly changes: readonly Change[];
   /** The invariants that may catch the bug. */
@@ -47,7 +47,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "commits an entry of an old term by counting",
-    seed: 3,
+    seed: 4,
     changes: [{
       file: "raft/core/leader.ts",
       find: " || log.termAt(index) !== state.term) return;",
@@ -76,7 +76,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "acknowledges entries before they are durable",
-    seed: 1,
+    seed: 3,
     changes: [{
       file: "raft/log/log_writer.ts",
       find: "if (!this.#mustSync) return this.#tell(this.#written);",
@@ -98,7 +98,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "delivers outside its lease",
-    seed: 1,
+    seed: 4,
     changes: [{
       file: "server/replica/outbound.ts",
       find: "return this.#leading && this.#journal.mayServe;",
@@ -112,7 +112,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     seed: 5,
     changes: [{
       file: "streaming/stan/clients.ts",
-      find: "    end(context, subscription, false, now);\n",
+      find: "  for (const subscription of [...client.subscriptions]) close(context, subscription, now);\n",
       replace: "",
     }],
     caughtBy: ["state machine safety", "one holder at a time", "recovery"],
@@ -120,7 +120,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "serves on while it hands over, to one that does not wait for its lease",
-    seed: 13,
+    seed: 14,
     changes: [
       {
         file: "raft/core/leader.ts",
@@ -144,7 +144,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "sends a follower as many messages as it likes",
-    seed: 2,
+    seed: 3,
     changes: [{
       file: "raft/core/progress.ts",
       find: "this.#lastOf.length >= this.#limits.windowMessages || ",
@@ -199,7 +199,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "trusts its log though its machine lost power",
-    seed: 19,
+    seed: 34,
     changes: [{
       file: "raft/disk/raft_directory.ts",
       find: 'options.machineBoot !== "" && machineBoot !== options.machineBoot;',
@@ -217,7 +217,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "lets a shorter log than the longest lead after power failed everywhere",
-    seed: 19,
+    seed: 30,
     changes: [{
       file: "raft/core/elections.ts",
       find: " && state.reachesRequiredEnd(lastIndex, lastTerm);",
@@ -239,7 +239,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "cuts its log though its messages are in folders that were not synced",
-    seed: 44,
+    seed: 53,
     changes: [{
       file: "store/file/file_store.ts",
       find: "    await this.#context.writer.runBeside(this.#context.directories.syncSteps());\n",
@@ -262,7 +262,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "deletes a channel that was used meanwhile",
-    seed: 17,
+    seed: 20,
     changes: [{
       file: "streaming/streams/channel.ts",
       find: "if (until > now) return wakeIdle(context, channel, until);",
@@ -274,8 +274,8 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "deletes a channel that got a message after the deletion was proposed",
-    seed: 16,
-    changes: [{ file: "streaming/streams/channel.ts", find: " || channel.last !== operation.last) {", replace: ") {" }],
+    seed: 17,
+    changes: [{ file: "streaming/streams/channel.ts", find: " || channel.last !== operation.last;", replace: ";" }],
     caughtBy: ["stored once"],
     favourites: ["slowDisk", "cutOneLink", "healNetwork"],
     sim: { idleAfter: 80 },
@@ -305,7 +305,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "repairs corrupt messages only when they are read",
-    seed: 103,
+    seed: 143,
     changes: [{
       file: "server/replica/peer_fetcher.ts",
       find: "if (corrupt.length === 0) return;",
