@@ -5,6 +5,9 @@ export { RUNTIME_ENVIRONMENT } from "../src/system/runtime_environment.ts";
  * busy node spends a fifth of its CPU time collecting them. The server also requests collections, when it is idle or near
  * its memory limit. Without `--expose-gc` the runtime turns each request into two full, compacting collections. The
  * runtime runs V8's marking tasks back to back without handling input, so marking is left to its other threads and to
- * allocation.
+ * allocation. On a large host the young generation grows to 32 MiB, and copying its survivors can take 80 ms, so it is
+ * collected when half full. A maximum size would also apply to small hosts, and exceed their memory.
  */
-export const ENGINE_FLAGS = ["--v8-flags=--min-semi-space-size=16,--no-incremental-marking-task,--expose-gc"] as const;
+export const ENGINE_FLAGS = [
+  "--v8-flags=--min-semi-space-size=16,--minor-gc-task-trigger=50,--no-incremental-marking-task,--expose-gc",
+] as const;

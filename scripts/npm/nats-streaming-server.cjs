@@ -37,7 +37,7 @@ const args = [
   "--unstable-detect-cjs",
   "--unstable-net",
   // As in scripts/engine_flags.ts.
-  "--v8-flags=--min-semi-space-size=16,--no-incremental-marking-task,--expose-gc",
+  "--v8-flags=--min-semi-space-size=16,--minor-gc-task-trigger=50,--no-incremental-marking-task,--expose-gc",
   join(__dirname, "../../cli.ts"),
   ...process.argv.slice(2),
 ];
