@@ -49,7 +49,7 @@ const layers: readonly Layer[] = [
   { place: "src/nats_store/", mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts },
   {
     place: "src/nats_backup/",
-    mayImport: ["src/nats_store/mod.ts", "src/ports/", "src/protocol/"],
+    mayImport: ["src/nats_store/formats.ts", "src/ports/", "src/protocol/"],
     remedy: throughPorts,
   },
   {

@@ -2,7 +2,7 @@
  * Builds the tar from which nats-server 2.9 to 2.15 restores a stream, one block at a time. Every method returns plain pieces
  * of the tar, which {@link compressed} turns into the bytes to send. The server rebuilds its indexes from the blocks.
  */
-import { metaSum } from "../nats_store/mod.ts";
+import { metaSum } from "../nats_store/formats.ts";
 import type { LoadedConsumerState, LoadedMessage } from "../protocol/jetstream/mod.ts";
 import { encodeChunks, STREAM_IDENTIFIER } from "../protocol/s2_stream.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";

@@ -14,7 +14,7 @@ import {
   readStreamIndex,
   SequenceSet,
   type StreamIndex,
-} from "../nats_store/mod.ts";
+} from "../nats_store/formats.ts";
 import { areEqual } from "../protocol/bytes.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import { type ArchiveInput, BadArchive } from "./archive_input.ts";
