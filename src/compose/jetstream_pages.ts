@@ -63,16 +63,26 @@ export function natsPage(
 
 /** The lists of `/jsz` that can take many megabytes. */
 const LONG_LISTS = new Set(["account_details", "stream_detail", "consumer_detail"]);
+/** A part of a page ends with the piece that reaches this many characters. */
+const PART_LENGTH = 500_000;
 
 /** Serializes a page in slices. */
 export async function pageOfPieces(pieces: Iterable<string>, callback: string | null, clock: Clock): Promise<Page> {
   const pauses = new Pauses(clock);
-  let text = "";
+  const parts: string[] = [];
+  let part = "";
   for (const piece of pieces) {
-    text += piece;
+    if (part.length >= PART_LENGTH) {
+      parts.push(part);
+      part = "";
+    }
+    part += piece;
     if (pauses.isDue) await pauses.pause();
   }
-  return pageOfJson(text, callback);
+  parts.push(part);
+  const body = parts.reduce((text, each) => text + each);
+  const page = pageOfJson(body, callback);
+  return parts.length === 1 || callback ? page : { ...page, parts };
 }
 
 /**

@@ -14,7 +14,7 @@ export type Pages<Result = Page> = (
 ) => Awaitable<Result | undefined>;
 
 /** A page with its body encoded: in chunks if it is large. */
-export type SharedPage = Omit<Page, "body"> & { readonly body: Uint8Array | readonly Uint8Array[] | "" };
+export type SharedPage = Omit<Page, "body" | "parts"> & { readonly body: Uint8Array | readonly Uint8Array[] | "" };
 
 /** A page that takes longer is followed by a pause. */
 const CHEAP: Millis = 5;
@@ -60,7 +60,7 @@ export class SharedPages {
     const begun = clock.now();
     try {
       const page = await make();
-      return page && { ...page, body: page.body === "" ? "" : await this.#encoded(page.body) };
+      return page && { status: page.status, headers: page.headers, body: await this.#encoded(page) };
     } finally {
       const took = clock.now() - begun;
       const until = took < CHEAP ? 0 : clock.now() + Math.min(PAUSES * took, PAUSE_MAX);
@@ -71,16 +71,19 @@ export class SharedPages {
   }
 
   /** Encoding and sending a body both copy it, so a large one is split. */
-  async #encoded(body: string): Promise<Uint8Array | Uint8Array[]> {
+  async #encoded({ body, parts = [body] }: Page): Promise<SharedPage["body"]> {
+    if (body === "") return "";
     if (body.length < 2 * CHUNK_BYTES) return encoder.encode(body);
     const pauses = new Pauses(this.#clock);
     const chunks: Uint8Array[] = [];
-    for (let at = 0; at < body.length;) {
-      await pauses.pause();
-      const chunk = new Uint8Array(CHUNK_BYTES);
-      const { read, written } = encoder.encodeInto(body.slice(at, at + CHUNK_BYTES + 1), chunk);
-      chunks.push(chunk.subarray(0, written));
-      at += read;
+    for (const part of parts) {
+      for (let at = 0; at < part.length;) {
+        await pauses.pause();
+        const chunk = new Uint8Array(CHUNK_BYTES);
+        const { read, written } = encoder.encodeInto(part.slice(at, at + CHUNK_BYTES + 1), chunk);
+        chunks.push(chunk.subarray(0, written));
+        at += read;
+      }
     }
     return chunks;
   }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { pageOfPieces } from "../compose/jetstream_pages.ts";
 import { sleep } from "../ports/clock.ts";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { SharedPages } from "./shared_pages.ts";
@@ -62,6 +63,19 @@ Deno.test("a failing page fails every waiting request, and is retried for the ne
   const next = ask();
   await clock.settle();
   assert.equal(await next, undefined);
+});
+
+Deno.test("a page that is built from pieces is encoded part by part", async () => {
+  const clock = new VirtualClock();
+  const pieces = Array.from({ length: 150_000 }, (_, i) => `"é${i}😀",`);
+  for (const callback of [null, "f"]) {
+    const made = await pageOfPieces(pieces, callback, clock);
+    assert.equal(made.parts?.length, callback === null ? 4 : undefined);
+    const shared = new SharedPages(() => made, clock);
+    const [page] = await Promise.all([shared.page("/", new URLSearchParams()), clock.advance(100)]);
+    const text = (page!.body as Uint8Array[]).map((chunk) => new TextDecoder().decode(chunk)).join("");
+    assert.ok(text === made.body && text === (callback === null ? pieces.join("") : `f(${pieces.join("")})`));
+  }
 });
 
 Deno.test("a large page is encoded in chunks that split no character", async () => {

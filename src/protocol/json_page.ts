@@ -6,6 +6,8 @@ export interface Page {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
+  /** A long body once more, in parts. Reading any character of a concatenated string would copy all of it. */
+  readonly parts?: readonly string[];
 }
 
 /** Returns JSON with Go's escapes, indented by `indent`. With a `callback`, the response is JSONP. */

@@ -222,6 +222,11 @@ Deno.test("client port: closing a connection with 200,000 subscriptions does not
       await heavy.ask(lines);
     }
     assert.equal(page(server, "/subsz")["num_subscriptions"], 200_001);
+    const query = "subs=1&offset=150000&limit=3";
+    const pieces = [...server.monitoringPieces("/subsz", new URLSearchParams(query))!];
+    assert.ok(pieces.filter((piece) => piece === "").length > 500, "the list is searched in steps");
+    const { total, subscriptions_list: list } = JSON.parse(pieces.join(""));
+    assert.deepEqual([total, list.length, list], [200_001, 3, page(server, "/subsz", query)["subscriptions_list"]]);
     const { tree } = server.globalAccount;
     const removed = new StepWatch(() => tree.localCount);
     await heavy.close();

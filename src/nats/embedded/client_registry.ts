@@ -16,6 +16,9 @@ export interface ClientRegistryDependencies {
   lacksJetStream(account: Account): boolean;
 }
 
+/** A check is cheap, unless V8 has changed the layout of sessions and converts each on its next use. */
+const SWEPT_AT_ONCE = 1_000;
+
 export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   readonly sessions = new Map<number, Client>();
   readonly closedClients = new ClosedClients();
@@ -78,17 +81,22 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
     await Promise.all(sessions.map((session) => session.ended));
   }
 
-  /** Closes the clients whose write has exceeded the write deadline. */
-  #sweep(): void {
+  /** Closes the clients whose write has exceeded the write deadline. `sessions` are those left to check in this round. */
+  #sweep(sessions: Iterator<Client, undefined> = this.sessions.values()): void {
     const { writeDeadline } = this.limits;
     const now = this.clock.now();
-    for (const session of this.sessions.values()) {
+    for (let count = 0; count < SWEPT_AT_ONCE; count++) {
+      const session = sessions.next().value;
+      if (session === undefined) {
+        this.#nextSweep = this.clock.wakeAt(now + Math.min(1_000, writeDeadline / 4), () => this.#sweep());
+        return;
+      }
       const since = session.outbox.writingSince;
       if (since === 0 || now - since < writeDeadline) continue;
       this.totals.slowConsumers++;
       this.log.notice(`${session} - Slow Consumer Detected: WriteDeadline of ${writeDeadline / 1000}s exceeded`);
       session.close("Slow Consumer (Write Deadline)");
     }
-    this.#nextSweep = this.clock.wakeAt(now + Math.min(1_000, writeDeadline / 4), () => this.#sweep());
+    this.#nextSweep = this.clock.wakeAt(now + 1, () => this.#sweep(sessions));
   }
 }

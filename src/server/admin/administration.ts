@@ -159,8 +159,8 @@ export class Administration {
           parts.push(this.#encode({ ...what, ...batch, part: parts.length, more: true }));
           batch = empty();
           size = 0;
-          if (pauses.isDue) await pauses.pause();
         }
+        if (pauses.isDue) await pauses.pause();
         batch[list]!.push(item);
         size += length;
       }

@@ -65,7 +65,10 @@ export async function jetStreamPage(
     api.total += total;
     api.errors += errors;
     if (deps === undefined) continue;
+    const pauses = new Pauses(deps.clock);
     for (const channel of streamsIn(deps)) {
+      if (pauses.isDue) await pauses.pause();
+      if (!exists(deps, channel)) continue;
       const { count, bytes } = contentsOf(channel, messagesOf(deps, channel));
       totals.streams++;
       totals.messages += count;

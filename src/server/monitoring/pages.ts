@@ -86,7 +86,7 @@ export interface LimitsPage {
 /** Turns a page's object into the response. Its subscriptions are read when they are serialized. */
 export type Render<Result> = (value: object, callback: string | null) => Result;
 
-/** The keys under which `clientsz` and `channelsz` have long lists. */
+/** The keys under which `clientsz`, `channelsz` and `subsz` have long lists. */
 export const STREAMING_LISTS: ReadonlySet<string> = new Set(["clients", "channels", "subscriptions"]);
 
 /** The page for `path`, or `undefined` when it is none of these. `render` gets the pages that list subscriptions. */
@@ -109,7 +109,7 @@ export function streamingPage<Result = Page>(
     case "/streaming/channelsz":
       return channelsz(query, server, renderList);
     case "/streaming/subsz":
-      return subsz(query, server);
+      return subsz<Page | Result>(query, server, render ?? jsonPage);
     case "/streaming/clusterz":
       if (server.cluster === undefined) return undefined;
       return jsonPage({ ...head(server), now: localTime(server.now), ...server.cluster }, query.get("callback"));
@@ -283,7 +283,7 @@ function subscriptionObject(subscription: Subscription, server: Monitored): Reco
   };
 }
 
-function subsz(query: URLSearchParams, server: Monitored): Page {
+function subsz<Result>(query: URLSearchParams, server: Monitored, render: Render<Result>): Page | Result {
   const asked = (name: string) => query.get(name) ?? "";
   const state = asked("state");
   if (state !== "" && !(CONDITIONS as readonly string[]).includes(state)) {
@@ -296,7 +296,7 @@ function subsz(query: URLSearchParams, server: Monitored): Page {
     channel: subscription.channel.name,
     ...subscriptionObject(subscription, server),
   }));
-  return jsonPage({
+  return render({
     ...head(server),
     now: localTime(server.now),
     offset,

@@ -1,5 +1,6 @@
 /** `/connz`: the open or closed connections, in the requested order and detail. */
 import { uptimeText } from "../../../protocol/json_page.ts";
+import { StepBudget, type Steps } from "../../../protocol/steps.ts";
 import { overlap } from "../../../protocol/subjects.ts";
 import {
   BadParameter,
@@ -22,6 +23,8 @@ import { subscriptionView } from "./subsz.ts";
 
 /** Connections are listed in ascending order of this key. */
 type SortKey = (row: ConnectionView, now: Nanos) => number | bigint | string;
+
+type RowFilter = (row: ConnectionView) => boolean;
 
 /** A client is described only on demand, because a page lists few of many. */
 type Row = ConnectionView | Client | ClosedClient;
@@ -59,8 +62,8 @@ const states = new Map<string, "open" | "closed" | "any">([
   ["2", "any"],
 ]);
 
-/** The page's object. Each connection is formatted only when it is serialized. Throws BadParameter. */
-export function connz(server: ShownServer, query: URLSearchParams): object {
+/** The page's object. Each connection is formatted only when it is serialized. Throws BadParameter before the first step. */
+export function connz(server: ShownServer, query: URLSearchParams): Steps<object> {
   const now = server.clock.wall();
   const { keyOf, state } = sorting(query);
   const auth = booleanParameter(query, "auth");
@@ -68,20 +71,22 @@ export function connz(server: ShownServer, query: URLSearchParams): object {
   const { offset, limit } = pageParameters(query);
   const id = idParameter(query, "cid");
   const subject = subjectParameter(query);
-  let rows = rowsOf(server, id > 0 ? "any" : state).filter((row) => id === 0 || row.id === id);
   const isWanted = rowFilter(query, subject);
-  if (isWanted !== undefined) rows = rows.map(viewOf).filter(isWanted);
-  if (keyOf !== byId) rows = sortedBy(rows, keyOf, now);
-  const page = rows.slice(offset, offset + limit);
-  return {
-    server_id: server.serverId,
-    now: timeText(now),
-    num_connections: page.length,
-    total: rows.length,
-    offset,
-    limit,
-    connections: page.map(viewOf).map((row) => ({ toJSON: () => view(row, now, auth, subs) })),
-  };
+  function* steps(): Steps<object> {
+    const all = rowsOf(server, id > 0 ? "any" : state).filter((row) => id === 0 || row.id === id);
+    const rows = isWanted === undefined && keyOf === byId ? all : yield* selected(all, isWanted, keyOf, now);
+    const page = rows.slice(offset, offset + limit);
+    return {
+      server_id: server.serverId,
+      now: timeText(now),
+      num_connections: page.length,
+      total: rows.length,
+      offset,
+      limit,
+      connections: page.map(viewOf).map((row) => ({ toJSON: () => view(row, now, auth, subs) })),
+    };
+  }
+  return steps();
 }
 
 function sorting(query: URLSearchParams): { readonly keyOf: SortKey; readonly state: "open" | "closed" | "any" } {
@@ -105,7 +110,7 @@ function subjectParameter(query: URLSearchParams): string {
 }
 
 /** Returns `undefined` if the query selects all connections. */
-function rowFilter(query: URLSearchParams, subject: string): ((row: ConnectionView) => boolean) | undefined {
+function rowFilter(query: URLSearchParams, subject: string): RowFilter | undefined {
   const user = query.get("user") || undefined;
   const account = query.get("acc") || undefined;
   if (user === undefined && account === undefined && subject === ">") return undefined;
@@ -114,11 +119,19 @@ function rowFilter(query: URLSearchParams, subject: string): ((row: ConnectionVi
     (subject === ">" || row.subscriptions().some((each) => overlap(readable(each.subject), subject)));
 }
 
-/** Rows with equal keys keep their order. Each view is dropped at once, so that the collector need not copy it. */
-function sortedBy(rows: readonly Row[], keyOf: SortKey, now: Nanos): Row[] {
-  return rows.map((row) => ({ row, key: keyOf(viewOf(row), now) }))
-    .sort((a, b) => a.key < b.key ? -1 : a.key > b.key ? 1 : 0)
-    .map(({ row }) => row);
+/**
+ * Filters and sorts the rows. Those with equal keys keep their order. Each view is dropped at once, so that the collector
+ * need not copy it.
+ */
+function* selected(rows: readonly Row[], isWanted: RowFilter | undefined, keyOf: SortKey, now: Nanos): Steps<Row[]> {
+  const found: { readonly row: Row; readonly key: ReturnType<SortKey> }[] = [];
+  const budget = new StepBudget();
+  for (const row of rows) {
+    const view = viewOf(row);
+    if (isWanted?.(view) !== false) found.push({ row, key: keyOf(view, now) });
+    if (budget.spend()) yield;
+  }
+  return found.sort((a, b) => a.key < b.key ? -1 : a.key > b.key ? 1 : 0).map(({ row }) => row);
 }
 
 /** Returns the connections in the order of their ids. */

@@ -1,6 +1,7 @@
 /** The monitoring pages of the NATS server, as functions of its state. */
 import { accountz, accstatz } from "./accountz.ts";
 import { jsonPage, jsonPieces, type Page } from "../../../protocol/json_page.ts";
+import { runAtOnce, type Steps } from "../../../protocol/steps.ts";
 import { BadParameter, badRequest, booleanParameter, pageParameters, timeText } from "./page_texts.ts";
 import { connz } from "./connz.ts";
 import { leafz } from "./leafz.ts";
@@ -13,12 +14,16 @@ export type { Page };
 
 type View = (server: ShownServer, query: URLSearchParams) => unknown;
 
-const views = new Map<string, View>([
-  ["/varz", varz],
+const longViews = new Map<string, (...request: Parameters<View>) => Steps<object>>([
   ["/connz", connz],
-  ["/routez", routez],
   ["/subsz", subsz],
   ["/subscriptionsz", subsz],
+]);
+
+const views = new Map<string, View>([
+  ...[...longViews].map(([path, view]): [string, View] => [path, (server, query) => runAtOnce(view(server, query))]),
+  ["/varz", varz],
+  ["/routez", routez],
   ["/gatewayz", (server) => ({ ...heading(server), outbound_gateways: {}, inbound_gateways: {} })],
   ["/leafz", leafz],
   ["/accountz", accountz],
@@ -83,18 +88,25 @@ export function monitoringPieces(
   path: string,
   query: URLSearchParams,
 ): Iterable<string> | undefined {
-  if (path !== "/connz") return undefined;
+  const view = longViews.get(path);
+  if (view === undefined) return undefined;
   try {
-    const pieces = jsonPieces(
-      connz(server, query),
-      new Set(["connections", "subscriptions_list", "subscriptions_list_detail"]),
-    );
+    const pieces = piecesAfter(view(server, query));
     server.totals.count(path);
     return pieces;
   } catch (error) {
     if (error instanceof BadParameter) return undefined;
     throw error;
   }
+}
+
+const LONG_LISTS: ReadonlySet<string> = new Set(["connections", "subscriptions_list", "subscriptions_list_detail"]);
+
+/** Yields an empty piece for each step, and then the JSON of the result. */
+function* piecesAfter(steps: Steps<object>): Generator<string> {
+  let step;
+  while (!(step = steps.next()).done) yield "";
+  yield* jsonPieces(step.value, LONG_LISTS);
 }
 
 function healthz(server: ShownServer, callback: string | null): Page {

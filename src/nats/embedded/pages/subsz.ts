@@ -1,4 +1,5 @@
 /** `/subsz`: the subject trees and what is in them. */
+import { StepBudget, type Steps } from "../../../protocol/steps.ts";
 import { hasWildcard } from "../../../protocol/subjects.ts";
 import type { Account } from "../delivery/mod.ts";
 import { BadParameter, booleanParameter, pageParameters, readable, timeText } from "./page_texts.ts";
@@ -7,8 +8,8 @@ import { utf8 } from "../../wire/frames.ts";
 import type { ShownServer } from "./shown_server.ts";
 import type { SubscriptionFacts } from "./connection_view.ts";
 
-/** The page's object. Throws BadParameter. */
-export function subsz(server: ShownServer, query: URLSearchParams): unknown {
+/** The page's object. It may miss subscriptions that begin meanwhile. Throws BadParameter before the first step. */
+export function subsz(server: ShownServer, query: URLSearchParams): Steps<object> {
   const wantsList = booleanParameter(query, "subs");
   const { offset, limit } = pageParameters(query);
   const test = query.get("test") ?? "";
@@ -17,14 +18,35 @@ export function subsz(server: ShownServer, query: URLSearchParams): unknown {
   }
   const accounts = [...server.accounts.values()]
     .filter((account) => !query.get("acc") || account.name === query.get("acc"));
-  const page: [Account, NatsSubscription][] = [];
+  return content(server, { accounts, wantsList, offset, limit, test, isWhole: query.has("whole") });
+}
+
+interface Selection {
+  readonly accounts: readonly Account[];
+  readonly wantsList: boolean;
+  readonly offset: number;
+  readonly limit: number;
+  readonly test: string;
+  /** Whether the page has its heading even without subscriptions. */
+  readonly isWhole: boolean;
+}
+
+function* content(server: ShownServer, selection: Selection): Steps<object> {
+  const { accounts, wantsList, offset, limit, test, isWhole } = selection;
+  const page: object[] = [];
+  const budget = new StepBudget();
   let total = 0;
   for (const account of wantsList ? accounts : []) {
-    forEachSubscription(account, test, (subscription) => {
-      if (total++ >= offset && page.length < limit) page.push([account, subscription]);
-    });
+    for (const { locals } of listsOf(account, test)) {
+      for (const each of locals) {
+        if (each instanceof NatsSubscription && total++ >= offset && page.length < limit) {
+          page.push({ toJSON: () => ({ account: account.name, ...subscriptionView(each, idOf(each)) }) });
+        }
+      }
+      if (budget.spend(1 + locals.length)) yield;
+    }
   }
-  if (total === 0 && !query.has("whole")) return statistics(accounts);
+  if (total === 0 && !isWhole) return statistics(accounts);
   return {
     server_id: server.serverId,
     now: timeText(server.clock.wall()),
@@ -32,12 +54,7 @@ export function subsz(server: ShownServer, query: URLSearchParams): unknown {
     total,
     offset,
     limit,
-    ...(page.length === 0 ? {} : {
-      subscriptions_list: page.map(([account, subscription]) => ({
-        account: account.name,
-        ...subscriptionView(subscription, idOf(subscription)),
-      })),
-    }),
+    ...(page.length === 0 ? {} : { subscriptions_list: page }),
   };
 }
 
@@ -57,12 +74,11 @@ function idOf(subscription: NatsSubscription): number {
   return (subscription.target as { readonly id?: number }).id ?? 0;
 }
 
-/** With a `test` subject, visits only the subscriptions that match it. */
-function forEachSubscription({ tree }: Account, test: string, visit: (subscription: NatsSubscription) => void): void {
-  const visitOwn = (interest: Interest) => void (interest instanceof NatsSubscription && visit(interest));
-  if (test === "") return tree.forEach(visitOwn);
+/** With a `test` subject, returns only the subscriptions that match it. */
+function listsOf({ tree }: Account, test: string): Iterable<{ readonly locals: readonly Interest[] }> {
+  if (test === "") return tree.lists();
   const match = tree.match(utf8(test));
-  for (const { locals } of [match, ...match.groups]) locals.forEach(visitOwn);
+  return [match, ...match.groups];
 }
 
 /** Returns the statistics of the accounts' subject trees and caches. */

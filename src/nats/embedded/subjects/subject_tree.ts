@@ -234,13 +234,14 @@ export class SubjectTree<Local extends Interest, Route> {
    * missed, but those that exist throughout are not.
    */
   *places(): IterableIterator<{ subject: string; queue: string | undefined; place: Place }> {
-    for (const place of this.#lists()) {
+    for (const place of this.lists()) {
       const first = place.locals[0] ?? place.remotes[0];
       if (first !== undefined) yield { subject: first.subject, queue: place.queue, place };
     }
   }
 
-  *#lists(): IterableIterator<Lists> {
+  /** Yields the lists of each subject and queue group. The tree may change meanwhile, as with {@link places}. */
+  *lists(): IterableIterator<Lists> {
     const pending = [this.#root];
     for (let node = pending.pop(); node !== undefined; node = pending.pop()) {
       if (node.plain !== undefined) yield node.plain;
