@@ -7,12 +7,14 @@
  *     type Ping = Message<typeof Ping>;
  *     Ping.encode({ connId });  Ping.decode(payload);
  */
+import type { Steps } from "./steps.ts";
 import { decodeText, encodeText } from "./text.ts";
 import { Malformed, varint64Length, varintLength, VarintReader, writeVarint, writeVarint64 } from "./varint.ts";
 
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 const NOTHING = new Uint8Array(0);
+const DECODED_AT_ONCE = 32 * 1024;
 
 /** How one field is written and read. `T` is its type in the message. */
 interface Field<T> {
@@ -25,6 +27,8 @@ interface Field<T> {
   write(value: T, into: Uint8Array, at: number): number;
   /** Reads one occurrence. `previous` is the result of earlier occurrences. */
   read(reader: VarintReader, bytes: Uint8Array, end: number, previous: T): T;
+  /** As {@link read}, for a field that holds messages. */
+  readInSteps?(reader: VarintReader, bytes: Uint8Array, end: number, previous: T): Steps<T>;
 }
 
 // deno-lint-ignore no-explicit-any -- a declaration holds fields of any type; `Message` takes them apart again
@@ -35,6 +39,8 @@ export interface Declared<F extends Fields> {
   encode(value: Partial<Values<F>>): Uint8Array;
   /** Throws Malformed. */
   decode(bytes: Uint8Array, start?: number, end?: number): Values<F>;
+  /** As {@link decode}, with a step for about every {@link DECODED_AT_ONCE} bytes, also within nested messages. */
+  decodeInSteps(bytes: Uint8Array, start?: number, end?: number): Steps<Values<F>>;
   /** `value` with every missing field empty. */
   complete(value: Partial<Values<F>>): Values<F>;
   /** Encoded size in bytes. */
@@ -83,13 +89,26 @@ export function message<F extends Fields>(fields: F): Declared<F> {
     const reader = new VarintReader();
     reader.reset(bytes, start, end);
     while (!reader.done) {
-      const tag = reader.readNumber();
-      const index = byNumber.get(Math.floor(tag / 8));
-      if (tag < 8) throw new Malformed("field number 0", reader.at);
-      const field = index === undefined ? undefined : list[index]!;
-      if (field === undefined) reader.skip(tag & 7);
-      else if (readable(field, tag & 7)) value[names[index!]!] = field.read(reader, bytes, end, value[names[index!]!]);
-      else throw new Malformed(`wire type ${tag & 7} for field ${field.number}`, reader.at);
+      const i = readTag(reader, list, byNumber);
+      if (i !== undefined) value[names[i]!] = list[i]!.read(reader, bytes, end, value[names[i]!]);
+    }
+    return value;
+  }
+
+  function* decodeInSteps(bytes: Uint8Array, start = 0, end = bytes.length): Steps<V> {
+    const value = complete({});
+    const reader = new VarintReader();
+    reader.reset(bytes, start, end);
+    for (let stepEnd = start + DECODED_AT_ONCE; !reader.done;) {
+      const i = readTag(reader, list, byNumber);
+      if (i === undefined) continue;
+      const field = list[i]!, previous = value[names[i]!];
+      value[names[i]!] = field.readInSteps === undefined
+        ? field.read(reader, bytes, end, previous)
+        : yield* field.readInSteps(reader, bytes, end, previous);
+      if (reader.at < stepEnd) continue;
+      stepEnd = reader.at + DECODED_AT_ONCE;
+      yield;
     }
     return value;
   }
@@ -98,6 +117,7 @@ export function message<F extends Fields>(fields: F): Declared<F> {
     size,
     complete,
     decode,
+    decodeInSteps,
     encodeInto,
     encode(value: V): Uint8Array {
       const bytes = new Uint8Array(size(value));
@@ -108,8 +128,20 @@ export function message<F extends Fields>(fields: F): Declared<F> {
   return declared as unknown as Declared<F>;
 }
 
-function readable(field: Field<unknown>, wireType: number): boolean {
-  return wireType === field.wireType;
+/** Returns the index of the next field in `list`. An unknown field is skipped, and has no index. */
+function readTag(
+  reader: VarintReader,
+  list: readonly Field<unknown>[],
+  byNumber: ReadonlyMap<number, number>,
+): number | undefined {
+  const tag = reader.readNumber();
+  if (tag < 8) throw new Malformed("field number 0", reader.at);
+  const index = byNumber.get(Math.floor(tag / 8));
+  if (index === undefined) reader.skip(tag & 7);
+  else if (list[index]!.wireType !== (tag & 7)) {
+    throw new Malformed(`wire type ${tag & 7} for field ${list[index]!.number}`, reader.at);
+  }
+  return index;
 }
 
 function tagLength(number: number): number {
@@ -281,6 +313,17 @@ export function repeated<F extends Fields>(number: number, of: Declared<F>): Fie
       const length = readLength(reader, end);
       previous.push(of.decode(bytes, reader.at, reader.at + length));
       reader.at += length;
+      return previous;
+    },
+    *readInSteps(reader, bytes, end, previous) {
+      const length = readLength(reader, end);
+      const start = reader.at;
+      reader.at += length;
+      previous.push(
+        length <= DECODED_AT_ONCE
+          ? of.decode(bytes, start, reader.at)
+          : yield* of.decodeInSteps(bytes, start, reader.at),
+      );
       return previous;
     },
   };

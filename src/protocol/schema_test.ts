@@ -10,6 +10,7 @@ import fc from "fast-check";
 import { MsgProto, PubMsg, SubscriptionRequest } from "./client_messages.ts";
 import { AckOffsets, PubMsgOffsets } from "./publish_request.ts";
 import { ClientInfo, ServerInfo, SubscriptionState } from "./stored_records.ts";
+import { runAtOnce, type Steps } from "./steps.ts";
 import { Malformed } from "./varint.ts";
 import { anyCharacter } from "../../tests/support/any_character.ts";
 
@@ -41,7 +42,11 @@ const sequence = fc.maxSafeNat();
 interface Case {
   readonly name: string;
   // deno-lint-ignore no-explicit-any -- any declared message
-  readonly ours: { encode(value: any): Uint8Array; decode(bytes: Uint8Array): any };
+  readonly ours: {
+    encode(value: any): Uint8Array;
+    decode(bytes: Uint8Array): any;
+    decodeInSteps(bytes: Uint8Array): Steps<unknown>;
+  };
   readonly fields: readonly (readonly [string, number, Type, fc.Arbitrary<unknown>])[];
 }
 
@@ -153,11 +158,17 @@ for (const { name, ours, fields } of cases) {
   Deno.test(`${name}: any bytes decode or are Malformed, as another implementation sees it`, () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
-        try {
-          ours.decode(bytes);
-        } catch (error) {
-          assert.ok(error instanceof Malformed, String(error));
-        }
+        const [atOnce, inSteps] = [() => ours.decode(bytes), () => runAtOnce(ours.decodeInSteps(bytes))].map(
+          (decode) => {
+            try {
+              return decode();
+            } catch (error) {
+              assert.ok(error instanceof Malformed, String(error));
+              return error.message;
+            }
+          },
+        );
+        assert.deepEqual(inSteps, atOnce);
       }),
       { seed: 1 },
     );

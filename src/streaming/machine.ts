@@ -77,7 +77,7 @@ import {
   SnapshotWriter,
   stateOf,
   type StateSnapshot,
-} from "./snapshot.ts";
+} from "./snapshot/mod.ts";
 import { SnapshotGuard } from "./snapshot_guard.ts";
 import { applyOperation } from "./apply.ts";
 import { needsPreparation, prepare } from "./preparation.ts";

@@ -130,5 +130,11 @@ export type { Replay } from "./stream_replay.ts";
 export { DIGEST_SCHEME } from "./digest.ts";
 export * from "./machine.ts";
 export * from "./recovery.ts";
-export { type ChannelSnapshot, decodeSnapshot, SnapshotWriter, type StateSnapshot } from "./snapshot.ts";
+export {
+  type ChannelSnapshot,
+  decodeSnapshot,
+  decodeSnapshotInSteps,
+  SnapshotWriter,
+  type StateSnapshot,
+} from "./snapshot/mod.ts";
 export { counterBefore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";

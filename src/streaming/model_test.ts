@@ -8,7 +8,7 @@ import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { StartPosition } from "../protocol/client_messages.ts";
 import type { DeliveryFact, Operation } from "../protocol/operations.ts";
 import { DeliveryReports } from "../raft/delivery_reports.ts";
-import { decodeSnapshot, type SnapshotWriter } from "./snapshot.ts";
+import { decodeSnapshot, type SnapshotWriter } from "./snapshot/mod.ts";
 import type { Subscription } from "./core/state.ts";
 
 const SETTINGS = { heartbeatInterval: 1_000, heartbeatTimeout: 100, heartbeatFailCount: 1_000_000 };

@@ -31,7 +31,7 @@ import {
 } from "./core/mod.ts";
 import { addClient, newClient, newGroup } from "./stan/mod.ts";
 import { newConsumerSub, restoreConsumer } from "./consumers/mod.ts";
-import { attachRestored } from "./snapshot.ts";
+import { attachRestored } from "./snapshot/mod.ts";
 
 /** A channel as its store holds it. */
 export interface StoredChannel {

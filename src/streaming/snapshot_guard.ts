@@ -5,7 +5,7 @@
 import type { Operation } from "../protocol/operations.ts";
 import type { Steps } from "../protocol/steps.ts";
 import type { Channel, Consumer, Context, Subscription } from "./core/mod.ts";
-import type { SnapshotWriter } from "./snapshot.ts";
+import type { SnapshotWriter } from "./snapshot/mod.ts";
 
 export class SnapshotGuard {
   /** The snapshot that is being written. */

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../tests/support/machine_driver.ts";
+import { areEqual } from "../protocol/bytes.ts";
 import type { DeliveryFact } from "../protocol/operations.ts";
 import { Machine } from "./machine.ts";
-import { decodeSnapshot } from "./snapshot.ts";
+import { StateSnapshot } from "./snapshot/format.ts";
+import { decodeSnapshot, decodeSnapshotInSteps } from "./snapshot/mod.ts";
 
 const SETTINGS = { heartbeatInterval: 30_000, heartbeatTimeout: 10_000, heartbeatFailCount: 10 };
 
@@ -35,6 +37,29 @@ Deno.test("a snapshot records each channel's first message as of the snapshot's 
   machine.endSnapshot();
   const { channels } = decodeSnapshot(writing.finish());
   assert.deepEqual(channels.map(({ name, first }) => [name, first]), [["foo", 7], ["bar.baz", 0]]);
+});
+
+Deno.test("a channel with many consumers is written and read in steps, as of the snapshot's start", () => {
+  const driver = new MachineDriver();
+  driver.stream({});
+  driver.connect("a");
+  driver.publish(3);
+  const subscription = driver.sub({ client: "a", group: "g", position: 4 });
+  for (let i = 0; i < 1_000; i++) driver.consumer(`c${i}`);
+  const expected = driver.machine.snapshot();
+  assert.ok(areEqual(StateSnapshot.encode(StateSnapshot.decode(expected)), expected));
+
+  const writing = driver.machine.beginSnapshot(0, () => 0);
+  // The changes come while the channel is being copied.
+  for (let i = 0; i < 3; i++) writing.step();
+  driver.consumer("c999", { max_deliver: 5 });
+  driver.ack(subscription, 1, 2);
+  let steps = 0;
+  while (writing.step()) steps++;
+  driver.machine.endSnapshot();
+  assert.ok(steps >= 16, `${steps} steps`);
+  assert.deepEqual(decodeSnapshot(writing.finish()).channels, StateSnapshot.decode(expected).channels);
+  assert.ok([...decodeSnapshotInSteps(expected)].length >= expected.length / 40_000);
 });
 
 Deno.test("a snapshot restored gives the same snapshot again", () => {

@@ -11,7 +11,13 @@ import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
-import { decodeSnapshot, DIGEST_SCHEME, type Machine, type SnapshotWriter } from "../../streaming/mod.ts";
+import {
+  decodeSnapshot,
+  decodeSnapshotInSteps,
+  DIGEST_SCHEME,
+  type Machine,
+  type SnapshotWriter,
+} from "../../streaming/mod.ts";
 import { Arrivals } from "./arrivals.ts";
 import { OperationApplier } from "./operation_applier.ts";
 import { inheritedSnapshot } from "./inherited_snapshot.ts";
@@ -228,7 +234,8 @@ export class Replica implements ReplicaPort {
   }
 
   async restore(snapshot: Uint8Array, source: MessageSource): Promise<void> {
-    const decoded = decodeSnapshot(snapshot);
+    const decoding = runInSlices(decodeSnapshotInSteps(snapshot), this.#clock);
+    const decoded = isLater(decoding) ? await decoding : decoding;
     const { channels } = decoded;
     const incarnations = this.#restoring = new Map(channels.map(({ name, incarnation }) => [name, incarnation]));
     const checker = {

@@ -10,7 +10,7 @@ import { SECOND } from "../../protocol/jetstream/mod.ts";
 import type { DeliveryFact, Operation } from "../../protocol/operations.ts";
 import { DeliveryReports } from "../../raft/delivery_reports.ts";
 import { sharedDurable } from "../stan/shared_durables.ts";
-import { decodeSnapshot } from "../snapshot.ts";
+import { decodeSnapshot } from "../snapshot/mod.ts";
 import type { Consumer, Subscription } from "../core/state.ts";
 
 const SETTINGS = { heartbeatInterval: 1_000_000_000, heartbeatTimeout: 100, heartbeatFailCount: 1_000_000 };

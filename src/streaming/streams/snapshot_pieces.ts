@@ -11,6 +11,8 @@ const VARINT_MAX = 8;
 const SMALLEST_PIECE = 32;
 const LARGEST_PIECE = 256 * 1024;
 const JOINED_AT_ONCE = 1024 * 1024;
+/** Each piece takes as long as copying this many bytes. */
+const PIECE_COST = 1024;
 
 export type Pieces = readonly Uint8Array[];
 
@@ -47,7 +49,7 @@ export function* concatenation(pieces: Pieces): Steps<Uint8Array> {
     bytes.set(piece, at);
     at += piece.length;
     if (piece instanceof FreeablePiece) piece.free();
-    if (at < stepEnd) continue;
+    if (at < (stepEnd -= PIECE_COST)) continue;
     stepEnd = at + JOINED_AT_ONCE;
     yield;
   }

@@ -296,8 +296,8 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     bug: "forgets where a durable stands when it takes a snapshot",
     seed: 1,
     changes: [{
-      file: "streaming/snapshot.ts",
-      find: "lastSent: subscription.group === undefined ? subscription.lastSent : 0,",
+      file: "streaming/snapshot/channel_writer.ts",
+      find: "lastSent: copy.group === undefined ? lastSent : 0,",
       replace: "lastSent: 0,",
     }],
     caughtBy: ["one holder at a time", "state machine safety", "recovery", "dead letters"],
