@@ -255,3 +255,18 @@ export function limitsOf(name: string, limits: ResolvedLimits): ChannelLimits {
   if (lookup === undefined) lookups.set(limits.channels, lookup = limitsLookup(limits));
   return lookup(name);
 }
+
+export function areSameLimits(a: ResolvedLimits, b: ResolvedLimits): boolean {
+  const text = ({ maxChannels, channels }: ResolvedLimits) =>
+    [
+      maxChannels,
+      ...channels.map((each) =>
+        [
+          each.pattern,
+          ...[each.maxSubscriptions, each.maxMessages, each.maxBytes, each.maxAge, each.maxInactivity],
+          ...[each.maxDeliver, each.backoff?.join(), each.deadLetter],
+        ].join(" ")
+      ),
+    ].join();
+  return text(a) === text(b);
+}

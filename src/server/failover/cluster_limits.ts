@@ -4,6 +4,7 @@
  */
 import type { Journal } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
+import { areSameLimits } from "../../protocol/limits.ts";
 import type { SetLimits } from "../../protocol/operations.ts";
 import { isLater } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
@@ -45,24 +46,9 @@ export class ClusterLimits {
     this.#inForceBefore = inForce;
     if (!isStable || inForce === this.#compared) return;
     this.#compared = inForce;
-    if (isSame(inForce, configured)) return;
+    if (areSameLimits(inForce, configured)) return;
     log.warn(
       "The limits that the cluster committed are not those of this server's configuration: they apply here too",
     );
   }
-}
-
-function isSame(a: Limits, b: Limits): boolean {
-  const text = ({ maxChannels, channels }: Limits) =>
-    [
-      maxChannels,
-      ...channels.map((each) =>
-        [
-          each.pattern,
-          ...[each.maxSubscriptions, each.maxMessages, each.maxBytes, each.maxAge, each.maxInactivity],
-          ...[each.maxDeliver, each.backoff?.join(), each.deadLetter],
-        ].join(" ")
-      ),
-    ].join();
-  return text(a) === text(b);
 }

@@ -1,6 +1,6 @@
 /** The channel lifecycle: creation, sequences, expiry, inactivity and deletion. */
 import { capturedBy, caseConflict, Text } from "../../protocol/errors.ts";
-import { type ChannelLimits, limitsOf } from "../../protocol/limits.ts";
+import { areSameLimits, type ChannelLimits, limitsOf } from "../../protocol/limits.ts";
 import { STREAM_CHANNEL_PREFIX, streamLimits } from "../../protocol/jetstream/mod.ts";
 import { goDuration } from "../../protocol/measures.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
@@ -183,8 +183,10 @@ export function expire(context: Context, operation: Expire): Outcome {
 
 export function setLimits(context: Context, operation: SetLimits, now: Millis): Outcome {
   const { state } = context;
+  // Every new leader commits its limits, which are usually those in force.
+  const hasChanged = !areSameLimits(state.limits, operation);
   state.limits = { maxChannels: operation.maxChannels, channels: operation.channels };
-  for (const channel of state.channels.values()) limitChannel(context, channel, now);
+  if (hasChanged) { for (const channel of state.channels.values()) limitChannel(context, channel, now); }
   return DONE;
 }
 
