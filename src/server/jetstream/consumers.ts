@@ -280,6 +280,7 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
   if (refusal !== undefined) return refusal;
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
   else await deps.sweepOf(channel.name);
+  if (filters.length > MANY_FILTERS) await yieldAfter(deps.clock, Infinity);
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);

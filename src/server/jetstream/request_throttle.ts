@@ -3,7 +3,7 @@ import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Millis } from "../../protocol/units.ts";
 
 /** At most this many tasks run in one interval. */
-const TASKS_MAX = 25;
+const TASKS_MAX = 10;
 const INTERVAL: Millis = 10;
 
 /** Returns `false` if it has become obsolete. It then does not count against the limit. */

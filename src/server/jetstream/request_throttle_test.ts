@@ -22,20 +22,20 @@ function setUp() {
 
 Deno.test("tasks run in order and, unless obsolete, within the limit of each interval, and an idle throttle has no timer", async () => {
   const { clock, timers, runs, add, countsByTime } = setUp();
-  add(60);
+  add(24);
   await clock.advance(22);
-  add(20);
+  add(8);
   await clock.advance(78);
   add(1);
-  assert.deepEqual(countsByTime(), [[0, 25], [10, 25], [20, 10], [22, 15], [30, 5], [100, 1]]);
+  assert.deepEqual(countsByTime(), [[0, 10], [10, 10], [20, 4], [22, 6], [30, 2], [100, 1]]);
   assert.ok(runs.every(({ id }, i) => id === i));
   assert.equal(timers.size, 0);
 });
 
 Deno.test("cancelling the timer drops the waiting tasks", async () => {
   const { clock, timers, runs, add } = setUp();
-  add(60);
+  add(24);
   for (const cancel of timers) cancel();
   await clock.advance(100);
-  assert.equal(runs.length, 25);
+  assert.equal(runs.length, 10);
 });
