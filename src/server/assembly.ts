@@ -105,8 +105,6 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     publisher,
     deliverer,
   };
-  const administration = deps.administration &&
-    new AdminEndpoint(adminAccounts(deps, info, refusals), settings.clusterId, deps.administration, commands);
   const { limits } = settings;
   const clusterLimits = clustered ? new ClusterLimits({ machine, journal, log, configured: limits }) : undefined;
   const jetstream = deps.jetstream?.({
@@ -120,6 +118,14 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     keep: buffers?.keepPublish,
     withdraw: buffers?.withdrawPublishes,
   });
+  const { administration: load } = deps;
+  // A standalone server rebuilds its streams after it starts, and admin commands would see a part of their messages.
+  const administration = load && new AdminEndpoint(
+    adminAccounts(deps, info, refusals),
+    settings.clusterId,
+    async () => (await Promise.all([load(), jetstream?.ready]))[0],
+    commands,
+  );
   const leaderRole = new LeaderRole({
     ...common,
     jetstream,

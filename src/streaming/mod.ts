@@ -73,6 +73,7 @@ export {
   ownerOf,
   publishTime,
   type QueueGroup,
+  rebuildProblem,
   recordOf,
   redeliveriesKey,
   removesAcked,

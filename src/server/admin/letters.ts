@@ -7,7 +7,7 @@ import type { Operation, Publish } from "../../protocol/operations.ts";
 import { isRefusal, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { type Channel, isIndexed, isRetained } from "../../streaming/mod.ts";
+import { type Channel, isIndexed, isRetained, rebuildProblem } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { findChannel } from "./channels.ts";
@@ -47,6 +47,8 @@ async function requeue(deps: AdminDependencies, request: AdminRequest): Promise<
   if ("kind" in letters) return letters;
   const [first] = letters;
   if (first === undefined) return { kind: "done", what: { requeued: 0, next: upTo + 1 } };
+  const problem = rebuildProblem(channel) ?? rebuildProblem(deps.machine.state.channels.get(first.to));
+  if (problem !== undefined) return refused(problem);
   const refusal = hasIndex(deps, channel.name, first.to)
     ? await requeueInTwoSteps(deps, channel, letters)
     : (await commit(deps, [...creation(deps, first.to), ...letters.map((each) => publish(deps, channel, each))]))

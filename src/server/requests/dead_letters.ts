@@ -19,6 +19,7 @@ import {
   isIndexed,
   type Machine,
   namesOf,
+  rebuildProblem,
   type Subscription,
 } from "../../streaming/mod.ts";
 import {
@@ -161,7 +162,8 @@ export class DeadLetters {
     const { subscription: { id: subscriptionId, channel: source }, sequence } = letter;
     const channel = this.#channelFor(letter);
     if (channel === undefined) return undefined;
-    const obstacle = machine.state.channels.has(channel) ? undefined : recorder.obstacleTo(channel);
+    const target = machine.state.channels.get(channel);
+    const obstacle = target === undefined ? recorder.obstacleTo(channel) : rebuildProblem(target);
     if (obstacle !== undefined) {
       this.#failed(letter, obstacle);
       return undefined;

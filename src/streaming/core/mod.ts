@@ -70,6 +70,7 @@ export {
   emptyState,
   isIndexed,
   type QueueGroup,
+  rebuildProblem,
   removesAcked,
   type State,
   type Stream,

@@ -183,6 +183,16 @@ export function isIndexed(channel: Pick<Channel, "stream"> | undefined): boolean
   return channel?.stream?.index !== undefined;
 }
 
+/**
+ * Returns why a stream takes no messages from other channels, if its index has not been rebuilt from the store. Its limits
+ * would be checked against a part of its messages.
+ */
+export function rebuildProblem(channel: Channel | undefined): string | undefined {
+  const stream = channel?.stream;
+  if (stream?.index?.isComplete !== false) return undefined;
+  return `stream "${stream.config.name}" has not been read from the store since the start`;
+}
+
 /** Whether the stream has work-queue or interest retention. */
 export function removesAcked(channel: Channel): boolean {
   return isIndexed(channel) && channel.stream!.config.retention !== "limits";

@@ -1,5 +1,6 @@
 /** The dead letters of a consumer that names a subject for them, and their way back. */
 import assert from "node:assert/strict";
+import { Pauses, sleep } from "../../../src/ports/clock.ts";
 import { type Delivery, publishTo, TestConsumer } from "./test_consumer.ts";
 import { type Json, standalone, threeNodes, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
 
@@ -74,6 +75,32 @@ virtualTest("a message stays pending while its dead-letter stream is missing or 
   await client.api("STREAM.PURGE.DEAD");
   await clock.advance(6_000);
   assert.deepEqual(await counts(servers), [0, 1]);
+});
+
+virtualTest("dead letters and admin commands wait for the rebuild after a restart", standalone, async (servers) => {
+  const { client, clock } = servers;
+  const consumer = await failing(servers);
+  // Streams are rebuilt in the order of their names, so the consumer is served first.
+  await client.createStream({ name: "Z", subjects: ["dead.>"], discard: "new", max_msgs: 9 });
+  for (let i = 0; i < 8; i++) await client.json("dead.old", "x".repeat(500_000));
+  await publishTo(servers, "s.a", "s.b");
+  await failAll(servers, consumer);
+  await clock.advance(6_000);
+
+  let browsed: readonly { readonly text: string }[] = [];
+  const request = { channel: "$JS.Z", view: "subjects" };
+  clock.wakeAt(clock.now() + 2_000, () => browsed = client.send("_STAN.admin.test-cluster.channel.messages", request));
+  const { pause } = Pauses.prototype;
+  Pauses.prototype.pause = () => sleep(clock, 3_000);
+  try {
+    await servers.restart();
+    await clock.advance(30_000);
+  } finally {
+    Pauses.prototype.pause = pause;
+  }
+  const { messages, first_seq: first, last_seq: last } = (await client.api("STREAM.INFO.Z")).state;
+  assert.deepEqual([messages, first, last, await client.countIn("S")], [9, 1, 9, 1]);
+  assert.deepEqual(JSON.parse(browsed[0]!.text.split("\n")[0]!).counts, [1, 8]);
 });
 
 virtualTest("a requeue keeps the letters that a full stream refuses", standalone, async (servers) => {
