@@ -60,7 +60,7 @@ export class BucketKeeper {
     try {
       await this.#client.api(`STREAM.MSG.DELETE.${BUCKET}`, { seq: sequence });
     } catch (error) {
-      if (!(error instanceof Error && error.message.includes("not found"))) throw error;
+      if (!(error instanceof Error && /not found|no message found/.test(error.message))) throw error;
     }
   }
 }
