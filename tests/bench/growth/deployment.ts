@@ -40,6 +40,13 @@ export class Node {
     await this.process.line(/Listening for client connections/);
   }
 
+  /** Kills the node, deletes its data and starts it again. */
+  async restartEmpty(limit?: number): Promise<void> {
+    await this.process.kill();
+    await Deno.remove(this.folder, { recursive: true });
+    await this.start(limit);
+  }
+
   /** Returns a monitoring page, or `undefined` if the node does not serve it yet. */
   page<T>(path: string): Promise<T | undefined> {
     return fetch(`http://127.0.0.1:${this.monitorPort}${path}`).then((reply) => reply.json()).catch(() => undefined);

@@ -128,10 +128,8 @@ async function replicatedKeys({ servers, client, figures, size }: Run): Promise<
   await client.createBucket("B");
   figures.cost("fill", await servers.costOf(() => client.publish(size, keyOf)));
   const node = servers.nodes.at(-1)!;
-  await node.process.kill();
-  await Deno.remove(node.folder, { recursive: true });
   // nats-server does not adapt to a limit, and so runs without one.
-  await node.start(canLimitMemory && servers.product.isOwn ? CATCH_UP_LIMIT : undefined);
+  await node.restartEmpty(canLimitMemory && servers.product.isOwn ? CATCH_UP_LIMIT : undefined);
   let peak = 0;
   const sampler = setInterval(() => peak = Math.max(peak, node.process.running ? node.memory || 0 : NaN), 20);
   const hasCaughtUp = async () => {

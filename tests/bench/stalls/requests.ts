@@ -1,6 +1,8 @@
 /** The requests of the stall benchmark, in the order in which they are sent: first reads, then changes. */
 import type { AdminCommand } from "../../../src/protocol/administration.ts";
 import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
+import { Refused } from "../growth/client.ts";
+import type { Node } from "../growth/deployment.ts";
 import { header } from "../growth/message_workloads.ts";
 import { CHANNEL, type Session } from "./session.ts";
 
@@ -87,7 +89,27 @@ const READS: Readonly<Record<string, Request>> = {
   "back up the stream": (session) => session.backUp("S"),
 };
 
+const CATCH_UP = "a wiped follower catches up";
+
+/** What precedes a request, and is not measured. */
+export const PREPARATIONS: Readonly<Record<string, Request>> = {
+  [CATCH_UP]: async ({ follower }) => await follower?.restartEmpty(),
+};
+
 const CHANGES: Readonly<Record<string, Request>> = {
+  // A cluster takes snapshots and compacts its log meanwhile.
+  "publish 200 MB": async ({ client }) => {
+    await client.createStream("new", { max_msgs: 1 });
+    await client.publish(3_200, () => "new.x", { payload: new Uint8Array(64 * 1024), window: 16 });
+    await client.api("STREAM.DELETE.new");
+  },
+  [CATCH_UP]: async ({ follower, node }) => {
+    if (follower === undefined) throw new Refused("a standalone server has no follower");
+    const messagesOn = async (each: Node) => (await each.page<{ messages: number }>("/jsz"))?.messages;
+    const messages = await messagesOn(node);
+    const isHealthy = async () => (await follower.page<{ status: string }>("/healthz"))?.status === "ok";
+    await eventually(async () => await messagesOn(follower) === messages && await isHealthy() || undefined, CATCH_UP);
+  },
   "transfer the leadership": ({ client }) => client.stepDown("S"),
   "stream with 10,000 subjects": stream({ subjects: longList((i) => `new.${i}.*`) }),
   "stream with 10,000 sources": stream({ subjects: [], sources: longList((i) => ({ name: `absent${i}` })) }),

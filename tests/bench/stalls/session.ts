@@ -32,6 +32,10 @@ export class Session {
     return session;
   }
 
+  get follower(): Node | undefined {
+    return this.servers.nodes.findLast((node) => node !== this.node);
+  }
+
   async resumeDurable(): Promise<void> {
     this.stan = await StanClient.connect(`nats://127.0.0.1:${this.node.port}`, "reader", { stanMaxPingOut: 100 });
     const options = { durable: "d", manualAcks: true, maxInFlight: 1_000_000, ackWaitMillis: HOUR };
