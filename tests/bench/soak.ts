@@ -1,9 +1,9 @@
 /**
  * The soak test: KV overwrites, a work queue and clients that come and go, on three nodes that the kernel limits to 128 MB
  * each. It prints every node's memory and disk use once a minute, and fails if a node exits, a reply is wrong, or a curve
- * is not level. Snapshots and compaction make each curve a sum of sawtooths, whose peaks depend on their phases, so the
- * mean of the last third of the run is compared with that of the middle third. Needs Linux and root. `STREAMING_SERVER`
- * names another program.
+ * is not level. The last third of the run is compared with the middle third: memory by its mean, and disk use by its 5th
+ * percentile. Snapshots and compaction make disk use a sum of sawtooths, whose mean depends on their phases, whereas a leak
+ * raises their troughs. Needs Linux and root. `STREAMING_SERVER` names another program.
  *
  *     deno task soak [minutes] [puts per second]
  */
@@ -15,7 +15,7 @@ import { sleep } from "./growth/usage.ts";
 
 const MEMORY_LIMIT = 128;
 const SAMPLES_PER_MINUTE = 30;
-/** A level curve's mean rises by at most this factor, plus {@link NOISE} MB. */
+/** A level curve rises by at most this factor, plus {@link NOISE} MB. */
 const RISE_MAX = 1.05;
 const NOISE = 2;
 
@@ -56,9 +56,12 @@ async function record(servers: Deployment, load: SoakLoad): Promise<Map<string, 
 function isLevel(name: string, curve: readonly number[]): boolean {
   const third = Math.floor(curve.length / 3);
   const mean = (samples: readonly number[]) => samples.reduce((sum, sample) => sum + sample, 0) / samples.length;
-  const [middle, last] = [mean(curve.slice(third, -third)), mean(curve.slice(-third))];
+  const trough = (samples: readonly number[]) => samples.toSorted((a, b) => a - b)[Math.floor(samples.length / 20)]!;
+  const thirds = [curve.slice(third, -third), curve.slice(-third)];
+  const [middle, last] = thirds.map(name.startsWith("disk") ? trough : mean) as [number, number];
   const level = last <= middle * RISE_MAX + NOISE;
-  const figures = `means of ${middle.toFixed(0)} and ${last.toFixed(0)} MB, peak ${Math.max(...curve).toFixed(0)} MB`;
+  const both = (figure: typeof mean) => thirds.map((samples) => figure(samples).toFixed(0)).join(" and ");
+  const figures = `means of ${both(mean)} MB, troughs of ${both(trough)} MB, peak ${Math.max(...curve).toFixed(0)} MB`;
   console.log(`${name}: ${figures}, ${level ? "level" : "RISING"}`);
   return level;
 }

@@ -5,8 +5,8 @@ import { sleep } from "./usage.ts";
 
 /** The load is sent in bursts, this many milliseconds apart. */
 const TICK = 250;
-/** The concurrent short-lived clients. In 30 minutes they fill each node's list of closed connections. */
-const VISITORS = 10;
+/** The concurrent short-lived clients. In ten minutes they fill each node's list of closed connections. */
+const VISITORS = 30;
 const KEYS = 1_000;
 const VALUE = new Uint8Array(1_024);
 /** The server deletes the consumer of a client that has left after this many nanoseconds. */
