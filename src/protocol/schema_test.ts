@@ -41,9 +41,10 @@ const sequence = fc.maxSafeNat();
 
 interface Case {
   readonly name: string;
-  // deno-lint-ignore no-explicit-any -- any declared message
   readonly ours: {
+    // deno-lint-ignore no-explicit-any -- any declared message
     encode(value: any): Uint8Array;
+    // deno-lint-ignore no-explicit-any -- any declared message
     decode(bytes: Uint8Array): any;
     decodeInSteps(bytes: Uint8Array): Steps<unknown>;
   };
