@@ -19,6 +19,7 @@ const LOOKS_COMPRESSED = 0x706d63;
 /** The input of one step of compression. */
 const SLICE_BYTES = 256 * 1024;
 const MAGIC = 0x16;
+const VARINT_MAX = 10;
 const SECOND = 1_000_000_000n;
 const encoder = new TextEncoder();
 const NO_PIECES: readonly Uint8Array[] = [];
@@ -120,17 +121,26 @@ function metaFiles(directory: string, checksumName: string, meta: object): Uint8
 /** Pending and redelivered messages must lie above the ack floor. */
 function encodeConsumerState({ ackFloor, delivered, pending, redelivered }: LoadedConsumerState): Uint8Array {
   const base = (pending[0]?.timestamp ?? 0n) / SECOND;
-  const values: (number | bigint)[] = [MAGIC, 2, ackFloor.consumer, ackFloor.stream];
-  values.push(delivered.consumer, delivered.stream, pending.length);
-  if (pending.length > 0) values.push(zigzag(base));
-  let [lastTime, seconds] = [-1n, 0];
+  const head = [MAGIC, 2, ackFloor.consumer, ackFloor.stream, delivered.consumer, delivered.stream, pending.length];
+  const bytes = new Uint8Array(VARINT_MAX * (head.length + 2 + 3 * pending.length + 2 * redelivered.length));
+  let at = 0;
+  const put = (value: number | bigint) => void (at = putVarint(bytes, at, value));
+  head.forEach(put);
+  if (pending.length > 0) put(zigzag(base));
+  let lastTime = -1n, seconds = 0;
   for (const { sequence, consumerSequence, timestamp } of pending) {
-    if (timestamp !== lastTime) [lastTime, seconds] = [timestamp, Number(zigzag(base - timestamp / SECOND))];
-    values.push(sequence - ackFloor.stream, consumerSequence - ackFloor.consumer, seconds);
+    if (timestamp !== lastTime) seconds = Number(zigzag(base - timestamp / SECOND));
+    lastTime = timestamp;
+    put(sequence - ackFloor.stream);
+    put(consumerSequence - ackFloor.consumer);
+    put(seconds);
   }
-  values.push(redelivered.length);
-  for (const { sequence, count } of redelivered) values.push(sequence - ackFloor.stream, count);
-  return varints(values);
+  put(redelivered.length);
+  for (const { sequence, count } of redelivered) {
+    put(sequence - ackFloor.stream);
+    put(count);
+  }
+  return bytes.subarray(0, at);
 }
 
 function zigzag(value: bigint): bigint {
@@ -138,12 +148,12 @@ function zigzag(value: bigint): bigint {
 }
 
 function varints(values: readonly (number | bigint)[]): Uint8Array {
-  const bytes = new Uint8Array(10 * values.length);
-  let at = 0;
-  for (const value of values) {
-    at = typeof value === "number" && value >= 0
-      ? writeVarint(bytes, at, value)
-      : writeVarint64(bytes, at, BigInt(value));
-  }
-  return bytes.subarray(0, at);
+  const bytes = new Uint8Array(VARINT_MAX * values.length);
+  return bytes.subarray(0, values.reduce((at: number, value) => putVarint(bytes, at, value), 0));
+}
+
+function putVarint(bytes: Uint8Array, at: number, value: number | bigint): number {
+  return typeof value === "number" && value >= 0
+    ? writeVarint(bytes, at, value)
+    : writeVarint64(bytes, at, BigInt(value));
 }

@@ -293,8 +293,7 @@ function subsz<Result>(query: URLSearchParams, server: Monitored, render: Render
   const filter = { channel: asked("channel"), client: asked("client"), state, search: asked("search") };
   const { found, states } = findSubscriptions(server, filter);
   const shown = found.slice(offset, offset + limit).map(({ subscription }) => ({
-    channel: subscription.channel.name,
-    ...subscriptionObject(subscription, server),
+    toJSON: () => ({ channel: subscription.channel.name, ...subscriptionObject(subscription, server) }),
   }));
   return render({
     ...head(server),
