@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { filesOf, LONG_FILES, modulesOf, type Suite } from "./test.ts";
+import { BINARY_FILES, filesOf, LONG_FILES, modulesOf, type Suite } from "./test.ts";
 
 Deno.test("the test files of one folder become one module that is named for it", () => {
   const modules = modulesOf(["src/b/y_test.ts", "src/a_test.ts", "src/b/x_test.ts"], (file) => `file:///${file}`);
@@ -16,7 +16,12 @@ Deno.test("CI runs every file once, and the long suite repeats only the files th
   assert.deepEqual(select("quick"), [unit, property]);
   assert.deepEqual(select("all"), [unit, property, scenario]);
   assert.deepEqual(select("long"), [...LONG_FILES, property]);
-  assert.deepEqual(select("ci"), [...LONG_FILES, unit, property, scenario]);
+  assert.deepEqual([...select("ci"), ...BINARY_FILES].sort(), [...LONG_FILES, unit, property, scenario].sort());
+});
+
+Deno.test("CI runs the files that its suite leaves out", () => {
+  const script = Deno.readTextFileSync(new URL("../.ci/run", import.meta.url));
+  for (const file of BINARY_FILES) assert.ok(script.includes(file), file);
 });
 
 Deno.test("every file of the long suite exists", () => {
