@@ -1,7 +1,7 @@
 /** The work that an operation leaves to later steps. It is done before the next run of operations is applied. */
 import { type Context, recordRemovals, selectInAdvance } from "./core/mod.ts";
 import { moveSomeCursors, releaseSome } from "./consumers/mod.ts";
-import type { SnapshotGuard } from "./snapshot_guard.ts";
+import type { SnapshotGuard } from "./snapshot/mod.ts";
 
 const SELECTED_AT_ONCE = 256;
 

@@ -74,11 +74,11 @@ import {
   type FirstOf,
   recentPublishes,
   replaceState,
+  SnapshotGuard,
   SnapshotWriter,
   stateOf,
   type StateSnapshot,
 } from "./snapshot/mod.ts";
-import { SnapshotGuard } from "./snapshot_guard.ts";
 import { applyOperation } from "./apply.ts";
 import { needsPreparation, prepare } from "./preparation.ts";
 import { Replay } from "./stream_replay.ts";

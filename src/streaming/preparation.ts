@@ -8,7 +8,7 @@ import type { Operation } from "../protocol/operations.ts";
 import { StepBudget, type Steps } from "../protocol/steps.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { Client, State, Stream } from "./core/mod.ts";
-import type { SnapshotGuard } from "./snapshot_guard.ts";
+import type { SnapshotGuard } from "./snapshot/mod.ts";
 import { clientRemovedBy, close } from "./stan/mod.ts";
 import { prepareDeleteChannel, prepareSetStream } from "./streams/mod.ts";
 

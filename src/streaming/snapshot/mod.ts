@@ -9,5 +9,6 @@ export {
   recentPublishes,
   type StateSnapshot,
 } from "./format.ts";
+export { SnapshotGuard } from "./guard.ts";
 export { attachRestored, replaceState, stateOf } from "./restore.ts";
 export { encodeSnapshot, type FirstOf, SnapshotWriter } from "./writer.ts";
