@@ -245,8 +245,8 @@ Deno.test("a malformed delivery or flow control request has no effect", async ()
 Deno.test("many sources start in groups, and one that is removed before its turn never starts", async () => {
   const sources = Array.from({ length: 1_100 }, (_, i) => ({ name: "O", filter_subject: `o.${i}` }));
   const { clock, origin, configure } = await fixture("work queue", { sources });
-  assert.equal(origin.created.length, 25);
+  assert.equal(origin.created.length, 10);
   await configure({ sources: sources.slice(-2) });
-  await clock.advance(500);
-  assert.deepEqual([origin.created.length, new Set(origin.deleted).size], [27, 1_098]);
+  await clock.advance(1_200);
+  assert.deepEqual([origin.created.length, new Set(origin.deleted).size], [12, 1_098]);
 });
