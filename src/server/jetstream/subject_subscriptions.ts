@@ -1,64 +1,69 @@
 /**
- * The subscriptions to one stream's subjects. Invariant: between two turns they never overlap, so no publish is received
- * twice, and a subject that the stream had before and after an update is never without one.
+ * The subscriptions to one stream's subjects. Invariant: between two turns the active ones never overlap, so no publish
+ * is received twice, and a subject that the stream had before and after an update is never without an active one.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Handler, MessageBus } from "../../ports/message_bus.ts";
+import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { doInSlices } from "../replica/mod.ts";
 
-/** One step subscribes to this many subjects. */
-const STEP_SIZE = 256;
+interface Entry {
+  readonly subscription: BusSubscription;
+  /** An inactive subscription drops its messages. */
+  isActive: boolean;
+}
 
 export class SubjectSubscriptions {
   readonly #bus: MessageBus;
   readonly #clock: Clock;
-  readonly #subscriptions = new Map<string, BusSubscription>();
-  /** The subjects that are yet to be subscribed. */
-  #missing: string[] = [];
-  /** Resolves when all subjects are subscribed. */
+  readonly #entries = new Map<string, Entry>();
+  /** The update in progress. A later one replaces it, and begins with the subscriptions that exist by then. */
+  #update: Steps | undefined;
+  /** Resolves when the subscriptions match the subjects. */
   ready: Awaitable<void> = undefined;
   handler: Handler = () => {};
-  readonly #receive: Handler = (message) => this.handler(message);
 
   constructor({ bus, clock }: { readonly bus: MessageBus; readonly clock: Clock }) {
     this.#bus = bus;
     this.#clock = clock;
   }
 
-  /** With `mayYield`, many added subjects are subscribed in slices, unless they could replace removed ones. */
+  /** With `mayYield`, many subjects are handled in slices. */
   update(subjects: readonly string[], mayYield = false): void {
-    const wanted = new Set(subjects);
-    const obsolete = [...this.#subscriptions].filter(([subject]) => !wanted.has(subject));
-    const missing = this.#missing = subjects.filter((subject) => !this.#subscriptions.has(subject));
-    const step = () => missing === this.#missing && this.#subscribeSome();
-    if (mayYield && obsolete.length === 0) this.ready = doInSlices(step, this.#clock);
-    else while (step());
-    for (const [subject, subscription] of obsolete) {
-      subscription.unsubscribe();
-      this.#subscriptions.delete(subject);
-    }
+    const update = this.#update = this.#match(subjects);
+    this.ready = mayYield
+      ? doInSlices(() => this.#update === update && update.next().done !== true, this.#clock)
+      : runAtOnce(update);
   }
 
   /** Ignores all further publishes at once. With `mayYield`, many subscriptions end in slices. */
   close(mayYield: boolean): void {
     this.handler = () => {};
-    this.#missing = [];
-    const all = [...this.#subscriptions.values()];
-    this.#subscriptions.clear();
-    const step = () => {
-      for (const subscription of all.splice(-STEP_SIZE)) subscription.unsubscribe();
-      return all.length > 0;
-    };
-    if (mayYield) void doInSlices(step, this.#clock);
-    else while (step());
+    this.update([], mayYield);
   }
 
-  /** Returns whether more are missing. */
-  #subscribeSome(): boolean {
-    for (const subject of this.#missing.splice(0, STEP_SIZE)) {
-      this.#subscriptions.set(subject, this.#bus.subscribe(subject, this.#receive));
-    }
-    return this.#missing.length > 0;
+  *#match(subjects: readonly string[]): Steps {
+    const entries = this.#entries;
+    const obsolete = new Map(entries);
+    yield* findInSteps(subjects, (subject) => void obsolete.delete(subject));
+    const wanted: Entry[] = [];
+    // A new subject may overlap an obsolete one, so all of them change places in one step.
+    yield* findInSteps(subjects, (subject) => void wanted.push(entries.get(subject) ?? this.#add(subject)));
+    for (const entry of obsolete.values()) entry.isActive = false;
+    for (const entry of wanted) entry.isActive = true;
+    yield* findInSteps(obsolete, ([subject, { subscription }]) => {
+      subscription.unsubscribe();
+      entries.delete(subject);
+    });
+  }
+
+  #add(subject: string): Entry {
+    const receive: Handler = (message) => {
+      if (entry.isActive) this.handler(message);
+    };
+    const entry: Entry = { subscription: this.#bus.subscribe(subject, receive), isActive: false };
+    this.#entries.set(subject, entry);
+    return entry;
   }
 }

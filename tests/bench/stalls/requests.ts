@@ -44,19 +44,20 @@ function longList<T>(item: (i: number) => T): T[] {
   return Array.from({ length: LIST_MAX }, (_, i) => item(i));
 }
 
-/** Creates a consumer, and deletes it again. */
-function consumer(config: object): Request {
+/** Creates a consumer, updates it with any further configurations, and deletes it again. */
+function consumer(...configs: readonly object[]): Request {
   return async ({ client }) => {
-    await client.createConsumer("S", "new", config);
+    for (const config of configs) await client.createConsumer("S", "new", config);
     await client.api("CONSUMER.DELETE.S.new");
   };
 }
 
-/** Creates a stream, updates it and deletes it again. */
-function stream(config: object): Request {
+/** Creates a stream, updates a limit, replaces the names in its configuration, and deletes it again. */
+function stream(configOf: (name: string) => object): Request {
   return async ({ client }) => {
-    await client.createStream("new", config);
+    await client.createStream("new", configOf("first"));
     await client.updateStream("new", { max_msgs: 1 });
+    await client.updateStream("new", configOf("second"));
     await client.api("STREAM.DELETE.new");
   };
 }
@@ -111,11 +112,13 @@ const CHANGES: Readonly<Record<string, Request>> = {
     await eventually(async () => await messagesOn(follower) === messages && await isHealthy() || undefined, CATCH_UP);
   },
   "transfer the leadership": ({ client }) => client.stepDown("S"),
-  "stream with 10,000 subjects": stream({ subjects: longList((i) => `new.${i}.*`) }),
-  "stream with 10,000 sources": stream({ subjects: [], sources: longList((i) => ({ name: `absent${i}` })) }),
+  "stream with 10,000 subjects": stream((name) => ({ subjects: longList((i) => `${name}.${i}.*`) })),
+  "stream with 10,000 sources": stream((name) => ({ subjects: [], sources: longList((i) => ({ name: name + i })) })),
   "consumer with a filter": consumer({ filter_subject: "S.new.*" }),
   "consumer of the last values": consumer({ filter_subject: "S.>", deliver_policy: "last_per_subject" }),
-  "consumer with 10,000 filters": consumer({ filter_subjects: longList((i) => `S.new${i}.*`) }),
+  "consumer with 10,000 filters": consumer(
+    ...["first", "second"].map((name) => ({ filter_subjects: longList((i) => `S.${name}${i}.*`) })),
+  ),
   "publish": ({ client }) => client.publish(1, () => "S.0.0"),
   "1,000 publishes at once": ({ client }) => client.publish(1_000, (i) => `S.0.${i}`),
   "ack": ({ client, lastDelivery }) => client.connection.request(lastDelivery, "+ACK", { timeout: TEST_TIMEOUT }),
