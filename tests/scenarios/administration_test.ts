@@ -238,20 +238,26 @@ scenario(
       Deno.writeTextFileSync(file, `tls { cert_file: "${certificate}", key_file: "${key}", timeout: 60${more} }`);
       return file;
     };
+    // On a busy machine a TLS handshake can exceed the connect timeout.
+    const list = (...args: string[]) =>
+      eventually(async () => {
+        const result = await order(["channel", "ls", ...args]);
+        return result.errors.includes("nats: timeout") ? undefined : result;
+      }, "a connection");
     const authority = certificatePath("authority.pem");
     // The first certificate is for another host name. The second configuration requires client certificates.
     for (const file of [tls("host_a"), tls("server", `, verify: true, ca_file: "${authority}"`)]) {
       const { url } = await fixture.server(["-c", file]);
       const port = new URL(url).port;
-      const own = await order(["channel", "ls", "-c", file, "-p", port]);
+      const own = await list("-c", file, "-p", port);
       assert.deepEqual([own.errors, own.output], ["", "there are no channels\n"]);
-      const other = await order(["channel", "ls", "-c", tls("stranger"), "-p", port]);
+      const other = await list("-c", tls("stranger"), "-p", port);
       assert.match(other.errors, /^channel: x509: .*: give its CA with -tls_client_cacert/);
       assert.equal(other.code, 2);
     }
     const { url } = await fixture.server(["-c", tls("server")]);
     const byAuthority = ["-secure", "-tls_client_cacert", authority, "-p", new URL(url).port];
-    assert.equal((await order(["channel", "ls", ...byAuthority])).output, "there are no channels\n");
+    assert.equal((await list(...byAuthority)).output, "there are no channels\n");
   },
 );
 

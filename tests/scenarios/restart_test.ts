@@ -1,5 +1,6 @@
 /** What a restart recovers after each kind of shutdown or crash. */
 import assert from "node:assert/strict";
+import { eventually } from "../support/deadline.ts";
 import { freePort } from "../support/ports.ts";
 import { scenario } from "../support/scenario.ts";
 
@@ -75,7 +76,10 @@ scenario("a client that was connected before a kill continues after the restart"
   await client.publish("foo", "before");
   assert.equal((await subscription.next()).text, "before");
   await first.server.kill();
+  await eventually(() => client.server === undefined || undefined, "the client's disconnection");
   const second = await fixture.launch(["-a", "127.0.0.1", "-p", port, ...file]).ready();
+  // The library can lose a publish, or its ack, while it reconnects.
+  await eventually(() => client.server, "the client's reconnection");
   await client.publish("foo", "after");
   // The kill may have lost the ack of the first message.
   let after = await subscription.next();
