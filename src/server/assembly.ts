@@ -123,7 +123,10 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const administration = load && new AdminEndpoint(
     adminAccounts(deps, info, refusals),
     settings.clusterId,
-    async () => (await Promise.all([load(), jetstream?.ready]))[0],
+    async () => {
+      await jetstream?.ready;
+      return await load();
+    },
     commands,
   );
   const leaderRole = new LeaderRole({

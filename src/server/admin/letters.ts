@@ -47,7 +47,7 @@ async function requeue(deps: AdminDependencies, request: AdminRequest): Promise<
   if ("kind" in letters) return letters;
   const [first] = letters;
   if (first === undefined) return { kind: "done", what: { requeued: 0, next: upTo + 1 } };
-  const problem = rebuildProblem(channel) ?? rebuildProblem(deps.machine.state.channels.get(first.to));
+  const problem = rebuildProblem(deps.machine.state.channels.get(first.to));
   if (problem !== undefined) return refused(problem);
   const refusal = hasIndex(deps, channel.name, first.to)
     ? await requeueInTwoSteps(deps, channel, letters)
@@ -66,6 +66,8 @@ async function lettersOf(
   channel: Channel,
   upTo: Sequence,
 ): Promise<readonly Returning[] | Refusal> {
+  let problem = rebuildProblem(channel);
+  if (problem !== undefined) return refused(problem);
   const first = Math.max(
     deps.recorder.channels.get(channel.name)?.messages.first ?? 0,
     channel.expiredBefore,
@@ -73,7 +75,6 @@ async function lettersOf(
     1,
   );
   const letters: Returning[] = [];
-  let problem: string | undefined;
   if (first > upTo) return letters;
   await deps.reader.read(channel.name, first, upTo, BYTES_AT_ONCE, (sequence, buffer, start, end) => {
     if (channel.stream !== undefined && !isRetained(channel.stream, sequence)) return true;

@@ -25,7 +25,7 @@ import { isChannelName } from "../../protocol/subjects.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
-import { type Channel, copyMark, durableRestoration } from "../../streaming/mod.ts";
+import { type Channel, copyMark, durableRestoration, rebuildProblem } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
@@ -146,6 +146,8 @@ function isEmpty({ recorder }: AdminDependencies, { name }: Channel): boolean {
 async function append(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
+  const problem = rebuildProblem(channel);
+  if (problem !== undefined) return { kind: "refused", text: problem };
   const after = request.whole("last_seq");
   const copied = messagesIn(request.bytes);
   const present = channel.last - after;
