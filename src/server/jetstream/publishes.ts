@@ -81,6 +81,8 @@ export class StreamPublishes implements PlainReplies {
   readonly #endpoints = new Map<string, Endpoint>();
   /** The channels that {@link followAll} has not reached yet. */
   readonly #unfollowed = new Set<string>();
+  /** The subscriptions of the channel that {@link followAll} has reached last. */
+  #lastFollowed: SubjectSubscriptions | undefined;
   readonly #batches: OpenBatches;
   #ackBuffer = new Uint8Array(512);
   #isLeading = false;
@@ -95,7 +97,7 @@ export class StreamPublishes implements PlainReplies {
   }
 
   /** Updates the subscriptions for the channel's stream, which may have been created, updated or deleted. */
-  follow(channel: string, mayYield = true): void {
+  follow(channel: string): void {
     const { machine, bus, publisher, clock } = this.#deps;
     const { config, contents } = machine.state.channels.get(channel)?.stream ?? {};
     if (config?.allow_atomic !== true) this.#batches.drop(channel);
@@ -104,7 +106,7 @@ export class StreamPublishes implements PlainReplies {
       const kept = new Set(config?.subjects);
       if (previous.subjects.some((each) => !kept.has(each))) void refuseUncaptured(this.#deps, previous.buffered);
     }
-    if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel, mayYield);
+    if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
     const { subjects, subject_transform: transform, republish } = config;
     const { fixedSubject } = contents!;
     const settings = JSON.stringify([subjects, transform, republish, fixedSubject]);
@@ -128,7 +130,7 @@ export class StreamPublishes implements PlainReplies {
     };
     this.#endpoints.set(channel, endpoint);
     endpoint.subscriptions.handler = (message) => this.#receive(channel, endpoint, message);
-    endpoint.subscriptions.update(subjects, mayYield);
+    endpoint.subscriptions.update(subjects);
   }
 
   /** Resolves when this server receives the publishes to all subjects of the channel's stream. */
@@ -150,10 +152,15 @@ export class StreamPublishes implements PlainReplies {
   /** Completes {@link followAll}. Several callers may share the work. */
   *followRemaining(): Steps {
     const budget = new StepBudget();
+    while (this.#lastFollowed?.step()) yield;
     for (const channel of this.#unfollowed) {
       this.#unfollowed.delete(channel);
-      this.follow(channel, false);
-      if (budget.spend(SUBJECT_COST * (1 + (this.#endpoints.get(channel)?.subjects.length ?? 0)))) yield;
+      const previous = this.#endpoints.get(channel);
+      this.follow(channel);
+      const endpoint = this.#endpoints.get(channel) ?? previous;
+      this.#lastFollowed = endpoint?.subscriptions;
+      if (budget.spend(SUBJECT_COST * (1 + (endpoint?.subjects.length ?? 0)))) yield;
+      while (this.#lastFollowed?.step()) yield;
     }
   }
 
@@ -179,11 +186,14 @@ export class StreamPublishes implements PlainReplies {
 
   close(): void {
     this.#unfollowed.clear();
-    for (const channel of [...this.#endpoints.keys()]) this.#unsubscribe(channel, false);
+    for (const [channel, { subscriptions }] of this.#endpoints) {
+      this.#unsubscribe(channel);
+      while (subscriptions.step());
+    }
   }
 
-  #unsubscribe(channel: string, mayYield: boolean): void {
-    this.#endpoints.get(channel)?.subscriptions.close(mayYield);
+  #unsubscribe(channel: string): void {
+    this.#endpoints.get(channel)?.subscriptions.close();
     this.#endpoints.delete(channel);
   }
 

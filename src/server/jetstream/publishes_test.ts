@@ -18,13 +18,13 @@ class Follower {
   readonly publishes: StreamPublishes;
   buffered = 0;
 
-  constructor() {
+  constructor({ machine } = driver) {
     const subscribe = (subject: string, handler: Handler) => {
       assert.equal(this.handlers.has(subject), false);
       this.handlers.set(subject, handler);
       return { unsubscribe: () => this.handlers.delete(subject) };
     };
-    const deps = { machine: driver.machine, clock: this.clock, bus: { subscribe }, keep: () => this.buffered++ };
+    const deps = { machine, clock: this.clock, bus: { subscribe }, keep: () => this.buffered++ };
     this.publishes = new StreamPublishes({ ...deps, domain: "", publisher: { maxWaitingBytes: 1 } } as never);
   }
 }
@@ -54,4 +54,25 @@ Deno.test("a follower that skips publishes buffers none while it is still unsubs
   await clock.settle();
   publishToLast();
   assert.deepEqual([follower.buffered, handlers.size], [2, STREAMS]);
+});
+
+Deno.test("a follower subscribes to one stream's subjects in slices, and a new leader has all at once", () => {
+  const wide = new MachineDriver();
+  wide.stream({ subjects: Array.from({ length: 2_000 }, (_, i) => `s.${i}`) }, "$JS.S");
+  for (let steps = 0; steps < 16; steps += 3) {
+    const { publishes, handlers, clock } = new Follower(wide);
+    // Every step uses up a time slice.
+    let time = 0;
+    clock.now = () => time += 100;
+    publishes.followAll();
+    const remaining = publishes.followRemaining();
+    for (let step = 0, before = 0; step < steps; step++, before = handlers.size) {
+      remaining.next();
+      assert.ok(handlers.size - before <= 256);
+    }
+    publishes.open();
+    assert.equal(handlers.size, 2_000);
+    publishes.close();
+    assert.equal(handlers.size, 0);
+  }
 });

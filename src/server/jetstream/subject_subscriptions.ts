@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Handler, MessageBus } from "../../ports/message_bus.ts";
-import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
+import { findInSteps, type Steps } from "../../protocol/steps.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { doInSlices } from "../replica/mod.ts";
 
@@ -29,18 +29,21 @@ export class SubjectSubscriptions {
     this.#clock = clock;
   }
 
-  /** With `mayYield`, many subjects are handled in slices. */
-  update(subjects: readonly string[], mayYield = false): void {
+  /** Many subjects are handled in slices. */
+  update(subjects: readonly string[]): void {
     const update = this.#update = this.#match(subjects);
-    this.ready = mayYield
-      ? doInSlices(() => this.#update === update && update.next().done !== true, this.#clock)
-      : runAtOnce(update);
+    this.ready = doInSlices(() => this.#update === update && this.step(), this.#clock);
   }
 
-  /** Ignores all further publishes at once. With `mayYield`, many subscriptions end in slices. */
-  close(mayYield: boolean): void {
+  /** Does one step of the update in progress. Returns whether more is left. */
+  step(): boolean {
+    return this.#update?.next().done === false;
+  }
+
+  /** Ignores all further publishes at once. Many subscriptions end in slices. */
+  close(): void {
     this.handler = () => {};
-    this.update([], mayYield);
+    this.update([]);
   }
 
   *#match(subjects: readonly string[]): Steps {

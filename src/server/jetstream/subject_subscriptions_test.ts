@@ -37,17 +37,18 @@ Deno.test("a publish is received once while overlapping subjects replace each ot
   for (const overtakenAfter of [0, 20, 40, 60, Infinity]) {
     const { subscriptions, subscribed, timesReceived, turn } = setUp();
     subscriptions.update(subjectsOf("*"));
-    subscriptions.update(subjectsOf(">"), true);
+    while (await turn());
+    subscriptions.update(subjectsOf(">"));
     const last = overtakenAfter === Infinity ? subjectsOf(">") : subjectsOf("x");
     let turns = 0;
     do {
-      if (turns++ === overtakenAfter) subscriptions.update(last, true);
+      if (turns++ === overtakenAfter) subscriptions.update(last);
       assert.deepEqual(["s.0.x", "s.599.x"].map(timesReceived), [1, 1], `turn ${turns}`);
     } while (await turn() || (turns <= overtakenAfter && overtakenAfter < Infinity));
     assert.ok(turns > 6);
     assert.deepEqual([...subscribed].map(({ subject }) => subject), last);
 
-    subscriptions.close(true);
+    subscriptions.close();
     while (await turn());
     assert.equal(subscribed.size, 0);
   }

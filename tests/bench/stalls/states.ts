@@ -69,6 +69,9 @@ export const STATES: readonly State[] = [
   }),
   streamState("fan-out", "10,000 consumers of all messages", { consumers: 10_000, filterOf: () => "S.>" }),
   streamState("queue", "a work queue with 10,000 consumers", { config: { retention: "workqueue" }, consumers: 10_000 }),
+  streamState("subjects", "a stream with 10,000 subjects", {
+    config: { subjects: Array.from({ length: 10_000 }, (_, i) => `S.${i}.>`) },
+  }),
   otherState("streams", "5,000 streams", ({ client }) =>
     repeat(5_000, async (i) => {
       await client.createStream(`T${i}`);

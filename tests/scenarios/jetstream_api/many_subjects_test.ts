@@ -17,6 +17,23 @@ virtualTest("a stream takes each publish once as soon as its subjects are confir
   assert.equal(await client.request("s.1000.x"), undefined);
 });
 
+virtualTest("a leader change during an update of many subjects loses no publish", threeNodes, async (servers) => {
+  const { client, clock, harness } = servers;
+  const withSubjects = (rest: string) => ({ name: "S", subjects: range(1, 5_000).map((i) => `s.${i}.${rest}`) });
+  await client.createStream(withSubjects("*"));
+  let count = 0;
+  for (const [round, delay] of [0, 1, 2, 4, 8].entries()) {
+    const leader = await harness.leader();
+    client.send("$JS.API.STREAM.UPDATE.S", withSubjects(round % 2 === 0 ? ">" : "*"));
+    await clock.advance(delay);
+    await harness.failOver();
+    for (const subject of ["s.1.x", "s.5000.x"]) assert.equal((await client.json(subject)).seq, ++count);
+    assert.equal(await client.countIn("S"), count);
+    harness.restart(leader);
+    await clock.advance(1_000);
+  }
+});
+
 virtualTest("many wildcard filters find their messages among many subjects", standalone, async (servers) => {
   const { client, clock } = servers;
   await client.createStream({ name: "S", subjects: ["s.>"], allow_direct: true, max_msgs_per_subject: 1 });
