@@ -5,7 +5,7 @@ import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
 import { latin1 } from "../../protocol/bytes.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { StepBudget, type Steps } from "../../protocol/steps.ts";
-import type { Consumer, StreamEffect } from "../../streaming/mod.ts";
+import { type Consumer, selectionOf, type StreamEffect } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
 import type { CommitDependencies, PlainReplies } from "../requests/mod.ts";
@@ -208,6 +208,18 @@ export class AccountJetStream {
       this.#scheduler.changed(channel.name);
       this.#ackedRemover.lookAtAll(channel);
       if (budget.spend(RESUME_COST)) yield;
+    }
+    yield* this.#countBacklogs();
+  }
+
+  /** A consumer's first request would otherwise count its whole backlog in one step. */
+  *#countBacklogs(): Steps {
+    const budget = new StepBudget();
+    for (const { consumers } of this.#deps.machine.state.streams.values()) {
+      for (const consumer of consumers.values()) {
+        yield* selectionOf(consumer)?.countInSteps(consumer.group.lastSent) ?? [];
+        if (budget.spend()) yield;
+      }
     }
   }
 

@@ -242,6 +242,7 @@ export function* numberPending(consumer: Consumer, budget = new StepBudget()): S
   // Such a consumer's pending messages may not have been sent.
   if (ordersByKey(consumer)) return applyStoredNumbers(consumer);
   const selection = selectionOf(consumer);
+  yield* selection?.countInSteps(group.lastSent) ?? [];
   const countTo = (sequence: Sequence) => selection === undefined ? sequence : -selection.countAfter(sequence);
   const last = countTo(group.lastSent);
   for (const sequence of pendingInOrder(sub)) {

@@ -1,6 +1,7 @@
 /** Which messages of an indexed stream belong to a consumer, according to its filters and its deliver policy. */
 import type { ConsumerConfig } from "../../protocol/jetstream/mod.ts";
 import type { ByteRun } from "../../protocol/bytes.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { ConsumerIndex } from "./consumer_index.ts";
@@ -145,6 +146,15 @@ export class Selection {
     } else if (sequence < this.#at) this.#countAfter += this.#count(sequence, this.#at);
     this.#at = sequence;
     return this.#countAfter;
+  }
+
+  /** Does the first {@link countAfter} in steps, if it could read many messages. The index may change between them. */
+  *countInSteps(sequence: Sequence): Steps {
+    if (this.#index.last - sequence <= WALKED_MAX || !this.#areAllCurrent(sequence)) return;
+    for (let at = sequence + 1; !this.#isCounted; yield) {
+      at = this.#index.prepareCount(this.#filters, at);
+      if (at === 0) this.#recount(sequence);
+    }
   }
 
   /** At most `limit` selected messages after `sequence`, ascending. */

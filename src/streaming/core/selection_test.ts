@@ -59,3 +59,16 @@ Deno.test("a selection finds and counts a consumer's messages under random addit
     { seed: 30, numRuns: rounds(500, 50_000) },
   );
 });
+
+Deno.test("a long backlog is counted in steps, while the stream changes", () => {
+  const index = new SubjectIndex();
+  for (let sequence = 1; sequence <= 300_000; sequence++) index.add(sequence, SUBJECTS[sequence % 4]!, 1);
+  const selection = new Selection(index, ["a.*"], 0);
+  const steps = selection.countInSteps(4);
+  steps.next();
+  index.add(300_001, "a.b", 1);
+  assert.ok([...steps].length >= 2);
+  index.countMatching = () => assert.fail("the count is known");
+  assert.equal(selection.countAfter(4), 149_999);
+  assert.deepEqual([...selection.countInSteps(4)], []);
+});
