@@ -8,6 +8,7 @@ import type { Account } from "./delivery/mod.ts";
 import { ClosedClients, type ShownServer, viewOfSession } from "./pages/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 import { serverView, userView } from "./system_account/mod.ts";
+import { watchWriteDeadlines } from "./write_deadlines.ts";
 
 export interface ClientRegistryDependencies {
   readonly listener: Listener;
@@ -15,9 +16,6 @@ export interface ClientRegistryDependencies {
   readonly globalAccount: Account;
   lacksJetStream(account: Account): boolean;
 }
-
-/** A check is cheap, unless V8 has changed the layout of sessions and converts each on its next use. */
-const SWEPT_AT_ONCE = 1_000;
 
 export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   readonly sessions = new Map<number, Client>();
@@ -28,7 +26,7 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   infoVersion = 0;
   readonly #server: ShownServer;
   readonly #authority: Authority;
-  #nextSweep: Cancel | undefined;
+  readonly #stopWatching: Cancel;
 
   constructor(server: ServerComponent & ShownServer, deps: ClientRegistryDependencies) {
     super(server);
@@ -37,7 +35,9 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
     this.globalAccount = deps.globalAccount;
     this.lacksJetStream = deps.lacksJetStream;
     this.clientPorts = new ClientPorts(deps.listener, this, deps.authority);
-    this.#sweep();
+    const { clock, limits, sessions: writers } = this;
+    const expired = (client: Client) => this.#exceededWriteDeadline(client);
+    this.#stopWatching = watchWriteDeadlines({ clock, limits, writers, expired });
   }
 
   userInfoOf(client: Client): string {
@@ -75,28 +75,16 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
 
   /** Closes all connections after flushing their output, which takes a second at most. */
   async closeAll(): Promise<void> {
-    this.#nextSweep?.();
+    this.#stopWatching();
     const sessions = [...this.sessions.values()];
     for (const session of sessions) session.close("Server Shutdown", true);
     await Promise.all(sessions.map((session) => session.ended));
   }
 
-  /** Closes the clients whose write has exceeded the write deadline. `sessions` are those left to check in this round. */
-  #sweep(sessions: Iterator<Client, undefined> = this.sessions.values()): void {
-    const { writeDeadline } = this.limits;
-    const now = this.clock.now();
-    for (let count = 0; count < SWEPT_AT_ONCE; count++) {
-      const session = sessions.next().value;
-      if (session === undefined) {
-        this.#nextSweep = this.clock.wakeAt(now + Math.min(1_000, writeDeadline / 4), () => this.#sweep());
-        return;
-      }
-      const since = session.outbox.writingSince;
-      if (since === 0 || now - since < writeDeadline) continue;
-      this.totals.slowConsumers++;
-      this.log.notice(`${session} - Slow Consumer Detected: WriteDeadline of ${writeDeadline / 1000}s exceeded`);
-      session.close("Slow Consumer (Write Deadline)");
-    }
-    this.#nextSweep = this.clock.wakeAt(now + 1, () => this.#sweep(sessions));
+  #exceededWriteDeadline(client: Client): void {
+    this.totals.slowConsumers++;
+    const seconds = this.limits.writeDeadline / 1_000;
+    this.log.notice(`${client} - Slow Consumer Detected: WriteDeadline of ${seconds}s exceeded`);
+    client.close("Slow Consumer (Write Deadline)");
   }
 }
