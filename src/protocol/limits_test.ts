@@ -1,6 +1,14 @@
 import { goDuration } from "./measures.ts";
 import assert from "node:assert/strict";
-import { type ConfiguredLimits, type DeliveryLimits, limitsOf, limitsProblem, resolveLimits } from "./limits.ts";
+import {
+  areSameLimits,
+  type ChannelLimits,
+  type ConfiguredLimits,
+  type DeliveryLimits,
+  limitsOf,
+  limitsProblem,
+  resolveLimits,
+} from "./limits.ts";
 
 const SECOND = 1_000_000_000n;
 const GLOBAL: ConfiguredLimits = {
@@ -133,4 +141,17 @@ Deno.test("delivery limits are inherited field by field, and a cycle of dead-let
   const circle = limits([["dead", { deadLetter: "later" }]]);
   assert.match(limitsProblem(circle)!, /goes in a circle: "dead" → "later" → "dead"/);
   assert.match(limitsProblem(limits([["a", { deadLetter: "a.*" }]]))!, /"a\.\*" is no name of a channel/);
+});
+
+Deno.test("limits differ if any field of a channel does", () => {
+  const limitsFor = (n: number): Required<ChannelLimits> & { pattern: string } => ({
+    ...{ pattern: `p${n}`, maxSubscriptions: n, maxMessages: n, maxBytes: n, maxAge: BigInt(n) },
+    ...{ maxInactivity: BigInt(n), maxDeliver: n, backoff: [1, n], deadLetter: `d${n}` },
+  });
+  const base = { maxChannels: 1, channels: [limitsFor(1)] };
+  assert.equal(areSameLimits(base, structuredClone(base)), true);
+  assert.equal(areSameLimits(base, { ...base, maxChannels: 2 }), false);
+  for (const [field, value] of Object.entries(limitsFor(2))) {
+    assert.equal(areSameLimits(base, { ...base, channels: [{ ...limitsFor(1), [field]: value }] }), false, field);
+  }
 });

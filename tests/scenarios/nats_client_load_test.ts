@@ -237,6 +237,18 @@ Deno.test("client port: closing a connection with 200,000 subscriptions does not
   });
 });
 
+Deno.test("client port: many connections are sorted in steps", async () => {
+  await withClients({}, 300, async (clients, server) => {
+    const subscriptions = (count: number) => Array.from({ length: count }, (_, i) => `SUB s ${i}\r\n`).join("");
+    await Promise.all(clients.map((client, i) => client.ask(quietConnect() + subscriptions(i % 100))));
+    const pieces = [...server.monitoringPieces("/connz", new URLSearchParams("sort=subs&limit=4"))!];
+    assert.ok(pieces.includes(""));
+    const { total, connections } = JSON.parse(pieces.join(""));
+    assert.equal(total, 300);
+    assert.deepEqual(connections.map((each: { subscriptions: number }) => each.subscriptions), [99, 99, 99, 98]);
+  });
+});
+
 Deno.test("client port: a million subjects used once leave nothing behind", async () => {
   await withClients({}, 1, async ([client], server) => {
     await client!.ask(quietConnect() + "SUB once.> 1\r\n");

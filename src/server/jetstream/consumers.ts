@@ -272,8 +272,8 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
     refusalOfReplicatedConsumer(deps, channel, config);
   if (unfit !== undefined) return unfit;
   // The check above, its repetition in the state machine and the reply each take a turn of their own.
-  const isSlow = present === undefined && filters.length > MANY_FILTERS;
-  if (isSlow) await yieldAfter(deps.clock, Infinity);
+  const hasManyFilters = present === undefined && filters.length > MANY_FILTERS;
+  if (hasManyFilters) await yieldAfter(deps.clock, Infinity);
   const shared = sharedGroups(channel).get(name)?.group.name;
   const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);
   const start = present === undefined ? await startOf(deps, channel, config) : undefined;
@@ -283,8 +283,10 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
   if (refusal !== undefined) return refusal;
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
   else await deps.sweepOf(channel.name);
-  if (isSlow) await yieldAfter(deps.clock, Infinity);
-  if (isSlow && deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
+  if (hasManyFilters) {
+    await yieldAfter(deps.clock, Infinity);
+    if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
+  }
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);

@@ -21,7 +21,7 @@ export function subsz(server: ShownServer, query: URLSearchParams): Steps<object
   return content(server, { accounts, wantsList, offset, limit, test, isWhole: query.has("whole") });
 }
 
-interface Selection {
+interface SubscriptionQuery {
   readonly accounts: readonly Account[];
   readonly wantsList: boolean;
   readonly offset: number;
@@ -31,8 +31,8 @@ interface Selection {
   readonly isWhole: boolean;
 }
 
-function* content(server: ShownServer, selection: Selection): Steps<object> {
-  const { accounts, wantsList, offset, limit, test, isWhole } = selection;
+function* content(server: ShownServer, query: SubscriptionQuery): Steps<object> {
+  const { accounts, wantsList, offset, limit, test, isWhole } = query;
   const page: object[] = [];
   const budget = new StepBudget();
   let total = 0;
