@@ -81,6 +81,11 @@ export function yieldAfter(clock: Pick<Clock, "soon">, busy: Millis): Promise<vo
   });
 }
 
+/** Yields after a batch of a fixed size. One turn is not enough: input would wait for several batches. */
+export function yieldToInput(clock: Pick<Clock, "soon">): Promise<void> {
+  return yieldAfter(clock, SLICE_TIME);
+}
+
 /** A busy connection yields after this many bytes, or after a time slice. */
 const READ_SHARE = 256 * 1024;
 

@@ -1,6 +1,6 @@
 /** An account: a separate subject space with its subscriptions. */
 import type { AccountOptions, Limits } from "../embedded_nats_options.ts";
-import type { Clock } from "../../../ports/clock.ts";
+import { type Clock, yieldToInput } from "../../../ports/clock.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import {
   type Interest,
@@ -199,7 +199,7 @@ export class Account {
         if (part.push(next.value) === REMOVALS_PER_TURN) break;
       }
       this.removeAll(part);
-      if (part.length === REMOVALS_PER_TURN) clock.soon(removePart);
+      if (part.length === REMOVALS_PER_TURN) void yieldToInput(clock).then(removePart);
     };
     removePart();
   }

@@ -1,4 +1,5 @@
 /** A connection between a hub and a leaf node, on either side: the exchange of interest and messages. */
+import { yieldToInput } from "../../../ports/clock.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, PING, PONG, quoted, readable, textOf } from "../../wire/frames.ts";
@@ -187,7 +188,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
 
   async #pause(): Promise<boolean> {
     await this.outbox.drained(1 << 20);
-    await new Promise<void>((resolve) => this.server.clock.soon(resolve));
+    await yieldToInput(this.server.clock);
     return !this.closed;
   }
 
@@ -316,8 +317,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
         this.sendError("maximum subscriptions exceeded");
       }
     }
-    if (++this.#changes % CHANGES_PER_TURN !== 0) return;
-    this.waitFor(new Promise((resolve) => this.server.clock.soon(resolve)));
+    if (++this.#changes % CHANGES_PER_TURN === 0) this.waitFor(yieldToInput(this.server.clock));
   }
 
   /** This server's own interest has come back, so messages would circulate for ever. */

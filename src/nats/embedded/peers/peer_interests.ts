@@ -1,5 +1,5 @@
 /** The interest that another server has announced. */
-import type { Clock } from "../../../ports/clock.ts";
+import { type Clock, yieldToInput } from "../../../ports/clock.ts";
 import type { Account, ServerLink } from "../delivery/mod.ts";
 import { RemoteInterest } from "../subjects/mod.ts";
 
@@ -62,7 +62,7 @@ export class PeerInterests {
         if (next.done === true) return this.#interests.clear();
         next.value.account.removeRemote(next.value.interest);
       }
-      clock.soon(forgetPart);
+      void yieldToInput(clock).then(forgetPart);
     };
     forgetPart();
   }

@@ -1,4 +1,5 @@
 /** A route to another server: its identity, its interest, and the delivery of messages to it. */
+import { yieldToInput } from "../../../ports/clock.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
@@ -191,7 +192,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     const { clock, accounts } = this.server;
     const pause = async () => {
       await this.outbox.drained(1 << 20);
-      await new Promise<void>((resolve) => clock.soon(resolve));
+      await yieldToInput(clock);
       return !this.closed;
     };
     const { permissions } = this.mesh;

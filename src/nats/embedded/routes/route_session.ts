@@ -1,4 +1,5 @@
 /** Handles the lines that arrive on a route. */
+import { yieldToInput } from "../../../ports/clock.ts";
 import { type Account, MEMBER } from "../delivery/mod.ts";
 import { PeerMessage } from "../peers/mod.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
@@ -85,9 +86,7 @@ export class RouteSession extends Route {
   }
 
   #changed(): void {
-    if (++this.#changes % CHANGES_PER_TURN !== 0) return;
-    const { clock } = this.server;
-    this.waitFor(new Promise((resolve) => clock.soon(resolve)));
+    if (++this.#changes % CHANGES_PER_TURN === 0) this.waitFor(yieldToInput(this.server.clock));
   }
 
   /** The peer sent `-ERR`. */
