@@ -1,7 +1,7 @@
 /**
  * Drives the core. Inputs are stepped as they arrive; once per turn, the core's output is written, sent and applied.
  */
-import { AtTurnEnd, type Clock } from "../../ports/clock.ts";
+import { AtTurnEnd, type Clock, SLICE_TIME } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -276,8 +276,12 @@ export class RaftNode {
     if (this.#stopped || this.#turning) return;
     this.#turning = true;
     try {
+      const begun = this.#deps.clock.now();
       for (let rounds = 0; this.raft.hasReady && rounds < 64 && !this.#stopped; rounds++) {
-        this.#perform(this.raft.takeReady());
+        const ready = this.raft.takeReady();
+        this.#perform(ready);
+        // Reading a lagging follower's whole window from the log would stall clients.
+        if (ready.fetches.length > 0 && this.#deps.clock.now() - begun >= SLICE_TIME) break;
       }
       this.#persistTrust();
     } catch (error) {
