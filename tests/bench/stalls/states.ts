@@ -72,6 +72,10 @@ export const STATES: readonly State[] = [
   streamState("subjects", "a stream with 10,000 subjects", {
     config: { subjects: Array.from({ length: 10_000 }, (_, i) => `S.${i}.>`) },
   }),
+  otherState("sources", "a stream with 10,000 sources", ({ client }) => {
+    const sources = Array.from({ length: 10_000 }, (_, i) => ({ name: `absent${i}` }));
+    return client.createStream("copy", { subjects: [], sources });
+  }),
   otherState("streams", "5,000 streams", ({ client }) =>
     repeat(5_000, async (i) => {
       await client.createStream(`T${i}`);
