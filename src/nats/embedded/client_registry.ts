@@ -7,8 +7,8 @@ import type { Client } from "./clients/mod.ts";
 import type { Account } from "./delivery/mod.ts";
 import { ClosedClients, type ShownServer, viewOfSession } from "./pages/mod.ts";
 import { ServerComponent } from "./server_component.ts";
+import { watchWriteDeadlines } from "./sessions/mod.ts";
 import { serverView, userView } from "./system_account/mod.ts";
-import { watchWriteDeadlines } from "./write_deadlines.ts";
 
 export interface ClientRegistryDependencies {
   readonly listener: Listener;
@@ -35,9 +35,13 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
     this.globalAccount = deps.globalAccount;
     this.lacksJetStream = deps.lacksJetStream;
     this.clientPorts = new ClientPorts(deps.listener, this, deps.authority);
-    const { clock, limits, sessions: writers } = this;
-    const expired = (client: Client) => this.#exceededWriteDeadline(client);
-    this.#stopWatching = watchWriteDeadlines({ clock, limits, writers, expired });
+    this.#stopWatching = watchWriteDeadlines({
+      clock: this.clock,
+      limits: this.limits,
+      writers: () => this.sessions.values(),
+      writingSince: (client) => client.outbox.writingSince,
+      expired: (client) => this.#exceededWriteDeadline(client),
+    });
   }
 
   userInfoOf(client: Client): string {

@@ -7,3 +7,4 @@
 export { CLIENT_BUFFERS, PEER_BUFFERS } from "./read_buffer.ts";
 export { CloseQueue } from "./close_queue.ts";
 export { Session, type SessionHost } from "./session.ts";
+export { watchWriteDeadlines } from "./write_deadlines.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
 import { watchWriteDeadlines } from "./write_deadlines.ts";
 
 Deno.test("every stuck writer expires once, and many of them in several turns", async () => {
@@ -10,7 +10,10 @@ Deno.test("every stuck writer expires once, and many of them in several turns", 
   writers.get(7)!.outbox.writingSince = 0;
   const expiredAt: number[] = [];
   const stop = watchWriteDeadlines({
-    ...{ clock, writers, limits: { writeDeadline: 2_000 } },
+    clock,
+    limits: { writeDeadline: 2_000 },
+    writers: () => writers.values(),
+    writingSince: ({ outbox }) => outbox.writingSince,
     expired({ id }) {
       writers.delete(id);
       expiredAt.push(clock.now() - start);
