@@ -62,7 +62,7 @@ export function natsPage(
 }
 
 /** The lists of `/jsz` that can take many megabytes. */
-const LONG_LISTS = new Set(["account_details", "stream_detail", "consumer_detail"]);
+const LONG_LISTS = new Set(["account_details", "stream_detail", "consumer_detail", "sources"]);
 /** A part of a page ends with the piece that reaches this many characters. */
 const PART_LENGTH = 500_000;
 

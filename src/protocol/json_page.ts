@@ -30,7 +30,7 @@ export function pageOfJson(body: string, callback: string | null, status = 200):
 /**
  * Yields the body of `jsonPage(value, null)` in pieces, so that the caller can pause between them. The values under the
  * keys `lists` are serialized element by element: arrays, or objects of arrays. An element's `toJSON` is called only then.
- * `margin` begins each line after the first.
+ * Lists are found in `given`, and in the fields of any object that has one. `margin` begins each line after the first.
  */
 export function* jsonPieces(given: unknown, lists: ReadonlySet<string>, margin = "\n"): Generator<string> {
   const value = given instanceof Object && "toJSON" in given && typeof given.toJSON === "function"
@@ -51,7 +51,7 @@ function* fieldPieces(
   const inner = `${margin}  `;
   for (const [i, [key, field]] of fields.entries()) {
     yield `${i === 0 ? "{" : ","}${inner}${indented(key, "")}: `;
-    if (!isList(key) || !(field instanceof Object)) yield indented(field, inner);
+    if (!isList(key) || !(field instanceof Object)) yield* jsonPieces(field, lists, inner);
     else if (!Array.isArray(field)) yield* fieldPieces(field, () => true, lists, inner);
     else {
       for (const [k, element] of field.entries()) {
@@ -66,7 +66,7 @@ function* fieldPieces(
 
 /** JSON strings contain no line breaks, so each one is part of the layout. */
 function indented(value: unknown, margin: string): string {
-  return escaped(JSON.stringify(value, undefined, "  ")).split("\n").join(margin);
+  return escaped(JSON.stringify(value, undefined, "  ")).replaceAll("\n", margin);
 }
 
 const ESCAPES = new Map<string, string>([

@@ -16,6 +16,14 @@ Deno.test("a page in pieces equals the whole page, and no piece holds two elemen
   assert.ok(!pieces.some((piece) => piece.includes("first") && piece.includes("second")));
 });
 
+Deno.test("a list is also split in a field beside another list", () => {
+  const sources = [{ name: "first" }, { name: "second" }];
+  const page = { streams: [{ config: { name: "$&", sources, none: null }, sources }] };
+  const pieces = [...jsonPieces(page, new Set(["streams", "sources"]))];
+  assert.equal(pieces.join(""), jsonPage(page, null).body);
+  assert.ok(!pieces.some((piece) => piece.includes("first") && piece.includes("second")));
+});
+
 Deno.test("the elements of a list may be texts, or be built when they are serialized", () => {
   const page = {
     rows: [

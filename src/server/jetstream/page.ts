@@ -5,6 +5,7 @@ import { type AccountLimits, ALL_TIERS } from "../../protocol/jetstream/account_
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import { reservedBytes } from "../../streaming/mod.ts";
+import { runInSlices } from "../replica/mod.ts";
 import { usageOf } from "./account_quota.ts";
 import { type ConsumerDependencies, consumersOf } from "./consumers.ts";
 import { consumerInfo } from "./consumer_info.ts";
@@ -169,6 +170,7 @@ async function streamDetails(
       // Exporters add up `num_pending` over all servers, so only the leader reports it.
       consumerDetails.push(outbound.leading ? info : { ...info, num_pending: 0 });
     }
+    const origins = await runInSlices(mirrors.shownInSteps(channel.name), clock);
     details.push({
       name: config.name,
       created: apiTime(created),
@@ -176,7 +178,7 @@ async function streamDetails(
       ...(options.config ? { config } : {}),
       state,
       ...(consumerDetails.length === 0 ? {} : { consumer_detail: consumerDetails }),
-      ...mirrors.shown(channel.name),
+      ...origins,
       ...(options.raft === true && cluster !== undefined
         ? raftGroups(qualifiedName(account, config.name), consumers)
         : {}),
