@@ -1,5 +1,7 @@
 /** A map whose keys are subject patterns, stored as a trie of tokens: a lookup visits only the patterns that can match. */
+import type { Steps } from "./steps.ts";
 import { TokenNode } from "./token_node.ts";
+import { someOverlap } from "./trie_overlap.ts";
 
 export interface SubjectEntry<T> {
   readonly pattern: string;
@@ -22,9 +24,21 @@ export class SubjectMap<T> {
   }
 
   set(pattern: string, value: T): void {
+    this.#nodeOf(pattern).entry = { pattern, value };
+  }
+
+  /** Sets the pattern unless it has an entry already, which is returned then. */
+  add(pattern: string, value: T): SubjectEntry<T> | undefined {
+    const node = this.#nodeOf(pattern);
+    const present = node.entry;
+    node.entry ??= { pattern, value };
+    return present;
+  }
+
+  #nodeOf(pattern: string): Node<T> {
     let node = this.#root;
     for (const token of pattern.split(".")) node = node.child(token) ?? node.addChild(token, new Node());
-    node.entry = { pattern, value };
+    return node;
   }
 
   /** Sets all entries of `other`, which is not used afterwards. It visits only the nodes that both maps have. */
@@ -61,6 +75,15 @@ export class SubjectMap<T> {
   /** Returns an entry that `accept`s and whose pattern matches some subject that `pattern` matches too. */
   findOverlapping(pattern: string, accept: (entry: SubjectEntry<T>) => boolean = always): SubjectEntry<T> | undefined {
     return find(this.#root, 0, { tokens: pattern.split("."), expands: true, accept });
+  }
+
+  /** Whether `test` holds for an entry and one of `other` whose patterns match a common subject. `other` may be this map. */
+  someOverlapping<Other>(other: SubjectMap<Other>, test: (own: T, theirs: Other) => boolean): Steps<boolean> {
+    return someOverlap(
+      this.#root,
+      other.#root,
+      ({ entry: own }, { entry: theirs }) => own !== undefined && theirs !== undefined && test(own.value, theirs.value),
+    );
   }
 
   /** Returns an entry that `accept`s and whose pattern matches every subject that `pattern` matches. */

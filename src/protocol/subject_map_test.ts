@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { runAtOnce } from "./steps.ts";
 import { type SubjectEntry, SubjectMap } from "./subject_map.ts";
 import { covers, overlap } from "./subjects.ts";
 
@@ -20,4 +21,31 @@ Deno.test("a subject map finds exactly the patterns that pairwise comparison fin
     }
   });
   fc.assert(property, { seed: 1, numRuns: 500 });
+});
+
+function mapOf(patterns: readonly string[]): SubjectMap<string> {
+  const map = new SubjectMap<string>();
+  for (const each of patterns) map.set(each, each);
+  return map;
+}
+
+Deno.test("two subject maps report each overlapping pair once", () => {
+  const property = fc.property(fc.uniqueArray(pattern), fc.uniqueArray(pattern), (first, second) => {
+    const found: string[] = [];
+    assert.equal(runAtOnce(mapOf(first).someOverlapping(mapOf(second), (a, b) => found.push(`${a} ${b}`) < 0)), false);
+    const expected = first.flatMap((a) => second.filter((b) => overlap(a, b)).map((b) => `${a} ${b}`));
+    assert.deepEqual(found.sort(), expected.sort());
+    assert.equal(runAtOnce(mapOf(first).someOverlapping(mapOf(second), () => true)), expected.length > 0);
+  });
+  fc.assert(property, { seed: 1, numRuns: 500 });
+});
+
+Deno.test("comparing wildcards with literals in the same place takes a linear number of steps", () => {
+  const stepsFor = (length: number) => {
+    const literals = mapOf(Array.from({ length }, (_, i) => `s.${i}.a`));
+    const wildcards = mapOf(Array.from({ length }, (_, i) => `s.*.x${i}`));
+    return [...literals.someOverlapping(wildcards, () => true)].length;
+  };
+  const [few, many] = [stepsFor(1_000), stepsFor(10_000)];
+  assert.ok(few > 1 && many <= 12 * few, `${few} and ${many} steps`);
 });

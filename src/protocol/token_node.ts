@@ -10,6 +10,10 @@ export class TokenNode<Child> {
     return this.#only === undefined && this.#children === undefined;
   }
 
+  get childCount(): number {
+    return this.#children?.size ?? (this.#only === undefined ? 0 : 1);
+  }
+
   child(token: string): Child | undefined {
     if (this.#children !== undefined) return this.#children.get(token);
     return token === this.#onlyToken ? this.#only : undefined;

@@ -7,22 +7,20 @@
 import type { Operation } from "../protocol/operations.ts";
 import { StepBudget, type Steps } from "../protocol/steps.ts";
 import type { Millis } from "../protocol/units.ts";
+import { mayCheckManyFilters, prepareSetConsumer } from "./consumers/mod.ts";
 import type { Client, State, Stream } from "./core/mod.ts";
 import type { SnapshotGuard } from "./snapshot/mod.ts";
 import { clientRemovedBy, close } from "./stan/mod.ts";
 import { prepareDeleteChannel, prepareSetStream } from "./streams/mod.ts";
 
-/** An update indexes up to this many messages without a preparation. */
-const INDEXED_AT_ONCE = 10_000;
-/** A stream configuration with more characters may have too many subjects to check in one turn. */
-const LONG_CONFIG = 20_000;
+/** A stream with up to this many subjects is deleted without a preparation. */
 const SUBJECTS_AT_ONCE = 1_000;
 /** A client with up to this many subscriptions is removed without a preparation. */
 const CLOSED_AT_ONCE = 100;
 /** A member that leaves its queue group visits the others. This many cost as much as closing one subscription. */
 const MEMBERS_PER_ITEM = 16;
 
-/** Whether the operation may concern many subjects, index many messages, or close many subscriptions. */
+/** Whether the operation may concern many subjects or filters, index many messages, or close many subscriptions. */
 export function needsPreparation(state: State, operation: Operation): boolean {
   switch (operation.kind) {
     case "connect":
@@ -30,11 +28,11 @@ export function needsPreparation(state: State, operation: Operation): boolean {
       return (clientRemovedBy(state, operation)?.subscriptions.size ?? 0) > CLOSED_AT_ONCE;
     case "delete channel":
       return hasManySubjects(state.channels.get(operation.channel)?.stream);
-    case "set stream": {
-      const stream = state.channels.get(operation.channel)?.stream;
-      return operation.config.length > LONG_CONFIG || hasManySubjects(stream) ||
-        (stream !== undefined && stream.index === undefined && stream.contents.size > INDEXED_AT_ONCE);
-    }
+    case "set stream":
+      // Even a few subjects with wildcards may have to be compared with those of all other streams.
+      return true;
+    case "set consumer":
+      return mayCheckManyFilters(state, operation);
     default:
       return false;
   }
@@ -48,6 +46,7 @@ export function* prepare(changing: SnapshotGuard, operation: Operation, now: Mil
   // The map of the subjects is not part of a snapshot.
   const context = changing.unreplicated;
   if (operation.kind === "set stream") yield* prepareSetStream(context, operation);
+  else if (operation.kind === "set consumer") yield* prepareSetConsumer(context, operation);
   else if (operation.kind === "delete channel") yield* prepareDeleteChannel(context, operation);
   else if (operation.kind === "connect" || operation.kind === "disconnect") {
     const client = clientRemovedBy(context.state, operation);

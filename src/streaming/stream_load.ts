@@ -20,6 +20,7 @@ import {
 import { MessageParts } from "../protocol/message_headers.ts";
 import { EXTENDED_STREAMS_VERSION, type Start } from "../protocol/operations.ts";
 import { isRefusal, type Outcome, refused } from "../protocol/outcomes.ts";
+import { runAtOnce } from "../protocol/steps.ts";
 import { type Millis, millisFromNanos } from "../protocol/units.ts";
 import { consumerGroup, setConsumer } from "./consumers/mod.ts";
 import {
@@ -129,7 +130,7 @@ function finish(context: Context, channel: Channel, operation: FinishLoad, now: 
   const stream = channel.stream!;
   const config = JSON.parse(operation.config) as StreamConfig;
   if (isNameTaken(state, channel, config)) return refused(ApiErrors.streamExists.description);
-  const refusal = refusalToCapture(state, config, channel.name);
+  const refusal = runAtOnce(refusalToCapture(state, config, channel.name));
   if (refusal !== undefined) return refusal;
   for (const record of JSON.parse(operation.consumers) as ConsumerRecord[]) {
     const outcome = addConsumer(context, channel, record, now);

@@ -43,6 +43,9 @@ Deno.test("unsupported stream options are refused by name", () => {
   assert.match(refused({ mirror: { name: "b" }, subjects: ["a"] }), /^10034 /);
   assert.match(refused({ subjects: ["a.*", "a.*"] }), /^10052 duplicate subjects/);
   assert.match(refused({ subjects: ["a.*.c", "a.b.*"] }), /^10052 subject "a\.\*\.c" overlaps with "a\.b\.\*"/);
+  assert.match(refused({ subjects: ["a.x", "b.x", "b.*", "a.*", "a.>"] }), /subject "a\.x" overlaps with "a\.\*"/);
+  assert.match(refused({ subjects: ["a.x", "$SYS.x", "a.*"] }), /subject "a\.x" overlaps/);
+  assert.match(refused({ subjects: ["$SYS.x", "a.x", "a.*"] }), /overlap with system api/);
   assert.match(refused({ subjects: ["a.>.b"] }), /^10052 invalid subject/);
   assert.match(refused({ subjects: [">"] }), /^10052 capturing all subjects requires no-ack/);
   assert.match(refused({ discard_new_per_subject: true }), /^10052 .*requires discard new policy/);

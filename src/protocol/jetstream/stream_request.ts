@@ -208,15 +208,37 @@ function* subjectsProblem(config: StreamConfig, { present }: StreamSurroundings)
   }
   if (!subjects.every(isSubject)) return invalidStream("invalid subject");
   const kept = new Set(config.no_ack === present?.no_ack ? present?.subjects : []);
-  const earlier = new SubjectMap<true>();
-  return yield* findInSteps(subjects, (subject) => {
-    const problem = kept.has(subject) ? undefined : namespaceProblem(subject, config);
-    if (problem !== undefined) return problem;
-    const other = earlier.findOverlapping(subject)?.pattern;
-    if (other === subject) return invalidStream("duplicate subjects detected");
-    if (other !== undefined) return invalidStream(`subject "${other}" overlaps with "${subject}"`);
-    earlier.set(subject, true);
+  const pair = yield* firstOverlap(subjects);
+  const problem = yield* findInSteps(
+    pair === undefined ? subjects : subjects.slice(0, pair[0] + 1),
+    (subject) => kept.has(subject) ? undefined : namespaceProblem(subject, config),
+  );
+  if (problem !== undefined || pair === undefined) return problem;
+  const [first, second] = pair.map((i) => subjects[i]);
+  return invalidStream(
+    first === second ? "duplicate subjects detected" : `subject "${first}" overlaps with "${second}"`,
+  );
+}
+
+/** The number of overlapping pairs can be quadratic, so the first is chosen among this many. */
+const PAIRS_MAX = 10_000;
+
+/** Returns the positions of the first two subjects that overlap, which nats-server names too. */
+function* firstOverlap(subjects: readonly string[]): Steps<readonly [number, number] | undefined> {
+  let first: readonly [number, number] | undefined;
+  let pairs = 0;
+  const compare = (a: number, b: number) => {
+    if (a >= b) return false;
+    if (first === undefined || (a - first[0] || b - first[1]) < 0) first = [a, b];
+    return ++pairs >= PAIRS_MAX;
+  };
+  const positions = new SubjectMap<number>();
+  yield* findInSteps(subjects.entries(), ([i, subject]) => {
+    const same = positions.add(subject, i);
+    if (same !== undefined) compare(same.value, i);
   });
+  yield* positions.someOverlapping(positions, compare);
+  return first;
 }
 
 /** A stream that acks the requests of an API would compete with the real replies. */

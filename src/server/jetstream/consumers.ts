@@ -48,7 +48,7 @@ import { sharedGroups, type ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "./stored_copy.ts";
 import { clusterInfo, type StreamChannel } from "./stream_info.ts";
 import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
-import { refusalOfOverlap, refusalOfQueue } from "./work_queue_consumers.ts";
+import { refusalOfQueue, withDisjointFilters } from "./work_queue_consumers.ts";
 
 export interface ConsumerDependencies extends StreamDependencies {
   readonly nuid: Nuid;
@@ -232,7 +232,8 @@ async function createOrReset(
   const group = present?.group ?? { name: consumerGroup(name, true) };
   const setting = settingOf(deps, channel, { name, config: plan.config, group }, start);
   const reset: Operation = { kind: "restart consumer", channel: channel.name, consumer: name, start };
-  const refusal = await commitOn(deps, present === undefined ? [setting] : [setting, reset]);
+  const operations = present === undefined ? [setting] : [setting, reset];
+  const refusal = await withDisjointFilters(deps, channel, { ...plan.config, name }, () => commitOn(deps, operations));
   if (refusal !== undefined) return refusal;
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
   const consumer = channel.consumers.get(name);
@@ -261,7 +262,19 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
   if (present !== undefined) {
     if (isSameConsumer(present.config, config)) return infoOf(deps, channel, present);
     if (asked.action === "create") return ApiErrors.consumerExists;
-    const refusal = refusalOfOverlap(channel, config) ?? refusalToChangeConsumer(present.config, config);
+  }
+  return withDisjointFilters(deps, channel, config, () => setConsumer(deps, channel, name, config));
+}
+
+async function setConsumer(
+  deps: ConsumerDependencies,
+  channel: StreamChannel,
+  name: string,
+  config: ConsumerConfig,
+): Promise<ApiReply> {
+  const present = channel.consumers.get(name);
+  if (present !== undefined) {
+    const refusal = refusalToChangeConsumer(present.config, config);
     if (refusal !== undefined) return refusal;
     // Queue workers that start together each bring an inbox. The first one wins, and the others must join it.
     const { deliver_subject: subject } = present.config;
@@ -271,8 +284,8 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
   const unfit = (present === undefined ? refusalOfQueue(channel, config) : undefined) ??
     refusalOfReplicatedConsumer(deps, channel, config);
   if (unfit !== undefined) return unfit;
-  // The check above, its repetition in the state machine and the reply each take a turn of their own.
-  const hasManyFilters = present === undefined && filters.length > MANY_FILTERS;
+  // The checks, the commit and the reply each take a turn of their own.
+  const hasManyFilters = filtersOf(config).length > MANY_FILTERS;
   if (hasManyFilters) await yieldAfter(deps.clock, Infinity);
   const shared = sharedGroups(channel).get(name)?.group.name;
   const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);

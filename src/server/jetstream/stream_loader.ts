@@ -17,6 +17,7 @@ import {
 } from "../../protocol/jetstream/mod.ts";
 import { isLoading, loadingName } from "../../protocol/load_operations.ts";
 import { EXTENDED_STREAMS_VERSION } from "../../protocol/operations.ts";
+import { runAtOnce } from "../../protocol/steps.ts";
 import { type Channel, refusalToCapture } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { errorOf, refusalByAge, refusalByVersion } from "./errors.ts";
@@ -46,7 +47,7 @@ export class StreamLoader {
     if (state.streams.has(config.name) || this.#active.has(loadingName(config.name))) return NAME_IN_USE;
     if (formsCycle(state, config)) return invalidStream("detected cycle");
     const name = channelNameFor(state, storedAs(config));
-    const overlapping = refusalToCapture(state, config, name);
+    const overlapping = runAtOnce(refusalToCapture(state, config, name));
     if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
     const channel = state.channels.get(name);
     if (channel !== undefined && !this.#isUnused(channel)) {

@@ -25,7 +25,7 @@ import {
 import { isLoading } from "../../protocol/load_operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { foldCase, overlap } from "../../protocol/subjects.ts";
-import type { Awaitable } from "../../protocol/units.ts";
+import { type Awaitable, isLater } from "../../protocol/units.ts";
 import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import { admitChannelRemoval, type Machine, needsIndex, refusalToCapture } from "../../streaming/mod.ts";
 import { type Outbound, type Recorder, runInSlices } from "../replica/mod.ts";
@@ -216,8 +216,9 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
   if (formsCycle(state, config)) return invalidStream("detected cycle");
   const isStrict = versionOf(deps) >= STRICT_STREAMS_VERSION;
   const place = isStrict ? channelNameFor(state, config) : channelOf(config);
-  // The operation repeats this check, and both in one turn would be slow for a long list.
-  const overlapping = hasLongList(config) ? undefined : refusalToCapture(state, config, place);
+  // This check avoids creating a channel in vain. The operation repeats it, so a long list is checked only there.
+  const checked = hasLongList(config) ? undefined : runInSlices(refusalToCapture(state, config, place), deps.clock);
+  const overlapping = isLater(checked) ? await checked : checked;
   if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
   const channel = state.channels.get(place);
   const obstacle = channel === undefined ? recorder.obstacleTo(place) : undefined;
@@ -281,7 +282,7 @@ async function enforceInSteps(
   config: StreamConfig,
 ): Promise<ApiError | undefined> {
   if (!mayRemoveMany(channel, config)) return undefined;
-  const overlapping = refusalToCapture(deps.machine.state, config, channel.name);
+  const overlapping = await runInSlices(refusalToCapture(deps.machine.state, config, channel.name), deps.clock);
   const refusal = refusalByAge(deps.journal) ?? refusalToReserve(deps, config) ??
     (overlapping && errorOf(overlapping, invalidStream));
   if (refusal === undefined) await removeExcess(deps, channel, config);

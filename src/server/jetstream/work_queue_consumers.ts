@@ -1,7 +1,11 @@
 /** The leader's checks of a work queue's new and updated consumers. */
+import type { Clock } from "../../ports/clock.ts";
 import { workQueueProblem } from "../../protocol/jetstream/consumer_request.ts";
 import { type ApiError, ApiErrors, type ConsumerConfig } from "../../protocol/jetstream/mod.ts";
-import { allConsumersOf } from "../../streaming/mod.ts";
+import type { Awaitable } from "../../protocol/units.ts";
+import { allConsumersOf, type Machine } from "../../streaming/mod.ts";
+import { runInSlices } from "../replica/mod.ts";
+import type { KeyedQueue } from "./keyed_queue.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
 /** As on nats-server, a stream at its consumer limit reports that first. */
@@ -14,15 +18,40 @@ export function refusalOfQueue(
   return problem !== undefined && isFull ? ApiErrors.maximumConsumers : problem;
 }
 
+export interface QueueDependencies {
+  readonly machine: Machine;
+  readonly clock: Clock;
+  readonly mutations: KeyedQueue;
+}
+
 /**
- * The filters of a work queue's consumers stay disjoint after an update. This is checked before the commit, because nodes
- * of earlier releases apply every update.
+ * Runs `commit`, which sets the consumer, unless its new filters overlap those of another consumer of a work queue.
+ *
+ * The state machine checks new consumers. An update is checked here, because nodes of earlier releases apply every
+ * update. No other consumer of the stream gets filters between that check and the commit.
  */
-export function refusalOfOverlap(channel: StreamChannel, config: ConsumerConfig): ApiError | undefined {
-  if (channel.stream.config.retention !== "workqueue") return undefined;
-  const filters = (each: ConsumerConfig) => each.filter_subjects ?? [each.filter_subject ?? ">"];
-  const own = filters(config);
-  const present = channel.consumers.get(config.name!)!;
-  if (own.join(" ") === filters(present.config).join(" ")) return undefined;
-  return allConsumersOf(channel).overlaps(own, present) ? ApiErrors.consumerWorkQueueNotUnique : undefined;
+export function withDisjointFilters<Reply>(
+  { machine, clock, mutations }: QueueDependencies,
+  channel: StreamChannel,
+  config: ConsumerConfig,
+  commit: () => Promise<Reply>,
+): Promise<Reply | ApiError> {
+  const { name: stream, retention } = channel.stream.config;
+  if (retention !== "workqueue") return commit();
+  // Stream and consumer names have no spaces.
+  const key = `filters of ${stream}`;
+  const isDeleted = () => machine.state.channels.get(channel.name) !== channel;
+  const commitIfPresent = (): Awaitable<Reply | ApiError> => isDeleted() ? ApiErrors.streamNotFound : commit();
+  const present = channel.consumers.get(config.name!);
+  if (present === undefined) return mutations.runShared(key, commitIfPresent);
+  const filters = filtersOrAll(config);
+  if (filters.join(" ") === filtersOrAll(present.config).join(" ")) return commit();
+  return mutations.run(key, async () => {
+    const overlaps = !isDeleted() && await runInSlices(allConsumersOf(channel).overlaps(filters, present), clock);
+    return overlaps ? ApiErrors.consumerWorkQueueNotUnique : commitIfPresent();
+  });
+}
+
+function filtersOrAll(config: ConsumerConfig): readonly string[] {
+  return config.filter_subjects ?? [config.filter_subject ?? ">"];
 }

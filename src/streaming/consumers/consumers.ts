@@ -4,7 +4,7 @@
  * pending messages and the load balancing with the group's other members.
  */
 import { Text } from "../../protocol/errors.ts";
-import { type ApiError, ApiErrors, type ConsumerConfig, SECOND } from "../../protocol/jetstream/mod.ts";
+import { ApiErrors, type ConsumerConfig, SECOND } from "../../protocol/jetstream/mod.ts";
 import type { DeleteConsumer, SetConsumer, Start } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import { runAtOnce, StepBudget, type Steps } from "../../protocol/steps.ts";
@@ -15,7 +15,6 @@ import {
   type AckState,
   ackStateKey,
   ackWait,
-  allConsumersOf,
   applyStoredNumbers,
   armAtMost,
   type Channel,
@@ -42,6 +41,7 @@ import {
 } from "../core/mod.ts";
 import { newGroup, positionBefore, shareDurable, storeRecord } from "../stan/mod.ts";
 import { resumeKeyOrder } from "./key_dispatch.ts";
+import { conflictInQueue } from "./queue_conflicts.ts";
 import { releaseAllRemoved } from "./removed_messages.ts";
 
 const DONE: Outcome = { kind: "done" };
@@ -70,7 +70,7 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   }
   const limit = channel.stream.config.max_consumers;
   if (limit > 0 && channel.consumers.size >= limit) return refused(ApiErrors.maximumConsumers.description);
-  const conflict = conflictInQueue(channel, config);
+  const conflict = conflictInQueue(context, channel, operation, config);
   if (conflict !== undefined) return refused(conflict.description);
   let group = channel.groups.get(operation.group) ?? shareDurable(context, channel, operation.group);
   if (group?.consumer !== undefined) return refused(ApiErrors.consumerNameExists.description);
@@ -139,14 +139,6 @@ export function releaseInterest(context: Context, consumer: Consumer, last: Sequ
   for (const sequence of [...pending.keys(), ...consumer.dispatch.exhausted.keys(), ...undelivered]) {
     if (sequence <= last) context.emit({ kind: "done with", channel, sequence });
   }
-}
-
-/** In a work queue, at most one consumer may match each subject. */
-function conflictInQueue(channel: Channel, config: ConsumerConfig): ApiError | undefined {
-  if (channel.stream!.config.retention !== "workqueue" || channel.consumers.size === 0) return undefined;
-  const filters = filtersOf(config);
-  if (filters.length === 0) return ApiErrors.consumerWorkQueueUnfiltered;
-  return allConsumersOf(channel).overlaps(filters, undefined) ? ApiErrors.consumerWorkQueueNotUnique : undefined;
 }
 
 function isByLastOfSubjects(channel: Channel, { deliver_policy: policy }: ConsumerConfig): boolean {

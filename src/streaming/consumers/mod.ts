@@ -26,4 +26,5 @@ export {
   skipMissing,
 } from "./dispatch.ts";
 export { resumeKeyOrder } from "./key_dispatch.ts";
+export { mayCheckManyFilters, prepareSetConsumer } from "./queue_conflicts.ts";
 export { moveSomeCursors, purgeFilterOf, releaseAllRemoved, releaseRemoved, releaseSome } from "./removed_messages.ts";

@@ -3,6 +3,7 @@
  * filters match, so that a publish or a removal costs nothing for the others.
  */
 import type { ByteRun } from "../../protocol/bytes.ts";
+import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { FilterBatch } from "./filter_batch.ts";
@@ -41,6 +42,7 @@ export class ConsumerIndex implements IndexWatcher {
   /** The entries as a list, until they change. */
   #all: readonly Entry[] | undefined;
   readonly #tree = new FilterTree<Entry>();
+  readonly #wide = new Set<Entry>();
   /** Consumers with new messages. */
   readonly #arrivals = new Set<Entry>();
   #lookups = 0;
@@ -68,6 +70,11 @@ export class ConsumerIndex implements IndexWatcher {
     return this.#entries.size;
   }
 
+  /** Whether a consumer has more filters than the tree takes. */
+  get hasWide(): boolean {
+    return this.#wide.size > 0;
+  }
+
   /** No filter means all subjects. */
   add(consumer: Consumer, selection: Selection, filters: readonly string[]): void {
     this.delete(consumer);
@@ -84,6 +91,7 @@ export class ConsumerIndex implements IndexWatcher {
       returnedAt: -1,
     };
     this.#entries.set(consumer, entry);
+    if (isWide) this.#wide.add(entry);
     this.#all = undefined;
     for (const filter of entry.filters) this.#tree.add(filter, entry);
   }
@@ -93,6 +101,7 @@ export class ConsumerIndex implements IndexWatcher {
     if (entry === undefined) return;
     for (const filter of entry.filters) this.#tree.remove(filter, entry);
     this.#entries.delete(consumer);
+    this.#wide.delete(entry);
     this.#all = undefined;
     this.#arrivals.delete(entry);
   }
@@ -107,16 +116,15 @@ export class ConsumerIndex implements IndexWatcher {
   }
 
   /** Whether a consumer other than `except` has a filter that overlaps one of `filters`. */
-  overlaps(filters: readonly string[], except: Consumer | undefined): boolean {
-    let map: SubjectMap<true> | undefined;
-    const checked = new Set<Entry>();
-    const isOverlapping = (entry: Entry) => {
-      if (entry.consumer === except || checked.has(entry)) return false;
-      checked.add(entry);
-      return !entry.isWide ||
-        entry.selection.filters.some((each) => (map ??= SubjectMap.of(filters, true)).findOverlapping(each));
-    };
-    return filters.some((filter) => this.#tree.someOverlapping(filter, isOverlapping));
+  *overlaps(filters: readonly string[], except: Consumer | undefined): Steps<boolean> {
+    const asked = yield* FilterTree.of(filters);
+    if (yield* this.#tree.someOverlapping(asked, ({ consumer, isWide }) => consumer !== except && !isWide)) return true;
+    for (const { consumer, selection } of this.#wide) {
+      if (consumer === except) continue;
+      const theirs = yield* FilterTree.of(selection.filters);
+      if (yield* theirs.someOverlapping(asked, () => true)) return true;
+    }
+    return false;
   }
 
   added(sequence: Sequence, subject: ByteRun, mayDefer: boolean): void {
@@ -267,8 +275,9 @@ function takesBatches(entry: Entry): boolean {
 
 function hasOverlap(filters: readonly string[]): boolean {
   if (filters.length === 1) return false;
-  const earlier = new SubjectMap<true>();
-  return filters.some((filter) => earlier.findOverlapping(filter) !== undefined || void earlier.set(filter, true));
+  const positions = new SubjectMap<number>();
+  filters.forEach((filter, i) => positions.set(filter, i));
+  return runAtOnce(positions.someOverlapping(positions, (a, b) => a !== b));
 }
 
 function countTracked({ sub, dispatch }: Consumer): number {

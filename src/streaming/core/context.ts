@@ -1,5 +1,5 @@
 /** The context that the machine's functions share: the state, the leader flag and the effect queue. */
-import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
+import type { ApiError, StreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Operation, Publish } from "../../protocol/operations.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
 import type { Steps } from "../../protocol/steps.ts";
@@ -75,6 +75,8 @@ export class Context {
   readonly builtIndexes = new WeakMap<Operation, SubjectIndex>();
   /** What these operations will do to a stream, as determined in advance. */
   readonly streamChanges = new WeakMap<Operation, StreamChange | Refusal>();
+  /** Why these operations cannot add their consumer to a work queue, or `undefined`, as determined in advance. */
+  readonly queueConflicts = new WeakMap<Operation, ApiError | undefined>();
   /** The deletions of streams whose subjects were unregistered in advance. */
   readonly withoutSubjects = new WeakSet<Operation>();
   #effects: Effect[] = [];

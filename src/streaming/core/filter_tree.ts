@@ -1,6 +1,8 @@
 /** Maps subject filters to values, and finds the values whose filters match a subject without visiting the others. */
 import { type ByteRun, latin1 } from "../../protocol/bytes.ts";
+import { findInSteps, type Steps } from "../../protocol/steps.ts";
 import { TokenNode } from "../../protocol/token_node.ts";
+import { someOverlap } from "../../protocol/trie_overlap.ts";
 
 /** Tokens have one character per byte. The wildcards are tokens like any other. */
 class Node<T> extends TokenNode<Node<T>> {
@@ -10,8 +12,12 @@ class Node<T> extends TokenNode<Node<T>> {
   /** All values, until they change. */
   #list: readonly T[] | undefined;
 
+  get hasValue(): boolean {
+    return this.#first !== undefined || (this.#others?.size ?? 0) > 0;
+  }
+
   get isEmpty(): boolean {
-    return this.isLeaf && this.#first === undefined && !this.#others?.size;
+    return this.isLeaf && !this.hasValue;
   }
 
   add(value: T): void {
@@ -43,6 +49,12 @@ const encoder = new TextEncoder();
 
 export class FilterTree<T> {
   readonly #root = new Node<T>();
+
+  static *of(filters: readonly string[]): Steps<FilterTree<true>> {
+    const tree = new FilterTree<true>();
+    yield* findInSteps(filters, (filter) => void tree.add(filter, true));
+    return tree;
+  }
 
   add(filter: string, value: T): void {
     let node = this.#root;
@@ -83,21 +95,9 @@ export class FilterTree<T> {
     return found;
   }
 
-  /** Whether `test` holds for the value of a filter that matches some subject that `filter` matches too. */
-  someOverlapping(filter: string, test: (value: T) => boolean): boolean {
-    const tokens = tokensOf(filter);
-    const isOpen = tokens.at(-1) === ">";
-    const open: [Node<T>, number][] = [[this.#root, 0]];
-    for (let next = open.pop(); next !== undefined; next = open.pop()) {
-      const [node, depth] = next;
-      if (depth >= tokens.length && node.some(test)) return true;
-      if (depth >= tokens.length && !isOpen) continue;
-      if (node.child(">")?.some(test)) return true;
-      const token = tokens[depth] ?? ">";
-      const children = token === "*" || token === ">" ? node.children() : [node.child(token), node.child("*")];
-      for (const child of children) if (child !== undefined) open.push([child, depth + 1]);
-    }
-    return false;
+  /** Whether `test` holds for the value of a filter that matches some subject that a filter of `other` matches too. */
+  someOverlapping(other: FilterTree<unknown>, test: (value: T) => boolean): Steps<boolean> {
+    return someOverlap(this.#root, other.#root, (own, theirs) => theirs.hasValue && own.some(test));
   }
 }
 

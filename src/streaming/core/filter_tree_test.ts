@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
+import { runAtOnce } from "../../protocol/steps.ts";
 import { byteFilter } from "../../protocol/subject_filter.ts";
 import { overlap } from "../../protocol/subjects.ts";
 import { FilterTree } from "./filter_tree.ts";
@@ -10,11 +11,12 @@ const filter = fc.tuple(tokens, fc.boolean()).map(([each, isOpen]) =>
 );
 
 Deno.test("the filter tree finds the same overlapping filters as comparing each one", () => {
-  const property = fc.property(fc.array(filter), filter, (filters, asked) => {
+  const property = fc.property(fc.array(filter), fc.array(filter, { maxLength: 3 }), (filters, asked) => {
     const tree = new FilterTree<number>();
     filters.forEach((each, i) => tree.add(each, i));
-    const found = filters.map((_, i) => tree.someOverlapping(asked, (value) => value === i));
-    assert.deepEqual(found, filters.map((each) => overlap(each, asked)));
+    const other = runAtOnce(FilterTree.of(asked));
+    const found = filters.map((_, i) => runAtOnce(tree.someOverlapping(other, (value) => value === i)));
+    assert.deepEqual(found, filters.map((each) => asked.some((one) => overlap(each, one))));
   });
   fc.assert(property, { seed: 1, numRuns: 500 });
 });

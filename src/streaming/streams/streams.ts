@@ -131,8 +131,8 @@ function refusalToSet(state: State, channel: Channel, config: StreamConfig, vers
 /**
  * Returns why a stream cannot capture its subjects: another stream or a STAN channel has one. `own`: its own channel.
  */
-export function refusalToCapture(state: State, config: StreamConfig, own: string): Refusal | undefined {
-  const checked = runAtOnce(checkSubjects(state, config, own));
+export function* refusalToCapture(state: State, config: StreamConfig, own: string): Steps<Refusal | undefined> {
+  const checked = yield* checkSubjects(state, config, own);
   return checked instanceof SubjectMap ? undefined : checked;
 }
 
@@ -143,13 +143,10 @@ function* checkSubjects(
   own: string,
 ): Steps<SubjectMap<string> | Refusal> {
   const taken = streamsOf(state, accountOfChannel(own)).subjects;
-  const other = yield* findInSteps(
-    subjects,
-    (subject) => taken.findOverlapping(subject, ({ value }) => value !== name),
-  );
-  if (other !== undefined) return refused(ApiErrors.subjectOverlap.description);
   const captured = new SubjectMap<string>();
   yield* findInSteps(subjects, (subject) => void captured.set(subject, name));
+  const overlaps = yield* taken.someOverlapping(captured, (owner) => owner !== name);
+  if (overlaps) return refused(ApiErrors.subjectOverlap.description);
   const isOwnPlain = state.channels.has(own) && state.channels.get(own)!.stream === undefined;
   if (isAccountChannel(own) || state.channels.size === state.streams.size + Number(isOwnPlain)) return captured;
   for (const { name: channel, stream } of state.channels.values()) {

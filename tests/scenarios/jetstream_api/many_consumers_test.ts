@@ -124,3 +124,29 @@ virtualTest("the filters of a work queue's many consumers stay disjoint", threeN
   await wide.api("DELETE");
   assert.deepEqual([await errorOf("second", "s.w.1", "s.3.y"), await errorOf("third", "s.3.y")], [undefined, 10100]);
 });
+
+for (const servers of [standalone, threeNodes]) {
+  virtualTest(
+    "of concurrent requests for one filter of a work queue, exactly one succeeds",
+    servers,
+    async (servers) => {
+      const { client, clock } = servers;
+      await client.createStream({ ...STREAM, retention: "workqueue" });
+      await createConsumers(servers, 2, (i) => ({ filter_subject: `s.${i}.*` }));
+      const rounds = [["c0", "c1"], ["c0", "new1"], ["new2", "c1"], ["c1", "new3", "c0", "new4"]];
+      for (const [round, names] of rounds.entries()) {
+        for (const length of [1, 3_000]) {
+          const filter_subjects = range(1, length).map((i) => `s.round${round}of${length}.${i}`);
+          const replies = names.map((name) => {
+            const durable_name = name.startsWith("new") ? `${name}of${length}` : name;
+            const config = { durable_name, ack_policy: "explicit", filter_subjects };
+            return client.send(`$JS.API.CONSUMER.CREATE.S.${durable_name}`, { stream_name: "S", config });
+          });
+          await clock.until(() => replies.every((each) => each.length > 0), 5_000, "the replies");
+          const errors = replies.map(([reply]) => JSON.parse(reply!.text).error?.err_code ?? 0);
+          assert.deepEqual(errors.sort(), [0, ...names.slice(1).map(() => 10100)], `${names} with ${length} filters`);
+        }
+      }
+    },
+  );
+}
