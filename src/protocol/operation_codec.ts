@@ -80,6 +80,7 @@ const ChannelBody = message({
   first: uint64(3),
   last: uint64(4),
   byOperator: bool(5),
+  ignoresLast: bool(6),
 });
 const SubscribeBody = message({
   clientId: string(1),
@@ -399,9 +400,9 @@ function operationOf(kind: Exclude<Operation["kind"], "publish">, body: Record<s
     return last === 0 ? { kind, channel } : { kind, channel, last };
   }
   if (kind === "delete channel" || kind === "expire") {
-    const { channel, incarnation, first, last, byOperator } = body as Message<typeof ChannelBody>;
+    const { channel, incarnation, first, last, byOperator, ignoresLast } = body as Message<typeof ChannelBody>;
     const what = kind === "expire" ? { kind, channel, incarnation, first } : { kind, channel, incarnation, last };
-    return byOperator ? { ...what, byOperator } : what;
+    return { ...what, ...(byOperator && { byOperator }), ...(ignoresLast && { ignoresLast }) };
   }
   return { kind, ...body } as Operation;
 }

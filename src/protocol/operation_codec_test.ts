@@ -59,6 +59,7 @@ const operations: Operation[] = [
   { kind: "create channel", channel: "foo", last: 41 },
   { kind: "delete channel", channel: "foo", incarnation: 7, last: 12 },
   { kind: "delete channel", channel: "foo", incarnation: 7, last: 12, byOperator: true },
+  { kind: "delete channel", channel: "foo", incarnation: 7, last: 12, byOperator: true, ignoresLast: true },
   { kind: "expire", channel: "foo", incarnation: 7, first: 3, byOperator: true },
   publishOf(5),
   {

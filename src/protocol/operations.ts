@@ -107,6 +107,8 @@ export interface DeleteChannel {
   readonly last: Sequence;
   /** An admin command requested the deletion. */
   readonly byOperator?: boolean;
+  /** Messages after `last` do not prevent the deletion. Needs {@link EXTENDED_STREAMS_VERSION}. */
+  readonly ignoresLast?: boolean;
 }
 
 export interface Publish {

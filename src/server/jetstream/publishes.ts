@@ -342,9 +342,10 @@ export class StreamPublishes implements PlainReplies {
   /** The outcome is committed, so a server that has just lost its leadership may send it too. */
   reply(channel: string, subject: Uint8Array, outcome: Stored | ApiError): void {
     const config = this.#deps.machine.state.channels.get(channel)?.stream?.config;
-    if (subject.length === 0 || config?.no_ack === true) return;
-    if (!("sequence" in outcome)) return this.#sendError(subject, config?.name ?? "", outcome);
-    const prefix = this.#endpoints.get(channel)?.ackPrefix ?? this.#ackPrefixOf(config?.name ?? "");
+    // As on nats-server, a deleted stream does not reply to its publishes in flight. It may have had `no_ack`.
+    if (subject.length === 0 || config === undefined || config.no_ack === true) return;
+    if (!("sequence" in outcome)) return this.#sendError(subject, config.name, outcome);
+    const prefix = this.#endpoints.get(channel)?.ackPrefix ?? this.#ackPrefixOf(config.name);
     if (outcome.details !== undefined) return this.#sendDetailed(subject, prefix, outcome, outcome.details);
     const maxLength = prefix.length + 20 + DUPLICATE_SUFFIX.length;
     if (this.#ackBuffer.length < maxLength) this.#ackBuffer = new Uint8Array(2 * maxLength);

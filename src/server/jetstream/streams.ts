@@ -70,7 +70,7 @@ const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
 /** The streams of a list whose stores are read concurrently. */
 const LISTED_AT_ONCE = 32;
-/** The attempts to delete a stream while messages are published to it. */
+/** Nodes of earlier releases delete a stream only if no message has arrived since the proposal, so that is retried. */
 const REMOVAL_TRIES = 5;
 /** When a stream becomes indexed in a cluster, further messages count at the average size. */
 const EXACT_SIZES_MAX = 100_000;
@@ -362,10 +362,11 @@ async function remove(deps: StreamDependencies, channel: StreamChannel): Promise
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const operations = admitChannelRemoval(channel);
     if ("kind" in operations) return streamNotDeleted(operations.text);
-    const outcomes = await commit(deps, operations);
-    if (outcomes.at(-1)!.kind !== "channel deleted") continue;
+    const ignoresLast = versionOf(deps) >= EXTENDED_STREAMS_VERSION;
+    const deletion = operations.map((each) => ignoresLast ? { ...each, ignoresLast } : each);
+    if ((await commit(deps, deletion)).at(-1)!.kind !== "channel deleted") continue;
     deps.advisories.stream(name, "delete");
     return { success: true };
   }
-  return streamNotDeleted("messages are being published to it: it would come back at once");
+  return streamNotDeleted("messages are being published to it: stop the publishers, or upgrade all nodes");
 }

@@ -9,6 +9,7 @@ import {
   type CorrectTime,
   type CreateChannel,
   MARKS,
+  messageKind,
   type Operation,
   type PackedMessages,
 } from "../../protocol/operations.ts";
@@ -122,9 +123,10 @@ export class PublishBatch {
     const packed = this.#packer.packed();
     const operations: Operation[] = [];
     this.channels.forEach((channel, place) => {
-      const first = before(channel);
-      if (first !== undefined) operations.push(first);
       const messages = this.channels.length === 1 ? packed : this.#messagesAt(place, packed);
+      const first = before(channel);
+      // A JetStream publish must not recreate the channel of a stream that was deleted while it waited.
+      if (first !== undefined && (first.kind !== "create channel" || hasStanMessage(messages))) operations.push(first);
       const publish = { kind: "publish", channel, time, messages } as const;
       const operation = this.#conditional.has(place) ? { ...publish, conditional: true } : publish;
       this.#publishAt[place] = operations.push(operation) - 1;
@@ -170,4 +172,9 @@ export class PublishBatch {
     }
     return { count, bytes, bounds: own };
   }
+}
+
+function hasStanMessage(messages: PackedMessages): boolean {
+  for (let i = 0; i < messages.count; i++) if (messageKind(messages, i) === "stan") return true;
+  return false;
 }

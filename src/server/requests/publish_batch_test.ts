@@ -63,6 +63,16 @@ Deno.test("the creation of a channel comes right before its publish", () => {
   assert.deepEqual(shown(batch.operations(1n, only("bar"))), ["foo: 1", "create bar", "bar: 2"]);
 });
 
+Deno.test("only a STAN publish creates a channel", () => {
+  const batch = new PublishBatch(10);
+  const offsets = { subjectStart: 0, subjectEnd: 3, replyStart: 3, replyEnd: 3, headersStart: 3, payloadStart: 3 };
+  const message = { buffer: encoder.encode("s.ax"), ...offsets, payloadEnd: 4, noResponders: false };
+  for (const channel of ["deleted", "shared"]) batch.addPlain(channel, encoder.encode("s.a"), message, false);
+  add(batch, "shared", "1");
+  const created = batch.operations(1n, all).filter(({ kind }) => kind === "create channel");
+  assert.deepEqual(created, [create("shared")]);
+});
+
 const created: Outcome = { kind: "channel created", incarnation: 1 };
 const published: Outcome = { kind: "published", first: 1, count: 1 };
 

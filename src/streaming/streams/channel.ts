@@ -231,7 +231,7 @@ export function* prepareDeleteChannel(context: Context, operation: DeleteChannel
 }
 
 function isInUse(channel: Channel, operation: DeleteChannel): boolean {
-  return isActive(channel) || channel.last !== operation.last;
+  return isActive(channel) || (channel.last !== operation.last && operation.ignoresLast !== true);
 }
 
 /** Whether a client is subscribed at the moment: offline durables and empty groups do not count. */
