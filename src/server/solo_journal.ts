@@ -2,6 +2,7 @@
  * The journal of a standalone server, which applies each commit at once and in order. A full store refuses that
  * commit's clients and the server continues; a disk failure stops it.
  */
+import type { Clock } from "../ports/clock.ts";
 import {
   type BaseJournal,
   NotCommitted,
@@ -11,6 +12,7 @@ import {
   type StandaloneReplica,
 } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
+import { TurnQueue } from "../ports/turn_queue.ts";
 import type { Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
@@ -30,6 +32,8 @@ export class SoloJournal implements BaseJournal {
   /** The next batch grows while this one is synced. */
   readonly commitsAtOnce = 1;
   readonly #onFatal: (failure: StoreFailed) => void;
+  /** With a fast disk every commit completes in the turn in which it begins, so a burst of them would never yield. */
+  readonly #turns: TurnQueue;
   #replica: StandaloneReplica | undefined;
   #index: number;
   /** Settles when all commits so far are applied; `undefined` while none is in flight. */
@@ -42,7 +46,10 @@ export class SoloJournal implements BaseJournal {
    * `firstIndex` exceeds every index used before a restart, so that channel incarnations never repeat. `batchesPublishes`
    * combines waiting publishes, for stores whose writes are slow regardless of their size.
    */
-  constructor(options: { firstIndex: number; batchesPublishes?: boolean; onFatal: (failure: StoreFailed) => void }) {
+  constructor(
+    options: { clock: Clock; firstIndex: number; batchesPublishes?: boolean; onFatal: (failure: StoreFailed) => void },
+  ) {
+    this.#turns = new TurnQueue(options.clock);
     this.#index = options.firstIndex;
     this.#batchesPublishes = options.batchesPublishes ?? false;
     this.#onFatal = options.onFatal;
@@ -62,13 +69,16 @@ export class SoloJournal implements BaseJournal {
   }
 
   commit(operations: readonly Operation[]): Awaitable<readonly Outcome[]> {
-    if (this.#tail === undefined) return this.#track(this.#apply(operations));
+    if (this.#tail === undefined) {
+      // The publisher has a limit per turn already, and its latency should not include the cost of another.
+      return this.#track(operations[0]?.kind === "publish" ? this.#apply(operations) : this.#applyInTurn(operations));
+    }
     if (this.#batchesPublishes && operations.every(({ kind }) => kind === "publish")) {
       return this.#addToBatch(operations, this.#tail);
     }
     // Later publishes must not join a batch that precedes this commit.
     this.#openBatch = undefined;
-    return this.#track(this.#tail.then(() => this.#apply(operations)));
+    return this.#track(this.#tail.then(() => this.#applyInTurn(operations)));
   }
 
   async #addToBatch(operations: readonly Operation[], tail: Promise<unknown>): Promise<readonly Outcome[]> {
@@ -97,6 +107,10 @@ export class SoloJournal implements BaseJournal {
     this.#stopped = true;
     await this.#tail;
     this.#replica?.follow();
+  }
+
+  #applyInTurn(operations: readonly Operation[]): Awaitable<readonly Outcome[]> {
+    return this.#turns.run(() => this.#apply(operations));
   }
 
   #apply(operations: readonly Operation[]): Awaitable<readonly Outcome[]> {

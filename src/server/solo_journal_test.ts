@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { TurnClock } from "../../tests/support/turn_clock.ts";
 import { NotCommitted, type Replica } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import type { Operation } from "../protocol/operations.ts";
@@ -29,8 +30,9 @@ class Noting {
 const create: Operation = { kind: "create channel", channel: "foo" };
 const leave: Operation = { kind: "disconnect", clientId: "me" };
 
-async function started(replica: Noting, fatal: StoreFailed[] = [], batchesPublishes = false): Promise<SoloJournal> {
-  const journal = new SoloJournal({ firstIndex: 100, batchesPublishes, onFatal: (failure) => fatal.push(failure) });
+async function started(replica: Noting, fatal: StoreFailed[] = [], batchesPublishes = false, clock = new TurnClock()) {
+  const onFatal = (failure: StoreFailed) => fatal.push(failure);
+  const journal = new SoloJournal({ clock, firstIndex: 100, batchesPublishes, onFatal });
   assert.equal(journal.mayServe, false);
   await journal.start(replica as unknown as Replica);
   return journal;
@@ -43,6 +45,18 @@ Deno.test("it leads from the start and applies at once, under indexes that grow"
   assert.deepEqual(journal.commit([create, leave]), [{ kind: "done" }, { kind: "done" }]);
   journal.commit([leave]);
   assert.deepEqual(replica.told, ["lead", "100: create channel,disconnect", "101: disconnect"]);
+});
+
+Deno.test("a burst of slow commits is spread over turns, and a publish does not overtake it", async () => {
+  const [replica, clock] = [new Noting(), new TurnClock()];
+  const journal = await started(replica, [], false, clock);
+  const turns = new Set<number>();
+  const slow = () => (turns.add(clock.spend(3)), []);
+  replica.responses.push(slow, slow, slow, slow, slow, slow);
+  const commits = [create, leave, create, leave, create, leave, { kind: "publish" } as Operation];
+  await clock.finish(Promise.all(commits.map((operation) => journal.commit([operation]))));
+  assert.deepEqual(replica.told.slice(1), commits.map(({ kind }, i) => `${100 + i}: ${kind}`));
+  assert.equal(turns.size, 3);
 });
 
 Deno.test("batches that take time are applied one after the other", async () => {

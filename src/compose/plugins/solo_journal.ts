@@ -5,8 +5,9 @@ import { SoloJournal } from "../../server/solo_journal.ts";
 export const soloJournal: JournalPlugin = {
   check() {},
   wrap: (store) => store,
-  open({ gathers, onFatal }) {
+  open({ system: { clock }, gathers, onFatal }) {
     return new SoloJournal({
+      clock,
       firstIndex: 1,
       batchesPublishes: gathers,
       onFatal: (failure) => onFatal(failure.message, 1),

@@ -18,8 +18,8 @@ export function stoppedJournals(
 ): { readonly solo: JournalPlugin; readonly raft: JournalPlugin } {
   const solo: JournalPlugin = {
     ...soloJournal,
-    open: ({ onFatal }) => {
-      const journal = new SoloJournal({ firstIndex: 1, onFatal: (failure) => onFatal(failure.message, 1) });
+    open: ({ system: { clock }, onFatal }) => {
+      const journal = new SoloJournal({ clock, firstIndex: 1, onFatal: (failure) => onFatal(failure.message, 1) });
       journal.start = async (replica) => await use({ state: replica.records!(), node: undefined });
       return journal;
     },

@@ -11,6 +11,7 @@ import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
+import { TurnQueue } from "../../ports/turn_queue.ts";
 import { latin1 } from "../../protocol/bytes.ts";
 import { JSON_LENGTH_MAX, jsonLimitProblem } from "../../protocol/client_json.ts";
 import {
@@ -36,6 +37,8 @@ import { sendStatus } from "./statuses.ts";
 
 /** Further requests are refused while this many are in flight. */
 const IN_FLIGHT_MAX = 10_000;
+/** The requests with a JSON reply that start in one turn, and the direct gets, which are cheaper. */
+const REQUESTS_PER_TURN = 32, GETS_PER_TURN = 512;
 
 /**
  * Together these match what `>` does. They tell the nodes that serve read indexes from older ones and from clients that
@@ -125,6 +128,8 @@ export class Api {
   readonly #held: HeldRequests;
   readonly #advisories: Advisories;
   readonly #failures: LimitedLog;
+  readonly #requests: TurnQueue;
+  readonly #gets: TurnQueue;
   #subscriptions: readonly BusSubscription[] = [];
   #isLeading = false;
   #inFlight = 0;
@@ -140,6 +145,8 @@ export class Api {
     this.#held = new HeldRequests(
       deps.clustered ? { replies: deps.publisher.replies, clock: deps.clock, account: deps.account } : undefined,
     );
+    this.#requests = new TurnQueue(deps.clock, REQUESTS_PER_TURN);
+    this.#gets = new TurnQueue(deps.clock, GETS_PER_TURN);
     this.#advisories = new Advisories(deps);
     this.#failures = new LimitedLog(deps.log, deps.clock, "failed JetStream requests");
   }
@@ -266,7 +273,7 @@ export class Api {
       if (operation.lasting === undefined && journal.confirm !== undefined && !await journal.confirm()) {
         return deposed?.();
       }
-      const result = await operation.handle(request);
+      const result = await this.#startInTurn(operation, request, deposed);
       if (result === undefined) return;
       this.#held.reply(operation, request, isApiError(result), () => this.#send(operation.replyType, request, result));
     } catch (error) {
@@ -276,6 +283,13 @@ export class Api {
       this.#inFlight--;
       this.total++;
     }
+  }
+
+  /** Spreads a burst of requests over several turns. A pull only registers, and a single request needs no limit. */
+  #startInTurn(operation: ApiOperation, request: ApiRequest, deposed?: () => void): Awaitable<ApiReply> {
+    if (operation.lasting !== undefined || this.#inFlight === 1) return operation.handle(request);
+    const queue = operation.replyType === "" ? this.#gets : this.#requests;
+    return queue.run(() => this.#isLeading ? operation.handle(request) : void deposed?.());
   }
 
   #rejectionOf(error: unknown, { subject }: ApiRequest): Rejection {

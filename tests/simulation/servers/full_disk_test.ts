@@ -46,7 +46,7 @@ class Alone {
         clock,
         random,
         log,
-        journal: () => new SoloJournal({ firstIndex: 1, onFatal: ({ message }) => fail(message) }),
+        journal: () => new SoloJournal({ clock, firstIndex: 1, onFatal: ({ message }) => fail(message) }),
         onFatal: fail,
       },
       "server",
