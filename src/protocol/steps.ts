@@ -25,14 +25,17 @@ export function runAtOnce<Result>(steps: Steps<Result>): Result {
   }
 }
 
+/** A text of this many characters counts as one more item. */
+const CHARACTERS_PER_ITEM = 32;
+
 /** Visits the items in order, and returns the first result that is not `undefined`. A short list takes one step. */
 export function* findInSteps<Item, Result>(
   items: Iterable<Item>,
   visit: (item: Item) => Result | undefined,
 ): Steps<Result | undefined> {
-  let count = 0;
+  const budget = new StepBudget();
   for (const item of items) {
-    if (++count % ITEMS_PER_STEP === 0) yield;
+    if (budget.spend(1 + (typeof item === "string" ? Math.floor(item.length / CHARACTERS_PER_ITEM) : 0))) yield;
     const result = visit(item);
     if (result !== undefined) return result;
   }

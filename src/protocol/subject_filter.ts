@@ -34,40 +34,31 @@ export function subjectFilter(pattern: string): SubjectFilter {
 export type ByteFilter = (subject: ByteRun) => boolean;
 
 const DOT = 0x2e;
+const STAR = 0x2a;
 const encoder = new TextEncoder();
 
 /** Returns a predicate for the subjects that match `pattern`. */
 export function byteFilter(pattern: string): ByteFilter {
   if (pattern === ">") return () => true;
-  const tokens = pattern.split(".");
-  const isOpen = tokens.at(-1) === ">";
-  if (isOpen) tokens.pop();
-  /** The literal segments between wildcards. `undefined` stands for a `*`. */
-  const parts: (Uint8Array | undefined)[] = [];
-  let literal = "";
-  const close = () => {
-    if (literal !== "") parts.push(encoder.encode(literal));
-    literal = "";
-  };
-  tokens.forEach((token, i) => {
-    if (i > 0) literal += ".";
-    if (token !== "*") return void (literal += token);
-    close();
-    parts.push(undefined);
-  });
-  if (isOpen) literal += ".";
-  close();
+  const isOpen = pattern.endsWith(".>");
+  const text = encoder.encode(isOpen ? pattern.slice(0, -1) : pattern);
+  /** Where each literal segment ends: at a `*`, or at the end of the text. */
+  const stops: number[] = [];
+  for (let i = 0; i < text.length; i++) {
+    if (text[i] === STAR && (text[i - 1] ?? DOT) === DOT && (text[i + 1] ?? DOT) === DOT) stops.push(i);
+  }
+  stops.push(text.length);
   return ({ bytes, start, end }) => {
     let at = start;
-    for (const part of parts) {
-      const from = at;
-      if (part === undefined) {
-        while (at < end && bytes[at] !== DOT) at++;
-        if (at === from) return false;
-      } else {
-        at += part.length;
-        if (at > end || !sameBytes(part, 0, part.length, bytes, from, at)) return false;
-      }
+    let from = 0;
+    for (const stop of stops) {
+      const next = at + stop - from;
+      if (next > end || !sameBytes(text, from, stop, bytes, at, next)) return false;
+      at = next;
+      if (stop === text.length) break;
+      while (at < end && bytes[at] !== DOT) at++;
+      if (at === next) return false;
+      from = stop + 1;
     }
     return isOpen ? at < end : at === end;
   };

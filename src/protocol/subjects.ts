@@ -115,15 +115,26 @@ function tokenEnd(pattern: string, at: number): number {
 
 /** Whether some subject matches both patterns. */
 export function overlap(a: string, b: string): boolean {
-  // Most pairs differ in their first character, and need not be split.
-  if (a[0] !== b[0] && a[0] !== "*" && a[0] !== ">" && b[0] !== "*" && b[0] !== ">") return false;
-  const left = a.split(".");
-  const right = b.split(".");
-  for (let i = 0;; i++) {
-    if (i === left.length || i === right.length) return left.length === right.length;
-    if (left[i] === ">" || right[i] === ">") return true;
-    if (left[i] !== "*" && right[i] !== "*" && left[i] !== right[i]) return false;
+  // A search compares one pattern, which may be long, with all subjects, so the patterns are not split.
+  for (let left = 0, right = 0;;) {
+    if (left > a.length || right > b.length) return left > a.length && right > b.length;
+    if (isToken(a, left, GREATER) || isToken(b, right, GREATER)) return true;
+    if (isToken(a, left, STAR) || isToken(b, right, STAR)) [left, right] = [tokenEnd(a, left), tokenEnd(b, right)];
+    else {
+      for (; left < a.length && a.charCodeAt(left) !== DOT; left++, right++) {
+        if (a.charCodeAt(left) !== b.charCodeAt(right)) return false;
+      }
+      if (right < b.length && b.charCodeAt(right) !== DOT) return false;
+    }
+    left++;
+    right++;
   }
+}
+
+/** Whether the token at `start` consists of this one character. */
+function isToken(pattern: string, start: number, character: number): boolean {
+  return pattern.charCodeAt(start) === character &&
+    (start + 1 === pattern.length || pattern.charCodeAt(start + 1) === DOT);
 }
 
 /** The first of `names` that overlaps with one of `others`. */

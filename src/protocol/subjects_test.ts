@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
-import { covers, matches } from "./subjects.ts";
+import { covers, matches, overlap } from "./subjects.ts";
 
 Deno.test("a pattern covers another exactly if it matches all subjects of the other", () => {
   const token = fc.constantFrom("a", "ab", "*", "*a");
@@ -12,4 +12,18 @@ Deno.test("a pattern covers another exactly if it matches all subjects of the ot
     assert.equal(covers(wide, narrow), subjects.every((each) => !matches(narrow, each) || matches(wide, each)));
   });
   fc.assert(property, { seed: 44, numRuns: 1_000 });
+});
+
+Deno.test("two patterns overlap exactly if some subject matches both", () => {
+  const words = ["a", "ab", "a*"];
+  const extend = (heads: string[], tokens: string[]) =>
+    heads.flatMap((head) => tokens.map((each) => `${head}.${each}`));
+  const subjects = [...words, ...extend(words, words), ...extend(extend(words, words), words)];
+  const tokens = [...words, "*"];
+  const patterns = [...tokens, ">", ...extend(tokens, [...tokens, ">"]), ...extend(extend(tokens, tokens), ["a", ">"])];
+  for (const a of patterns) {
+    for (const b of patterns) {
+      assert.equal(overlap(a, b), subjects.some((each) => matches(a, each) && matches(b, each)), `${a} and ${b}`);
+    }
+  }
 });

@@ -80,17 +80,21 @@ export function readMetadata(fields: JsonFields): Record<string, string> | undef
   const metadata = fields.value("metadata") ?? {};
   const isValid = typeof metadata === "object" && Object.values(metadata).every((each) => typeof each === "string");
   if (!isValid) throw new WrongField("metadata");
-  return userMetadata(metadata as Record<string, string>);
+  return userMetadata((Array.isArray(metadata) ? { ...metadata } : metadata) as Record<string, string>);
 }
 
 /** Removes the keys that the server sets. */
 export function userMetadata(metadata: Readonly<Record<string, string>> = {}): Record<string, string> | undefined {
-  const entries = Object.entries(metadata).filter(([key]) => !SERVER_METADATA.includes(key));
-  return entries.length === 0 ? undefined : Object.fromEntries(entries);
+  // Copying thousands of keys is slow, and stored metadata has none to remove.
+  const own = SERVER_METADATA.some((key) => Object.hasOwn(metadata, key))
+    ? Object.fromEntries(Object.entries(metadata).filter(([key]) => !SERVER_METADATA.includes(key)))
+    : metadata;
+  return Object.keys(own).length === 0 ? undefined : own;
 }
 
 export function isMetadataTooLarge(metadata: Readonly<Record<string, string>> = {}): boolean {
-  return new TextEncoder().encode(Object.entries(metadata).flat().join("")).length > METADATA_MAX;
+  const text = Object.keys(metadata).reduce((text, key) => text + key + metadata[key], "");
+  return new TextEncoder().encode(text).length > METADATA_MAX;
 }
 
 /** Returns `undefined` for an absent or empty rule. Throws WrongField. */

@@ -233,8 +233,9 @@ function* firstOverlap(subjects: readonly string[]): Steps<readonly [number, num
     return ++pairs >= PAIRS_MAX;
   };
   const positions = new SubjectMap<number>();
-  yield* findInSteps(subjects.entries(), ([i, subject]) => {
-    const same = positions.add(subject, i);
+  let i = -1;
+  yield* findInSteps(subjects, (subject) => {
+    const same = positions.add(subject, ++i);
     if (same !== undefined) compare(same.value, i);
   });
   yield* positions.someOverlapping(positions, compare);

@@ -37,8 +37,10 @@ import { sendStatus } from "./statuses.ts";
 
 /** Further requests are refused while this many are in flight. */
 const IN_FLIGHT_MAX = 10_000;
-/** The requests with a JSON reply that start in one turn, and the direct gets, which are cheaper. */
-const REQUESTS_PER_TURN = 32, GETS_PER_TURN = 512;
+/** The requests with a JSON reply that start in one turn. */
+const REQUESTS_PER_TURN = 32;
+/** The same for direct gets, which are cheaper. */
+export const GETS_PER_TURN = 512;
 
 /**
  * Together these match what `>` does. They tell the nodes that serve read indexes from older ones and from clients that

@@ -64,8 +64,8 @@ export interface ConsumerDependencies extends StreamDependencies {
 
 const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
-/** Other work runs after a request with more filters has been validated. */
-const MANY_FILTERS = 500;
+/** With more filters, metadata or backoff values, other work runs between the stages of a request. */
+const LONG_LIST = 500;
 
 export function consumerOperations(deps: ConsumerDependencies): ApiOperations {
   const named = (handle: (channel: StreamChannel, consumer: ShownConsumer) => Awaitable<ApiReply>) => {
@@ -244,7 +244,7 @@ async function createOrReset(
 async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
   const { name } = asked;
   const filters = filtersOf(asked.config);
-  if (filters.length > MANY_FILTERS) await yieldAfter(deps.clock, Infinity);
+  if (hasLongList(asked.config)) await yieldAfter(deps.clock, Infinity);
   if (filters.length > 0) await prepareCount(deps, channel, new SubjectPatterns(filters), 0);
   if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
@@ -285,8 +285,8 @@ async function setConsumer(
     refusalOfReplicatedConsumer(deps, channel, config);
   if (unfit !== undefined) return unfit;
   // The checks, the commit and the reply each take a turn of their own.
-  const hasManyFilters = filtersOf(config).length > MANY_FILTERS;
-  if (hasManyFilters) await yieldAfter(deps.clock, Infinity);
+  const isLong = hasLongList(config);
+  if (isLong) await yieldAfter(deps.clock, Infinity);
   const shared = sharedGroups(channel).get(name)?.group.name;
   const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);
   const start = present === undefined ? await startOf(deps, channel, config) : undefined;
@@ -296,13 +296,17 @@ async function setConsumer(
   if (refusal !== undefined) return refusal;
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
   else await deps.sweepOf(channel.name);
-  if (hasManyFilters) {
+  if (isLong) {
     await yieldAfter(deps.clock, Infinity);
     if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   }
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
+}
+
+function hasLongList({ filter_subjects: filters = [], metadata = {}, backoff = [] }: ConsumerConfig): boolean {
+  return filters.length + Object.keys(metadata).length + backoff.length > LONG_LIST;
 }
 
 /** A mirror takes its start position from the reply, so the reply must not reflect deliveries that have begun since. */

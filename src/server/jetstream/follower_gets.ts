@@ -3,10 +3,11 @@
  * replies only with what its index and its store agree on, and leaves everything else to the leader.
  */
 import { StoreFailed } from "../../ports/store.ts";
+import { TurnQueue } from "../../ports/turn_queue.ts";
 import { WrongField } from "../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { StreamContents } from "../../streaming/mod.ts";
-import type { ApiRequest, FollowerRead } from "./api.ts";
+import { type ApiRequest, type FollowerRead, GETS_PER_TURN } from "./api.ts";
 import { sendMessage, wantedBy } from "./direct_gets.ts";
 import { sendStatus } from "./statuses.ts";
 import { readStored } from "./stored_copy.ts";
@@ -19,10 +20,12 @@ const IN_FLIGHT_MAX = 10_000;
 
 export class FollowerGets {
   readonly #deps: StreamDependencies;
+  readonly #turns: TurnQueue;
   #inFlight = 0;
 
   constructor(deps: StreamDependencies) {
     this.#deps = deps;
+    this.#turns = new TurnQueue(deps.clock, GETS_PER_TURN);
   }
 
   /** Returns `undefined` if the request is for the leader. */
@@ -33,25 +36,32 @@ export class FollowerGets {
   }
 
   async #serve(request: ApiRequest, wanted: GetRequest): Promise<boolean> {
-    const { journal, bus } = this.#deps;
     this.#inFlight++;
     try {
-      const channel = await journal.followerReads!.catchUp() ? this.#streamOf(request) : undefined;
-      if (channel === undefined) return false;
-      const sequence = lookUp(channel.stream.contents, wanted);
-      if (sequence === 0) sendStatus(bus, request.reply, "404 Message Not Found");
-      else {
-        const message = await readStored(this.#deps, channel, sequence);
-        if (message === undefined) return false;
-        sendMessage(bus, request.reply, channel, message, wanted.omitsHeaders ? undefined : "");
-      }
-      return true;
+      if (!await this.#deps.journal.followerReads!.catchUp()) return false;
+      return await (this.#inFlight === 1
+        ? this.#reply(request, wanted)
+        : this.#turns.run(() => this.#reply(request, wanted)));
     } catch (error) {
       if (error instanceof StoreFailed) return false;
       throw error;
     } finally {
       this.#inFlight--;
     }
+  }
+
+  async #reply(request: ApiRequest, wanted: GetRequest): Promise<boolean> {
+    const { journal, bus } = this.#deps;
+    const channel = journal.followerReads!.isAvailable ? this.#streamOf(request) : undefined;
+    if (channel === undefined) return false;
+    const sequence = lookUp(channel.stream.contents, wanted);
+    if (sequence === 0) sendStatus(bus, request.reply, "404 Message Not Found");
+    else {
+      const message = await readStored(this.#deps, channel, sequence);
+      if (message === undefined) return false;
+      sendMessage(bus, request.reply, channel, message, wanted.omitsHeaders ? undefined : "");
+    }
+    return true;
   }
 
   /** Each node's store evicts from a channel-backed stream by itself, so only the leader's counts. */

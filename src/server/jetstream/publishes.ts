@@ -1,6 +1,6 @@
 /** Receives JetStream publishes on the subjects of all streams, hands them to the publisher, and replies to them. */
 import type { Inbound } from "../../ports/message_bus.ts";
-import { joined, writeDecimal } from "../../protocol/bytes.ts";
+import { joined, sameBytes, writeDecimal } from "../../protocol/bytes.ts";
 import { exceedsApiLevel } from "../../protocol/jetstream_level.ts";
 import {
   type ApiError,
@@ -422,8 +422,7 @@ function refusalInPlaceOf(message: Inbound, error: ApiError): Inbound {
 function hasHeader({ buffer, headersStart, payloadStart }: Inbound, prefix: Uint8Array): boolean {
   const last = payloadStart - prefix.length;
   for (let i = headersStart; i <= last; i++) {
-    if (buffer[i] !== prefix[0] || buffer[i + 1] !== prefix[1]) continue;
-    if (prefix.every((byte, j) => buffer[i + j] === byte)) return true;
+    if (buffer[i] === prefix[0] && sameBytes(prefix, 0, prefix.length, buffer, i, i + prefix.length)) return true;
   }
   return false;
 }

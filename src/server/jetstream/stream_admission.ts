@@ -37,7 +37,7 @@ export interface AdmissionDependencies {
 /** How long a request waits for the nodes of a new cluster to become voters. Clients wait 5 s by default. */
 const VOTERS_TIMEOUT: Millis = 3_000;
 const VOTERS_POLL_INTERVAL: Millis = 50;
-/** With more subjects or sources, other work runs between the validation and the commit. */
+/** With more subjects, sources, metadata or tags, other work runs between the validation and the commit. */
 const LONG_LIST = 500;
 /** A scan of subjects reads the clock after this many. */
 const CLOCK_INTERVAL = 256;
@@ -96,8 +96,8 @@ export async function admitStream(
   return origin === undefined ? config : { ...config, mirror_direct: origin.allow_direct };
 }
 
-export function hasLongList({ subjects, sources = [] }: StreamConfig): boolean {
-  return subjects.length + sources.length > LONG_LIST;
+export function hasLongList({ subjects, sources = [], metadata = {}, placement }: StreamConfig): boolean {
+  return subjects.length + sources.length + Object.keys(metadata).length + (placement?.tags?.length ?? 0) > LONG_LIST;
 }
 
 function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConfig): ApiError | undefined {

@@ -55,8 +55,8 @@ export class SubjectSubscriptions {
     yield* findInSteps(subjects, (subject) => void wanted.push(entries.get(subject) ?? this.#add(subject)));
     for (const entry of obsolete.values()) entry.isActive = false;
     for (const entry of wanted) entry.isActive = true;
-    yield* findInSteps(obsolete, ([subject, { subscription }]) => {
-      subscription.unsubscribe();
+    yield* findInSteps(obsolete.keys(), (subject) => {
+      obsolete.get(subject)!.subscription.unsubscribe();
       entries.delete(subject);
     });
   }

@@ -14,8 +14,8 @@ import type { IndexWatcher, Subject, SubjectIndex } from "../contents/mod.ts";
 
 /** Up to this number of consumers, comparing every filter is cheaper than a lookup in the tree. */
 const SCAN_MAX = 8;
-/** A consumer with more filters is a candidate for every subject, because adding them to the tree would stall. */
-const TREE_FILTERS_MAX = 1_000;
+/** A consumer with more or longer filters is a candidate for every subject, because adding them to the tree would stall. */
+const TREE_FILTERS_MAX = 1_000, TREE_TEXT_MAX = 100_000;
 /** Up to this number of consumers with the same filter learn of each change at once. */
 const UNBATCHED_MAX = 8;
 const LOOKUPS_MAX = 2 ** 29;
@@ -78,7 +78,8 @@ export class ConsumerIndex implements IndexWatcher {
   /** No filter means all subjects. */
   add(consumer: Consumer, selection: Selection, filters: readonly string[]): void {
     this.delete(consumer);
-    const isWide = filters.length > TREE_FILTERS_MAX;
+    const isWide = filters.length > TREE_FILTERS_MAX ||
+      filters.reduce((sum, { length }) => sum + length, 0) > TREE_TEXT_MAX;
     const inTree = isWide || filters.length === 0 ? [">"] : filters;
     const entry = {
       consumer,
