@@ -10,7 +10,7 @@ import type { Account, Relation, ServerLink } from "../delivery/mod.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
 import { slowDown } from "../output/mod.ts";
-import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
+import { CHANGES_PER_TURN, type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
 import { mapped } from "../readdressed.ts";
 import type { Admission } from "../security/mod.ts";
 import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
@@ -29,8 +29,6 @@ const PINGS = { first: 1_000, longestInterval: 30_000, roundTripAge: 0 } satisfi
 const UNAUTHENTICATED_LIMITS: Readonly<FrameLimits> = { maxPayload: 1 << 16, maxControlLine: 1 << 18 };
 /** A line has queue group names in addition to what a client may send. */
 const MAX_CONTROL_LINE = 1 << 20;
-/** The number of interest changes after which other connections get a turn. */
-const CHANGES_PER_TURN = 1_000;
 /** Below this many pending bytes, publishers are never slowed down. */
 const MUCH = 65_536;
 /** A write on a fast line completes within this time. */

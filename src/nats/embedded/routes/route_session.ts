@@ -1,7 +1,7 @@
 /** Handles the lines that arrive on a route. */
 import { yieldToInput } from "../../../ports/clock.ts";
 import { type Account, MEMBER } from "../delivery/mod.ts";
-import { PeerMessage } from "../peers/mod.ts";
+import { CHANGES_PER_TURN, PeerMessage } from "../peers/mod.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
 import { Failure, type FrameParser } from "../../wire/parser.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
@@ -11,11 +11,6 @@ import { readPeerConnect, readPeerInfo } from "./route_info.ts";
 import { Route } from "./route.ts";
 import { validSubject } from "../subjects/mod.ts";
 import { Verb } from "../../wire/verbs.ts";
-
-/**
- * The number of interest changes after which other connections get a turn. A new route may send hundreds of thousands.
- */
-const CHANGES_PER_TURN = 1_000;
 
 export class RouteSession extends Route {
   readonly #message = new PeerMessage();
