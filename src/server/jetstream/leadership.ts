@@ -4,7 +4,8 @@ import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts"
 import { type ApiError, ApiErrors } from "../../protocol/jetstream/mod.ts";
 import { stepDown } from "../failover/mod.ts";
 import { type ApiOperations, type ApiRequest, fieldsOf } from "./api.ts";
-import { type ConsumerDependencies, findConsumer } from "./consumers.ts";
+import type { ConsumerDependencies } from "./consumer_commits.ts";
+import { findConsumer } from "./consumers.ts";
 import { onStream } from "./streams.ts";
 
 /** A leader change interrupts every account, so a tenant must not cause one. */

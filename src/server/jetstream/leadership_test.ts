@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import type { ConsumerDependencies } from "./consumers.ts";
+import type { ConsumerDependencies } from "./consumer_commits.ts";
 import { leadershipOperations } from "./leadership.ts";
 
 /** Sends both step-down requests in the account. Returns their error codes and the number of transfers. */

@@ -2,7 +2,7 @@
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import type { Channel, Consumer } from "../../streaming/mod.ts";
 import type { Usage } from "./account_quota.ts";
-import type { ConsumerDependencies } from "./consumers.ts";
+import type { ConsumerDependencies } from "./consumer_commits.ts";
 import { contentsOf } from "./contents.ts";
 import { sharedGroups } from "./shared_groups.ts";
 

@@ -16,7 +16,7 @@ import {
 import { isJetStreamCommand } from "../../protocol/reserved_subjects.ts";
 import { replyTo } from "../requests/mod.ts";
 import { refusalOfRestored } from "./account_quota.ts";
-import type { ConsumerDependencies } from "./consumers.ts";
+import type { ConsumerDependencies } from "./consumer_commits.ts";
 import { type StreamChannel, streamInfo } from "./stream_info.ts";
 import { LoadRefused, type StreamLoad } from "./stream_load.ts";
 import type { LoaderDependencies, StreamLoader } from "./stream_loader.ts";

@@ -3,7 +3,7 @@ import { Pauses, sleep } from "../../ports/clock.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { shownConsumerConfig, shownStreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { ConsumerDependencies } from "./consumers.ts";
+import type { ConsumerDependencies } from "./consumer_commits.ts";
 import type { SnapshotConsumer } from "./snapshot_consumers.ts";
 import { SnapshotMessages } from "./snapshot_messages.ts";
 import { sendStatus } from "./statuses.ts";

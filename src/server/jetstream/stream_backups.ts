@@ -2,7 +2,7 @@
 import { type ApiError, ApiErrors, checkLoad, isLiteralSubject, restoreFailed } from "../../protocol/jetstream/mod.ts";
 import { isReservedDestination } from "../../protocol/reserved_subjects.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
-import type { ConsumerDependencies } from "./consumers.ts";
+import type { ConsumerDependencies } from "./consumer_commits.ts";
 import { RestoreTransfer } from "./restore_transfer.ts";
 import { snapshotConsumers } from "./snapshot_consumers.ts";
 import { SnapshotTransfer } from "./snapshot_transfer.ts";
