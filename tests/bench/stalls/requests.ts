@@ -66,6 +66,11 @@ function rollUp(scope: string): Request {
   return ({ client }) => client.publish(1, () => "S.0.0", { headers: () => header("Nats-Rollup", scope) });
 }
 
+/** Sends the requests without waiting for replies. */
+function burst(count: number, send: (session: Session, i: number) => Promise<unknown>): Request {
+  return (session) => Promise.all(Array.from({ length: count }, (_, i) => send(session, i)));
+}
+
 const READS: Readonly<Record<string, Request>> = {
   ...Object.fromEntries(PAGES.map((path) => [path, (session: Session) => session.page(path)])),
   "admin: channel.ls": admin("channel.ls"),
@@ -82,6 +87,7 @@ const READS: Readonly<Record<string, Request>> = {
   "stream info with subjects": api("STREAM.INFO.S", { subjects_filter: ">", offset: 5 }),
   "consumer names": api("CONSUMER.NAMES.S"),
   "consumer list": api("CONSUMER.LIST.S"),
+  "20 consumer lists at once": burst(20, api("CONSUMER.LIST.S")),
   "consumer info": api("CONSUMER.INFO.S.worker0"),
   "get the last by wildcard": api("STREAM.MSG.GET.S", { last_by_subj: "S.*.*" }),
   "get the next by wildcard": api("STREAM.MSG.GET.S", { seq: 1, next_by_subj: "S.*.none" }),
@@ -119,6 +125,12 @@ const CHANGES: Readonly<Record<string, Request>> = {
   "consumer with 10,000 filters": consumer(
     ...["first", "second"].map((name) => ({ filter_subjects: longList((i) => `S.${name}${i}.*`) })),
   ),
+  // In a work queue, the wildcard meets the literal token of every other consumer.
+  "consumer with 10,000 filters after a wildcard": consumer({ filter_subjects: longList((i) => `S.*.x${i}.y`) }),
+  "300 consumers at once": burst(300, async ({ client }, i) => {
+    await client.createConsumer("S", `new${i}`, { filter_subject: `S.new${i}.*` });
+    await client.api(`CONSUMER.DELETE.S.new${i}`);
+  }),
   "publish": ({ client }) => client.publish(1, () => "S.0.0"),
   "1,000 publishes at once": ({ client }) => client.publish(1_000, (i) => `S.0.${i}`),
   "ack": ({ client, lastDelivery }) => client.connection.request(lastDelivery, "+ACK", { timeout: TEST_TIMEOUT }),
