@@ -275,7 +275,11 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   {
     bug: "deletes a channel that got a message after the deletion was proposed",
     seed: 17,
-    changes: [{ file: "streaming/streams/channel.ts", find: " || channel.last !== operation.last;", replace: ";" }],
+    changes: [{
+      file: "streaming/streams/channel.ts",
+      find: "channel.last !== operation.last &&",
+      replace: "false &&",
+    }],
     caughtBy: ["stored once"],
     favourites: ["slowDisk", "cutOneLink", "healNetwork"],
     sim: { idleAfter: 80 },
