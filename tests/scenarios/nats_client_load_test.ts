@@ -216,18 +216,21 @@ Deno.test("client port: closing a connection with 200,000 subscriptions does not
     await watcher!.ask(quietConnect() + "SUB alive 1\r\n");
     const heavy = await RawNatsClient.connect(server.address.port);
     await heavy.ask(quietConnect());
+    const { tree } = server.globalAccount;
+    const added = new StepWatch(() => tree.localCount);
     for (let from = 0; from < 200_000; from += 50_000) {
       let lines = "";
       for (let i = from; i < from + 50_000; i++) lines += `SUB ${i % 2 === 0 ? "one.subject" : `many.${i}`} ${i}\r\n`;
       await heavy.ask(lines);
     }
+    const mostAdded = await added.end();
+    assert.ok(mostAdded <= 2_000, `${mostAdded} were added in one turn`);
     assert.equal(page(server, "/subsz")["num_subscriptions"], 200_001);
     const query = "subs=1&offset=150000&limit=3";
     const pieces = [...server.monitoringPieces("/subsz", new URLSearchParams(query))!];
     assert.ok(pieces.filter((piece) => piece === "").length > 500, "the list is searched in steps");
     const { total, subscriptions_list: list } = JSON.parse(pieces.join(""));
     assert.deepEqual([total, list.length, list], [200_001, 3, page(server, "/subsz", query)["subscriptions_list"]]);
-    const { tree } = server.globalAccount;
     const removed = new StepWatch(() => tree.localCount);
     await heavy.close();
     await eventually(() => tree.localCount === 1 || undefined, "the end of its subscriptions");

@@ -10,7 +10,7 @@ import type { Account, Relation, ServerLink } from "../delivery/mod.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
 import { slowDown } from "../output/mod.ts";
-import { CHANGES_PER_TURN, type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
+import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
 import { mapped } from "../readdressed.ts";
 import type { Admission } from "../security/mod.ts";
 import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
@@ -80,7 +80,6 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   #settings: LeafSettings | undefined;
   #incoming = NO_FILTER;
   #outgoing = NO_FILTER;
-  #changes = 0;
   /** The messages dropped since the line last kept up. */
   #leftOut = 0;
 
@@ -315,7 +314,6 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
         this.sendError("maximum subscriptions exceeded");
       }
     }
-    if (++this.#changes % CHANGES_PER_TURN === 0) this.waitFor(yieldToInput(this.server.clock));
   }
 
   /** This server's own interest has come back, so messages would circulate for ever. */

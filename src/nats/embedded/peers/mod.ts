@@ -7,6 +7,6 @@ export { withAhead } from "./ahead.ts";
 export { FirstLines } from "./first_lines.ts";
 export { type JsonFields, readFields, text, texts } from "./json_fields.ts";
 export { type MessageVerbs, writePeerMessage } from "./message_writer.ts";
-export { CHANGES_PER_TURN, PeerInterests } from "./peer_interests.ts";
+export { PeerInterests } from "./peer_interests.ts";
 export { PeerMessage } from "./peer_message.ts";
 export { watchWrites } from "./write_watch.ts";

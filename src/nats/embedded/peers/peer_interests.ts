@@ -3,8 +3,8 @@ import { type Clock, yieldToInput } from "../../../ports/clock.ts";
 import type { Account, ServerLink } from "../delivery/mod.ts";
 import { RemoteInterest } from "../subjects/mod.ts";
 
-/** The interests that are added or removed in one turn, in a few milliseconds. A peer may have hundreds of thousands. */
-export const CHANGES_PER_TURN = 500;
+/** The interests that are removed in one turn. There may be hundreds of thousands. */
+const REMOVALS_PER_TURN = 500;
 
 export class PeerInterests {
   readonly #link: ServerLink;
@@ -57,7 +57,7 @@ export class PeerInterests {
   clear(clock: Clock): void {
     const rest = this.#interests.values();
     const forgetPart = () => {
-      for (let i = 0; i < CHANGES_PER_TURN; i++) {
+      for (let i = 0; i < REMOVALS_PER_TURN; i++) {
         const next = rest.next();
         if (next.done === true) return this.#interests.clear();
         next.value.account.removeRemote(next.value.interest);

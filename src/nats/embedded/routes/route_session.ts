@@ -1,7 +1,6 @@
 /** Handles the lines that arrive on a route. */
-import { yieldToInput } from "../../../ports/clock.ts";
 import { type Account, MEMBER } from "../delivery/mod.ts";
-import { CHANGES_PER_TURN, PeerMessage } from "../peers/mod.ts";
+import { PeerMessage } from "../peers/mod.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
 import { Failure, type FrameParser } from "../../wire/parser.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
@@ -19,7 +18,6 @@ export class RouteSession extends Route {
   #accountName = "";
   /** The origin of the current message. */
   readonly #origin = { ...MEMBER };
-  #changes = 0;
   #verbose = false;
 
   override frame(parser: FrameParser): boolean {
@@ -31,22 +29,18 @@ export class RouteSession extends Route {
         break;
       case Verb.RouteSubscribe:
         this.#subscribe(parser);
-        this.#changed();
         break;
       case Verb.RouteUnsubscribe:
         this.#unsubscribe(parser);
-        this.#changed();
         break;
       case Verb.LeafHeaderMessage:
         this.#deliver(parser, token(parser, 0));
         break;
       case Verb.LeafSubscribe:
         this.#subscribe(parser, token(parser, 0));
-        this.#changed();
         break;
       case Verb.LeafUnsubscribe:
         this.#unsubscribe(parser, true);
-        this.#changed();
         break;
       case Verb.RouteReceived:
         this.stream.confirm(Number(textOf(parser.buffer, parser.argumentsStart, parser.argumentsEnd)));
@@ -78,10 +72,6 @@ export class RouteSession extends Route {
         this.parseFailed(Failure.UnknownOperation);
     }
     return this.isReady;
-  }
-
-  #changed(): void {
-    if (++this.#changes % CHANGES_PER_TURN === 0) this.waitFor(yieldToInput(this.server.clock));
   }
 
   /** The peer sent `-ERR`. */

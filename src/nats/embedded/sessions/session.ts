@@ -1,5 +1,5 @@
 /** One connection of any kind: reads and parses its input, enforces its timeouts, and closes it. */
-import { type Cancel, type Clock, ReadBudget } from "../../../ports/clock.ts";
+import { type Cancel, type Clock, ReadBudget, yieldToInput } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
@@ -12,6 +12,9 @@ import { caughtUp, type Consumer, drain, Outbox, readyInTime, type Slabs, type T
 import type { CloseQueue } from "./close_queue.ts";
 import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
 import { type PingRules, SessionPings } from "./session_pings.ts";
+
+/** These take a few milliseconds. */
+const CHANGES_PER_TURN = 500;
 
 /**
  * How long input is read and discarded after an error. Closing with unread input would reset the connection and lose
@@ -74,6 +77,8 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
   #waitFor: Promise<void> | undefined;
   /** Whether the peer has published or changed its interest since the last read. Pings and pongs are not activity. */
   #spoke = false;
+  /** The changes of interest in the current read. */
+  #changes = 0;
   #identityTimer: Cancel | undefined;
 
   constructor(id: number, connection: Connection, server: Host, kind: SessionKind) {
@@ -196,9 +201,10 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     return this.#waitFor !== undefined;
   }
 
-  /** Records a change of interest. */
+  /** Records a change of interest. A peer may send hundreds of thousands, so other connections get turns between. */
   protected acted(): void {
     this.#spoke = true;
+    if (++this.#changes % CHANGES_PER_TURN === 0) this.waitFor(yieldToInput(this.server.clock));
   }
 
   /** Counts a message from the peer. */
@@ -315,6 +321,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
       }
       if (this.#spoke) this.pings.acted(begun);
       this.#spoke = false;
+      this.#changes = 0;
       buffer.consume(used, count, this.parser.wanted);
       if (this.congested !== undefined) await this.#waitForConsumer();
       if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
