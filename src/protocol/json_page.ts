@@ -27,6 +27,15 @@ export function pageOfJson(body: string, callback: string | null, status = 200):
   };
 }
 
+/** A JSON array whose elements are built only when they are serialized, so that a long list is never whole in memory. */
+export class LazyList<Item> {
+  constructor(readonly items: readonly Item[], readonly convert: (item: Item) => unknown) {}
+
+  toJSON(): unknown[] {
+    return this.items.map((item) => this.convert(item));
+  }
+}
+
 /**
  * Yields the body of `jsonPage(value, null)` in pieces, so that the caller can pause between them. The values under the
  * keys `lists` are serialized element by element: arrays, or objects of arrays. An element's `toJSON` is called only then.
@@ -52,16 +61,20 @@ function* fieldPieces(
   for (const [i, [key, field]] of fields.entries()) {
     yield `${i === 0 ? "{" : ","}${inner}${indented(key, "")}: `;
     if (!isList(key) || !(field instanceof Object)) yield* jsonPieces(field, lists, inner);
-    else if (!Array.isArray(field)) yield* fieldPieces(field, () => true, lists, inner);
-    else {
-      for (const [k, element] of field.entries()) {
-        yield `${k === 0 ? "[" : ","}${inner}  `;
-        yield* jsonPieces(element, lists, `${inner}  `);
-      }
-      yield field.length === 0 ? "[]" : `${inner}]`;
-    }
+    else if (field instanceof LazyList) yield* elementPieces(field, lists, inner);
+    else if (Array.isArray(field)) yield* elementPieces(new LazyList(field, (element) => element), lists, inner);
+    else yield* fieldPieces(field, () => true, lists, inner);
   }
   yield fields.length === 0 ? "{}" : `${margin}}`;
+}
+
+function* elementPieces<Item>(list: LazyList<Item>, lists: ReadonlySet<string>, margin: string): Generator<string> {
+  const inner = `${margin}  `;
+  for (const [i, item] of list.items.entries()) {
+    yield `${i === 0 ? "[" : ","}${inner}`;
+    yield* jsonPieces(list.convert(item), lists, inner);
+  }
+  yield list.items.length === 0 ? "[]" : `${margin}]`;
 }
 
 /** JSON strings contain no line breaks, so each one is part of the layout. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { jsonPage, jsonPieces, uptimeText } from "./json_page.ts";
+import { jsonPage, jsonPieces, LazyList, uptimeText } from "./json_page.ts";
 
 const SECOND = 1_000_000_000n;
 
@@ -37,6 +37,17 @@ Deno.test("the elements of a list may be texts, or be built when they are serial
   const pieces = [...jsonPieces(page, new Set(["rows", "names"]))];
   assert.equal(pieces.join(""), jsonPage(page, null).body);
   assert.ok(pieces.includes('"b"') && pieces.includes('"c"'));
+});
+
+Deno.test("a lazy list builds each element only when its piece is due", () => {
+  const built: number[] = [];
+  const rows = new LazyList([1, 2, 3], (id) => (built.push(id), { id, rows: new LazyList([], String) }));
+  const pieces = jsonPieces({ rows }, new Set(["rows"]));
+  let text = "";
+  while (!text.includes('"id": 1')) text += pieces.next().value;
+  assert.deepEqual(built, [1]);
+  assert.equal(text + [...pieces].join(""), jsonPage({ rows: [1, 2, 3].map((id) => ({ id, rows: [] })) }, null).body);
+  assert.equal(jsonPage({ rows }, null).body, [...jsonPieces({ rows }, new Set(["rows"]))].join(""));
 });
 
 Deno.test("JSON is indented by two spaces, has no final newline, and is escaped as in Go", () => {

@@ -2,7 +2,7 @@
 import type { DiskSpace } from "../../ports/files.ts";
 import type { ClusterPage, HealthProblems } from "../../ports/journal.ts";
 import type { ChannelStore } from "../../ports/store.ts";
-import { jsonPage, type Page, uptimeText } from "../../protocol/json_page.ts";
+import { jsonPage, LazyList, type Page, uptimeText } from "../../protocol/json_page.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import {
   type Channel,
@@ -214,7 +214,7 @@ function clientObject(client: Client, withSubscriptions: boolean, server: Monito
   };
 }
 
-function byChannel({ subscriptions }: Client, server: Monitored): Record<string, unknown[]> {
+function byChannel({ subscriptions }: Client, server: Monitored): Record<string, object> {
   const found = Map.groupBy(subscriptions, ({ channel }) => channel.name);
   const names = [...found.keys()].sort(byBytes);
   return Object.fromEntries(
@@ -257,8 +257,8 @@ function channelObject(channel: Channel, withSubscriptions: boolean, server: Mon
   };
 }
 
-function listOf(subscriptions: readonly Subscription[], server: Monitored): object[] {
-  return subscriptions.map((subscription) => ({ toJSON: () => subscriptionObject(subscription, server) }));
+function listOf(subscriptions: readonly Subscription[], server: Monitored): object {
+  return new LazyList(subscriptions, (subscription) => subscriptionObject(subscription, server));
 }
 
 function subscriptionObject(subscription: Subscription, server: Monitored): Record<string, unknown> {

@@ -73,6 +73,7 @@ function burst(count: number, send: (session: Session, i: number) => Promise<unk
 
 const READS: Readonly<Record<string, Request>> = {
   ...Object.fromEntries(PAGES.map((path) => [path, (session: Session) => session.page(path)])),
+  "/routez?subs=detail of a follower": (session) => session.page("/routez?subs=detail", session.follower),
   "admin: channel.ls": admin("channel.ls"),
   "admin: sub.ls": admin("sub.ls"),
   "admin: client.ls": admin("client.ls"),

@@ -48,8 +48,8 @@ export class Session {
     await connection.ask(`CONNECT {"verbose":false}\r\n${subjects.map((each, i) => `SUB ${each} ${i}\r\n`).join("")}`);
   }
 
-  async page(path: string): Promise<void> {
-    const response = await fetch(`http://127.0.0.1:${this.node.monitorPort}${path}`);
+  async page(path: string, node = this.node): Promise<void> {
+    const response = await fetch(`http://127.0.0.1:${node.monitorPort}${path}`);
     await response.body!.pipeTo(new WritableStream());
     if (!response.ok) throw new Refused(`${path} has status ${response.status}`);
   }

@@ -60,7 +60,7 @@ export function viewOfSession(session: Client): ConnectionView {
 
 /** Describes an open client. Its subscriptions are read on demand, because few pages list them. */
 export function viewOfOpenSession(session: Client): ConnectionView {
-  return viewWith(session, () => Array.from(session.subscriptions.values(), factsOf));
+  return viewWith(session, () => [...session.subscriptions.values()]);
 }
 
 function viewWith(session: Client, subscriptions: ConnectionView["subscriptions"]): ConnectionView {

@@ -1,5 +1,5 @@
 /** `/connz`: the open or closed connections, in the requested order and detail. */
-import { uptimeText } from "../../../protocol/json_page.ts";
+import { LazyList, uptimeText } from "../../../protocol/json_page.ts";
 import { StepBudget, type Steps } from "../../../protocol/steps.ts";
 import { overlap } from "../../../protocol/subjects.ts";
 import {
@@ -83,7 +83,7 @@ export function connz(server: ShownServer, query: URLSearchParams): Steps<object
       total: rows.length,
       offset,
       limit,
-      connections: page.map(viewOf).map((row) => ({ toJSON: () => view(row, now, auth, subs) })),
+      connections: new LazyList(page.map(viewOf), (row) => view(row, now, auth, subs)),
     };
   }
   return steps();
@@ -129,7 +129,7 @@ function* selected(rows: readonly Row[], isWanted: RowFilter | undefined, keyOf:
   for (const row of rows) {
     const view = viewOf(row);
     if (isWanted?.(view) !== false) found.push({ row, key: keyOf(view, now) });
-    if (budget.spend()) yield;
+    if (budget.spend(isWanted === undefined ? 1 : 1 + view.subscriptionCount)) yield;
   }
   return found.sort((a, b) => a.key < b.key ? -1 : a.key > b.key ? 1 : 0).map(({ row }) => row);
 }
@@ -183,7 +183,7 @@ function view(
     ...(listed.length === 0
       ? {}
       : subs.detail
-      ? { subscriptions_list_detail: listed.map((one) => ({ toJSON: () => subscriptionView(one, row.id) })) }
-      : { subscriptions_list: listed.map(({ subject }) => readable(subject)) }),
+      ? { subscriptions_list_detail: new LazyList(listed, (one) => subscriptionView(one, row.id)) }
+      : { subscriptions_list: new LazyList(listed, ({ subject }) => readable(subject)) }),
   };
 }

@@ -1,10 +1,11 @@
 /** `/leafz`: the connections with hubs and leaf nodes. */
+import { LazyList } from "../../../protocol/json_page.ts";
 import type { LeafView } from "../leaves/mod.ts";
 import { booleanParameter, readable, spanText, timeText } from "./page_texts.ts";
 import type { ShownServer } from "./shown_server.ts";
 
 /** The page's object; with `acc` only connections of that account. Throws BadParameter. */
-export function leafz(server: ShownServer, query: URLSearchParams): unknown {
+export function leafz(server: ShownServer, query: URLSearchParams): object {
   const withSubjects = booleanParameter(query, "subs");
   const account = query.get("acc") ?? "";
   const leaves = server.leaves.list().filter(({ accountName }) => account === "" || accountName === account);
@@ -32,7 +33,7 @@ function view(leaf: LeafView, withSubjects: boolean) {
     out_bytes: leaf.outBytes,
     subscriptions: interests.length,
     ...(withSubjects && interests.length > 0
-      ? { subscriptions_list: interests.map(({ subject }) => readable(subject)) }
+      ? { subscriptions_list: new LazyList(interests, ({ subject }) => readable(subject)) }
       : {}),
     ...(leaf.compression === "" ? {} : { compression: leaf.compression }),
   };

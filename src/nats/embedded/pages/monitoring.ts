@@ -18,14 +18,14 @@ const longViews = new Map<string, (...request: Parameters<View>) => Steps<object
   ["/connz", connz],
   ["/subsz", subsz],
   ["/subscriptionsz", subsz],
+  ["/routez", (server, query) => inOneStep(routez(server, query))],
+  ["/leafz", (server, query) => inOneStep(leafz(server, query))],
 ]);
 
 const views = new Map<string, View>([
   ...[...longViews].map(([path, view]): [string, View] => [path, (server, query) => runAtOnce(view(server, query))]),
   ["/varz", varz],
-  ["/routez", routez],
   ["/gatewayz", (server) => ({ ...heading(server), outbound_gateways: {}, inbound_gateways: {} })],
-  ["/leafz", leafz],
   ["/accountz", accountz],
   ["/accstatz", accstatz],
   ["/jsz", (server) => ({ ...heading(server), disabled: true, config: noJetStream, ...jetStreamZeros })],
@@ -100,7 +100,18 @@ export function monitoringPieces(
   }
 }
 
-const LONG_LISTS: ReadonlySet<string> = new Set(["connections", "subscriptions_list", "subscriptions_list_detail"]);
+const LONG_LISTS: ReadonlySet<string> = new Set([
+  "connections",
+  "routes",
+  "leafs",
+  "subscriptions_list",
+  "subscriptions_list_detail",
+]);
+
+function* inOneStep(page: object): Steps<object> {
+  yield;
+  return page;
+}
 
 /** Yields an empty piece for each step, and then the JSON of the result. */
 function* piecesAfter(steps: Steps<object>): Generator<string> {

@@ -1,12 +1,12 @@
 /** `/routez`: the connections to other servers. */
-import { uptimeText } from "../../../protocol/json_page.ts";
+import { LazyList, uptimeText } from "../../../protocol/json_page.ts";
 import { readable, spanText, subsParameter, timeText } from "./page_texts.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import type { ShownServer } from "./shown_server.ts";
 import type { RouteView } from "../routes/mod.ts";
 
 /** The page's object. Throws BadParameter. */
-export function routez(server: ShownServer, query: URLSearchParams): unknown {
+export function routez(server: ShownServer, query: URLSearchParams): object {
   const subs = subsParameter(query);
   const now = server.clock.wall();
   const routes = server.routes.list();
@@ -44,10 +44,12 @@ function view(route: RouteView, now: Nanos, subs: { readonly list: boolean; read
     in_bytes: route.inBytes,
     out_bytes: route.outBytes,
     subscriptions: interests.length,
-    ...(listed && !subs.detail ? { subscriptions_list: interests.map(({ subject }) => readable(subject)) } : {}),
+    ...(listed && !subs.detail
+      ? { subscriptions_list: new LazyList(interests, ({ subject }) => readable(subject)) }
+      : {}),
     ...(listed && subs.detail
       ? {
-        subscriptions_list_detail: interests.map(({ subject, queue }) => ({
+        subscriptions_list_detail: new LazyList(interests, ({ subject, queue }) => ({
           subject: readable(subject),
           ...(queue === undefined ? {} : { qgroup: readable(queue) }),
           sid: "",
