@@ -1,7 +1,8 @@
 /** The system account: its events, its request subjects, and who may use them. */
+import { connect } from "@nats-io/transport-node";
 import assert from "node:assert/strict";
 import { optionsFrom, withConfigured } from "../support/configured_nats.ts";
-import { eventually } from "../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../support/deadline.ts";
 import { closeAll, meshed, routePort, startMember } from "../support/mesh.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
 import { scenario } from "../support/scenario.ts";
@@ -174,11 +175,40 @@ scenario("where only the system account has users, everybody else needs no crede
   assert.deepEqual(server.lines.filter((line) => /\[ERR\]/.test(line)), []);
 });
 
+const WITH_JETSTREAM = `jetstream: enabled, system_account: SYS
+  accounts { SYS { users: [{ user: s, password: s }] }, A { jetstream: enabled, users: [{ user: a, password: a }] } }
+  streaming { username: a, password: a }`;
+
+scenario("a reply in the system account may exceed max_payload", async (fixture) => {
+  await Deno.writeTextFile(`${fixture.folder}/x.conf`, WITH_JETSTREAM);
+  const { url } = await fixture.server(["-c", "x.conf"]);
+  const ask = async (user: string) => {
+    const connection = await connect({ servers: url, user, pass: user });
+    fixture.finally(() => connection.close());
+    return (subject: string, body: object) =>
+      connection.request(subject, JSON.stringify(body), { timeout: TEST_TIMEOUT });
+  };
+  const [s, a] = [await ask("s"), await ask("a")];
+  await a("$JS.API.STREAM.CREATE.S", { name: "S" });
+  const names = Array.from({ length: 12 }, (_, i) => `c${10 + i}`);
+  const text = "é\n    }".repeat(15_000);
+  for (const durable_name of names) {
+    const config = { durable_name, ack_policy: "explicit", metadata: { text } };
+    await a(`$JS.API.CONSUMER.CREATE.S.${durable_name}`, { stream_name: "S", config });
+  }
+  const options = { consumer: true, config: true };
+  const [all, one] = [await s("$SYS.REQ.SERVER.PING.JSZ", options), await s("$SYS.REQ.ACCOUNT.A.JSZ", options)];
+  assert.ok(one.data.length > 1024 * 1024 && !all.string().includes("\n"));
+  const { account_details: accounts } = JSON.parse(all.string()).data;
+  for (const account of [accounts.find(({ name }: { name: string }) => name === "A"), JSON.parse(one.string()).data]) {
+    const consumers: { name: string; config: { metadata: { text: string } } }[] =
+      account.stream_detail[0].consumer_detail;
+    assert.deepEqual(consumers.filter(({ config }) => config.metadata.text === text).map(({ name }) => name), names);
+  }
+});
+
 scenario("replies in the system account include JetStream", async (fixture) => {
-  const config = `jetstream: enabled, system_account: SYS
-    accounts { SYS { users: [{ user: s, password: s }] }, A { jetstream: enabled, users: [{ user: a, password: a }] } }
-    streaming { username: a, password: a }`;
-  await Deno.writeTextFile(`${fixture.folder}/x.conf`, config);
+  await Deno.writeTextFile(`${fixture.folder}/x.conf`, WITH_JETSTREAM);
   const { url } = await fixture.server(["-c", "x.conf"]);
   const login = async (user: string) => {
     const connected = await RawNatsClient.connect(Number(new URL(url).port));

@@ -13,6 +13,7 @@ import { AccountConnections } from "./account_connections.ts";
 import type { RemoteLatency } from "../imports/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
 import { clientView, serverView } from "./event_texts.ts";
+import { inOneLine, longReply } from "./long_reply.ts";
 import { ACCOUNT_PAGES, PAGES, parametersOf, PARTS } from "./page_requests.ts";
 import { type ControlledServer, SERVER_COMMANDS } from "./server_commands.ts";
 import { statistics } from "./statistics.ts";
@@ -30,6 +31,10 @@ export interface SystemHost extends ShownServer, Pick<ControlledServer, "reloadC
   readonly metaStepDown?: ((request: string) => string | undefined) | undefined;
 }
 
+/** One message: JSON, which is encoded already if it is long. */
+type Reply = string | Uint8Array;
+
+const NONE = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -125,7 +130,7 @@ export class SystemAccount {
    * Replies to JSON requests with what `make` returns, or not at all for `undefined`. A request whose filters exclude
    * this server is ignored.
    */
-  respond(subject: string, make: (options: Fields, subject: string) => Awaitable<string | undefined>): void {
+  respond(subject: string, make: (options: Fields, subject: string) => Awaitable<Reply | undefined>): void {
     this.serve(subject, (text, asked) => {
       const options = optionsIn(text);
       if (options === undefined) {
@@ -137,18 +142,24 @@ export class SystemAccount {
   }
 
   /** Subscribes to a subject, and sends what `respond` returns, one message or several, as the reply. */
-  serve(subject: string, respond: (text: string, subject: string) => Awaitable<string | readonly string[]>): void {
+  serve(subject: string, respond: (text: string, subject: string) => Awaitable<Reply | readonly Reply[]>): void {
     this.#bus.subscribe(subject, (message) => {
       const { buffer, subjectStart, subjectEnd } = message;
       const reply = buffer.slice(message.replyStart, message.replyEnd);
       const responses = respond(payloadOf(message), textOf(buffer, subjectStart, subjectEnd));
-      const send = (texts: string | readonly string[]) => {
+      const send = (replies: Reply | readonly Reply[]) => {
         if (reply.length === 0) return;
-        for (const text of typeof texts === "string" ? [texts] : texts) this.#bus.publish(reply, encoder.encode(text));
+        for (const each of [replies].flat()) this.#reply(reply, typeof each === "string" ? encoder.encode(each) : each);
       };
       if (isLater(responses)) void responses.then(send);
       else send(responses);
     });
+  }
+
+  /** A page may exceed `max_payload`. nats-server sends such replies too. */
+  #reply(subject: Uint8Array, bytes: Uint8Array): void {
+    if (bytes.length <= this.#bus.maxPayload) this.#bus.publish(subject, bytes);
+    else this.#bus.publishAs(subject, subject, NONE, bytes, 0, 0, bytes.length);
   }
 
   /**
@@ -249,15 +260,17 @@ export class SystemAccount {
   }
 
   /** With `part`, the reply is only that member of the page. */
-  #page(path: string, options: Fields, account?: string, part?: string): Awaitable<string | undefined> {
+  #page(path: string, options: Fields, account?: string, part?: string): Awaitable<Reply | undefined> {
     const page = this.#server.pages(path.split("?")[0]!, parametersOf(path, options, account));
-    const respond = (page: Page | undefined) => {
+    const respond = (page: Page | undefined): Awaitable<Reply | undefined> => {
       // With `leader_only`, tools take the first reply, so a follower must send none.
       if (page === undefined || (page.status === 400 && page.body.trim() === "not leader")) return undefined;
       if (path === "/healthz") return this.enveloped(healthOf(page), "data");
       if (page.status !== 200) return this.#refused(page.body, page.status);
-      // Tools expect one line per reply. JSON strings contain no line breaks.
-      if (part === undefined) return this.enveloped(page.body.replace(/\n */g, ""), "data");
+      if (page.parts !== undefined) {
+        return longReply(this.enveloped("", "data").slice(0, -1), page.parts, part, this.#server.clock);
+      }
+      if (part === undefined) return this.enveloped(inOneLine(page.body), "data");
       const wanted = [JSON.parse(page.body)[part]].flat()[0];
       return wanted === undefined
         ? this.#refused("jetstream not enabled")
