@@ -10,6 +10,10 @@ export interface SubjectEntry<T> {
 
 class Node<T> extends TokenNode<Node<T>> {
   entry: SubjectEntry<T> | undefined;
+
+  get hasValue(): boolean {
+    return this.entry !== undefined;
+  }
 }
 
 /** Every node other than the root has an entry or a child. Patterns are valid: `>` is only ever the last token. */
@@ -79,11 +83,7 @@ export class SubjectMap<T> {
 
   /** Whether `test` holds for an entry and one of `other` whose patterns match a common subject. `other` may be this map. */
   someOverlapping<Other>(other: SubjectMap<Other>, test: (own: T, theirs: Other) => boolean): Steps<boolean> {
-    return someOverlap(
-      this.#root,
-      other.#root,
-      ({ entry: own }, { entry: theirs }) => own !== undefined && theirs !== undefined && test(own.value, theirs.value),
-    );
+    return someOverlap(this.#root, other.#root, (own, theirs) => test(own.entry!.value, theirs.entry!.value));
   }
 
   /** Returns an entry that `accept`s and whose pattern matches every subject that `pattern` matches. */

@@ -41,11 +41,12 @@ Deno.test("two subject maps report each overlapping pair once", () => {
 });
 
 Deno.test("comparing wildcards with literals in the same place takes a linear number of steps", () => {
-  const stepsFor = (length: number) => {
-    const literals = mapOf(Array.from({ length }, (_, i) => `s.${i}.a`));
-    const wildcards = mapOf(Array.from({ length }, (_, i) => `s.*.x${i}`));
-    return [...literals.someOverlapping(wildcards, () => true)].length;
-  };
-  const [few, many] = [stepsFor(1_000), stepsFor(10_000)];
-  assert.ok(few > 1 && many <= 12 * few, `${few} and ${many} steps`);
+  for (const [first, second] of [["s.N.a", "s.*.xN"], ["s.N.*", "s.*.xN.y"], ["N.*.N.*.a", "*.N.*.N.b"]]) {
+    const stepsFor = (length: number) => {
+      const listOf = (template: string) => mapOf(Array.from({ length }, (_, i) => template.replaceAll("N", `${i}`)));
+      return [...listOf(first!).someOverlapping(listOf(second!), () => true)].length;
+    };
+    const [few, many] = [stepsFor(300), stepsFor(3_000)];
+    assert.ok(few > 0 && many <= 12 * few, `${first} and ${second}: ${few} and ${many} steps`);
+  }
 });

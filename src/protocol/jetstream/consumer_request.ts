@@ -266,10 +266,14 @@ function* filtersProblem(
     return invalidConsumer(`consumer has ${several.length} filter subjects, maximum allowed is ${SUBJECTS_MAX}`);
   }
   if (several.includes("")) return ApiErrors.consumerFilterEmpty;
-  if (!(one === undefined ? several : [one]).every(isSubject)) return invalidStream("invalid subject");
-  if (new Set(several).size < several.length) return ApiErrors.consumerFiltersOverlap;
+  const invalid = yield* findInSteps(
+    one === undefined ? several : [one],
+    (filter) => isSubject(filter) ? undefined : filter,
+  );
+  if (invalid !== undefined) return invalidStream("invalid subject");
   const filters = new SubjectMap<true>();
-  yield* findInSteps(several, (filter) => void filters.set(filter, true));
+  const repeated = yield* findInSteps(several, (filter) => filters.add(filter, true));
+  if (repeated !== undefined) return ApiErrors.consumerFiltersOverlap;
   const covering = yield* findInSteps(
     several,
     (filter) => filters.findCovering(filter, ({ pattern }) => pattern !== filter),

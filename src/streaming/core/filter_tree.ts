@@ -97,7 +97,7 @@ export class FilterTree<T> {
 
   /** Whether `test` holds for the value of a filter that matches some subject that a filter of `other` matches too. */
   someOverlapping(other: FilterTree<unknown>, test: (value: T) => boolean): Steps<boolean> {
-    return someOverlap(this.#root, other.#root, (own, theirs) => theirs.hasValue && own.some(test));
+    return someOverlap(this.#root, other.#root, (own) => own.some(test));
   }
 }
 
