@@ -9,7 +9,8 @@ const REMOVALS_PER_TURN = 500;
 export class PeerInterests {
   readonly #link: ServerLink;
   readonly #mayHonour: (subject: string) => boolean;
-  readonly #interests = new Map<string, { account: Account; interest: RemoteInterest<ServerLink> }>();
+  readonly #interests = new Map<Account, Map<string, RemoteInterest<ServerLink>>>();
+  #size = 0;
 
   /** `mayHonour` tells whether messages for a subject or pattern may be sent to the peer. */
   constructor(link: ServerLink, mayHonour: (subject: string) => boolean) {
@@ -18,7 +19,7 @@ export class PeerInterests {
   }
 
   get size(): number {
-    return this.#interests.size;
+    return this.#size;
   }
 
   /**
@@ -32,35 +33,44 @@ export class PeerInterests {
     weight: number,
     { kind = "", leafCluster = this.#link.leafCluster } = {},
   ): void {
-    const key = kind + keyOf(account, subject, queue);
-    const known = this.#interests.get(key);
+    const key = keyOf(subject, queue, kind);
+    let own = this.#interests.get(account);
+    const known = own?.get(key);
     if (known !== undefined) {
-      if (known.interest.weight !== weight) account.setWeight(known.interest, weight);
+      if (known.weight !== weight) account.setWeight(known, weight);
       return;
     }
     if (!this.#mayHonour(subject)) return;
     const isFar = this.#link.relation !== "member";
     const interest = new RemoteInterest(this.#link, subject, queue, weight, { isFar, leafCluster });
-    this.#interests.set(key, { account, interest });
+    if (own === undefined) this.#interests.set(account, own = new Map());
+    own.set(key, interest);
+    this.#size++;
     account.addRemote(interest);
   }
 
   remove(account: Account, subject: string, queue: string | undefined, kind = ""): void {
-    const key = kind + keyOf(account, subject, queue);
-    const known = this.#interests.get(key);
+    const key = keyOf(subject, queue, kind);
+    const own = this.#interests.get(account);
+    const known = own?.get(key);
     if (known === undefined) return;
-    this.#interests.delete(key);
-    account.removeRemote(known.interest);
+    own!.delete(key);
+    if (own!.size === 0) this.#interests.delete(account);
+    this.#size--;
+    account.removeRemote(known);
   }
 
   /** Removes all interests in batches. The closed connection receives nothing meanwhile. */
   clear(clock: Clock): void {
-    const rest = this.#interests.values();
+    const rest = this.#interests.entries().flatMap(([account, own]) => own.values().map((each) => ({ account, each })));
     const forgetPart = () => {
       for (let i = 0; i < REMOVALS_PER_TURN; i++) {
         const next = rest.next();
-        if (next.done === true) return this.#interests.clear();
-        next.value.account.removeRemote(next.value.interest);
+        if (next.done === true) {
+          this.#size = 0;
+          return this.#interests.clear();
+        }
+        next.value.account.removeRemote(next.value.each);
       }
       void yieldToInput(clock).then(forgetPart);
     };
@@ -68,10 +78,11 @@ export class PeerInterests {
   }
 
   *[Symbol.iterator](): IterableIterator<RemoteInterest<ServerLink>> {
-    for (const { interest } of this.#interests.values()) yield interest;
+    for (const own of this.#interests.values()) yield* own.values();
   }
 }
 
-function keyOf(account: Account, subject: string, queue: string | undefined): string {
-  return queue === undefined ? `${account.name} ${subject}` : `${account.name} ${subject} ${queue}`;
+/** Most interests need no key of their own, which saves memory. Subjects and queue names have no spaces. */
+function keyOf(subject: string, queue: string | undefined, kind: string): string {
+  return queue === undefined && kind === "" ? subject : `${subject} ${queue ?? ""} ${kind}`;
 }
