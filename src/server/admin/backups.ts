@@ -50,25 +50,30 @@ function firstOf({ recorder }: AdminDependencies, { name, expiredBefore }: Chann
   return Math.max(recorder.channels.get(name)?.messages.first ?? 0, expiredBefore, 1);
 }
 
+/** All channels are described in one turn, so that the copy is consistent. This avoids lists for each subscription. */
 function subscriptionCopies({ subscriptions, groups }: Channel): CopiedSubscription[] {
-  const plain = [...subscriptions.values()].filter(({ group }) => group === undefined);
-  const members = [...groups.values()].map((group) => group.placeholder ? [group.placeholder] : group.members);
-  return [...plain.map((each) => [each]), ...members].filter(({ length }) => length > 0).map(subscriptionCopy);
+  const copies: CopiedSubscription[] = [];
+  for (const each of subscriptions.values()) if (each.group === undefined) copies.push(subscriptionCopy([each]));
+  for (const { placeholder, members } of groups.values()) {
+    if (placeholder !== undefined) copies.push(subscriptionCopy([placeholder]));
+    else if (members.length > 0) copies.push(subscriptionCopy(members));
+  }
+  return copies;
 }
 
 function pendingOf(members: readonly Subscription[]): Sequence[] {
   const all = members.length === 1
     ? members[0]!.pending
     : new Set(members.flatMap(({ pending }) => [...pending.keys()]));
-  return [...all.keys()].sort((a, b) => a - b);
+  return all.size === 0 ? [] : [...all.keys()].sort((a, b) => a - b);
 }
 
 /** Describes one subscription, or all members of a group as one. */
 export function subscriptionCopy(members: readonly Subscription[]): CopiedSubscription {
-  const [one] = members as [Subscription];
+  const one = members[0]!;
   const { queueGroup, durableName, maxInFlight, ackWaitInSecs } = shapeOf(one);
   const consumer = one.group?.consumer;
-  return {
+  const copy: { -readonly [Key in keyof CopiedSubscription]: CopiedSubscription[Key] } = {
     kind: "subscription",
     client_id: durableOf(one.group?.name ?? "")?.clientId ?? ownerOf(one),
     durable_name: durableName,
@@ -78,10 +83,11 @@ export function subscriptionCopy(members: readonly Subscription[]): CopiedSubscr
     ack_wait: ackWaitInSecs,
     last_sent: one.group?.lastSent ?? one.lastSent,
     pending: runsOf(pendingOf(members)),
-    ...(consumer === undefined
-      ? {}
-      : { consumer: { name: consumer.name, group: consumer.group.name, config: consumer.config } }),
   };
+  if (consumer !== undefined) {
+    copy.consumer = { name: consumer.name, group: consumer.group.name, config: consumer.config };
+  }
+  return copy;
 }
 
 /**

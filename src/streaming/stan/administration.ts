@@ -129,8 +129,8 @@ export function shapeOf(subscription: Subscription): SubscriptionShape {
     return { channel, queueGroup: "", durableName: shared.durableName, maxInFlight, ackWaitInSecs };
   }
   const mark = isDurable ? group.name.indexOf(":") : -1;
-  const names = { queueGroup: group.name.slice(mark + 1), durableName: group.name.slice(0, Math.max(0, mark)) };
-  return { channel, ...names, maxInFlight, ackWaitInSecs };
+  const queueGroup = group.name.slice(mark + 1);
+  return { channel, queueGroup, durableName: group.name.slice(0, Math.max(0, mark)), maxInFlight, ackWaitInSecs };
 }
 
 /** Builds the subscribe operation for the given client and inboxes. */
