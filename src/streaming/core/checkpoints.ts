@@ -28,8 +28,8 @@ const CONTINUED = "+";
 const RADIX = 36;
 /** A checkpoint follows this many messages at the latest, which bounds the replay. */
 const MESSAGES_BETWEEN = 16_384;
-/** One checkpoint restates the gaps between this many messages. */
-const RESTATED_AT_ONCE = 50_000;
+/** One checkpoint restates the gaps between at least this many messages, and between twice as many as have arrived. */
+const RESTATED_AT_ONCE = 10_000;
 const RUNS_PER_RECORD = 50_000;
 /** After a publish that removes more messages than this, {@link recordRemovals} lists them in steps of a quarter. */
 const REMOVALS_AT_ONCE = 20_000;
@@ -108,7 +108,8 @@ export function checkpoint(context: Context, channel: Channel): void {
     beginRestating(log);
   }
   const runs = runsOfRemovals(removals, contents.first || Infinity);
-  write(context, channel, [runs, log.restating === undefined ? [] : restate(channel, RESTATED_AT_ONCE)]);
+  const most = Math.max(RESTATED_AT_ONCE, 2 * Math.min(now.last - latest.last, 2 * MESSAGES_BETWEEN));
+  write(context, channel, [runs, log.restating === undefined ? [] : restate(channel, most)]);
 }
 
 /** Writes a checkpoint that replaces all earlier ones. */
