@@ -138,7 +138,7 @@ const PLANTED_BUGS = [
     *repeatable(this: RecentReplies, total: number, since: number) {
       const outcome = { sequence: 1, isDuplicate: false };
       return [...yield* repeatable.call(this, total, since), {
-        channel: "",
+        channel: "$JS.shared",
         subject: encoder.encode("reply.shared"),
         outcome,
       }];
