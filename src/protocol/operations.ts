@@ -98,7 +98,7 @@ export interface CreateChannel {
   readonly last?: Sequence;
 }
 
-/** Takes effect only on the given incarnation, and only if nothing was published since it was proposed. */
+/** Takes effect only on the given incarnation, and by default only if nothing was published since it was proposed. */
 export interface DeleteChannel {
   readonly kind: "delete channel";
   readonly channel: string;

@@ -28,7 +28,7 @@ const CONTINUED = "+";
 const RADIX = 36;
 /** A checkpoint follows this many messages at the latest, which bounds the replay. */
 const MESSAGES_BETWEEN = 16_384;
-/** One checkpoint restates the gaps between at least this many messages, and between twice as many as have arrived. */
+/** A checkpoint restates the gaps of at least this many messages. It does more if the stream grows faster than that. */
 const RESTATED_AT_ONCE = 10_000;
 const RUNS_PER_RECORD = 50_000;
 /** After a publish that removes more messages than this, {@link recordRemovals} lists them in steps of a quarter. */
