@@ -20,11 +20,14 @@ export const STRICT_STREAMS_VERSION = 2;
 /** The first operations version with the streams of several accounts and the features of NATS 2.12 and 2.14. */
 export const EXTENDED_STREAMS_VERSION = 3;
 
+/** The first operations version in which retention follows recorded acks, and a load carries a stream's whole state. */
+export const EXACT_STREAMS_VERSION = 4;
+
 /**
  * The operations version of this release. It grows when an operation, or the way one is applied, is added. A leader
  * proposes such an operation only when every member has announced its version.
  */
-export const OPERATIONS_VERSION = EXTENDED_STREAMS_VERSION;
+export const OPERATIONS_VERSION = EXACT_STREAMS_VERSION;
 
 /**
  * Messages in the order they arrived, packed into one buffer so that none of them is an object. Message `i` has five
