@@ -78,9 +78,12 @@ export class Startup {
     const { nodeId } = this.#directory.member;
     const { leastNodes: least } = this.#options;
     const { stopped } = this.#deps;
-    const founders = await meet({ ...this.#ports, nodeId, least, discovery: links.discovery, stopped });
-    if (founders === undefined) return;
-    this.#directory.beginCluster({ founders, term: 0 });
+    // Other nodes may have adopted the founders that an earlier start has named.
+    if (this.#directory.member.founders.length === 0) {
+      const decision = await meet({ ...this.#ports, nodeId, least, discovery: links.discovery, stopped });
+      if (decision === undefined) return;
+      this.#directory.beginCluster(decision);
+    }
     this.#directory.reportBeginning();
     await this.#deps.run(replica, links);
   }

@@ -33,7 +33,7 @@ export interface StartDecision {
   readonly term: number;
 }
 
-const JOIN_DECISION: StartDecision = { founders: [], term: 0 };
+export const JOIN_DECISION: StartDecision = { founders: [], term: 0 };
 
 /** Throws StartFailed. */
 export async function decideStart(deps: StartDependencies): Promise<StartDecision> {
@@ -54,9 +54,14 @@ async function form({ options, discovery, nodeId, clock }: StartDependencies): P
     const others = [...found.values()];
     if (others.some((one) => one.identity !== "")) return JOIN_DECISION;
     if (!allAreNew(found, options.peers) && clock.now() < end) continue;
-    const last = others.reduce((term, one) => Math.max(term, one.term), 0);
-    return { founders: [nodeId, ...options.peers].sort(), term: last === 0 ? 0 : last + 1 };
+    return { founders: [nodeId, ...options.peers].sort(), term: firstTerm(others) };
   }
+}
+
+/** See {@link StartDecision.term}. */
+export function firstTerm(others: readonly Presence[]): number {
+  const last = others.reduce((term, one) => Math.max(term, one.term), 0);
+  return last === 0 ? 0 : last + 1;
 }
 
 /** Whether all `peers` have replied and none knows a cluster, so that there is nothing to wait for. */
