@@ -79,7 +79,8 @@ export type DeliveryNews = Pick<DeliveryFact, "sent" | "acknowledged" | "redeliv
 /**
  * An operation was not committed, or its outcome is unknown. `message` is the text for the client.
  * - `not-leader`: not stored, because this node does not lead.
- * - `unknown`: the leadership was lost while the operation was in flight; it may be stored.
+ * - `unknown`: it may be stored. The leadership was lost while it was in flight, or the store has failed meanwhile. No
+ *   client may be told that it was refused.
  * - `store`: not stored, because the store is full.
  * - `busy`: not stored, because too much is uncommitted; a retry may succeed soon.
  * - `too-large`: not stored, because a cluster cannot replicate an entry of this size.

@@ -3,7 +3,7 @@ import type { DeliveryFact, Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
 import type { Awaitable, Sequence } from "../protocol/units.ts";
 import type { InheritedState } from "./predecessor.ts";
-import type { Corruption, MessageVisitor } from "./store.ts";
+import { type Corruption, type MessageVisitor, type SpaceReserve } from "./store.ts";
 
 /** The part of a replica that a standalone server's journal uses. */
 export interface StandaloneReplica {
@@ -13,6 +13,12 @@ export interface StandaloneReplica {
    * PartlyStored.
    */
   apply(operations: readonly Operation[], index: number): Awaitable<readonly Outcome[]>;
+
+  /**
+   * Standalone: returns a promise if the store has not taken the records of these applied operations yet. It rejects with
+   * NotCommitted `unknown` if that takes too long.
+   */
+  whenDurable?(operations: readonly Operation[], outcomes: readonly Outcome[]): Promise<void> | undefined;
 
   /**
    * This node has become leader and has applied everything committed. Resolves when clients are served. `unfinished` is
@@ -35,6 +41,8 @@ export interface Replica extends StandaloneReplica {
   readonly messageCount: number;
   /** An operations version that, by the replicated state, every member once had; 0 if the state shows none. */
   readonly provenVersion?: number;
+  /** The store's reserve. A cluster's node spends it on its log too, and takes no publishes as leader until it is restored. */
+  readonly reserve?: SpaceReserve | undefined;
   /** This server's health problems, which the other nodes report too. */
   readonly troubles: HealthProblems;
 

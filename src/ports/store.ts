@@ -13,7 +13,8 @@ export type { ChannelLimits } from "../protocol/limits.ts";
 
 /**
  * A store operation failed.
- * - `full`: out of space; everything appended since the last flush is discarded; retry later.
+ * - `full`: out of space or unreachable; retry later. The messages appended since the last flush are discarded. The
+ *   records of subscriptions and metadata are kept in order, and the next flush writes them.
  * - `io`: the disk failed; the store accepts no more writes.
  * - `corrupt`: stored data cannot be read; the message names file and offset.
  * - `refused`: a limit or a precondition, e.g. `too many channels`, `already exists`; the message is the wire text.
@@ -22,6 +23,13 @@ export class StoreFailed extends Error {
   override readonly name = "StoreFailed";
   constructor(readonly code: "full" | "io" | "corrupt" | "refused", message: string, options?: { cause?: unknown }) {
     super(message, options);
+  }
+}
+
+/** A write has failed and could not be undone, so the messages may be there after a crash. */
+export class OutcomeUnknown extends StoreFailed {
+  constructor(failure: StoreFailed) {
+    super(failure.code, failure.message, { cause: failure });
   }
 }
 
@@ -108,8 +116,8 @@ export interface MessageLog {
    */
   evictBefore(sequence: Sequence, durably?: boolean): void;
 
-  /** Persists an eviction that was to be durable, if that has failed so far. Throws StoreFailed if it fails again. */
-  persistEvictions?(): void;
+  /** Completes an eviction that was to be durable. Throws or rejects with StoreFailed. */
+  persistEvictions?(): Awaitable<void>;
 
   /**
    * True in a replicated store that cannot tell whether the messages before `first` were evicted or their files were lost.
@@ -243,7 +251,18 @@ export interface RecoveredState {
   readonly damages?: readonly Corruption[];
 }
 
+/** Disk space that is set aside, so that acks, purges and deletions can be recorded on a full disk. */
+export interface SpaceReserve {
+  /** Releases the space, if `failure` or its cause is a full disk. Returns whether there was any. */
+  spend(failure: Error): boolean;
+  /** Sets the space aside, unless that is done. Returns why it cannot. */
+  restore(): StoreFailed | undefined;
+}
+
 export interface Store {
+  /** Absent if the store has none. */
+  readonly reserve?: SpaceReserve | undefined;
+
   /** `MEMORY`, `FILE`, `SQL`; a wrapper may prefix it (`RAFT_FILE`). */
   readonly name: string;
 
@@ -291,8 +310,14 @@ export interface Store {
    */
   createChannel(name: string): Awaitable<ChannelStore>;
 
-  /** After it returns the channel does not come back on restart. Throws StoreFailed `refused`: `not found`. */
+  /**
+   * Throws StoreFailed `refused`: `not found`. The channel does not come back on restart once this call, and then
+   * {@link persistDeletion}, have completed.
+   */
   deleteChannel(name: string): Awaitable<void>;
+
+  /** Completes a deletion that a full or unreachable store has put off. Throws or rejects with StoreFailed. */
+  persistDeletion?(name: string): Awaitable<void>;
 
   /** Replaces a client with the same id. */
   addClient(client: ClientInfo): Awaitable<void>;

@@ -9,3 +9,9 @@ export class Bug extends Error {
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new Bug(message);
 }
+
+/** Returns `value`, and throws {@link Bug} if there is none. `what` names it. */
+export function required<T>(value: T | undefined, what: string): T {
+  if (value === undefined) throw new Bug(`${what} is missing`);
+  return value;
+}

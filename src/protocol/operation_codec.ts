@@ -57,6 +57,8 @@ const KINDS = [
   "begin load",
   "load messages",
   "finish load",
+  "commit acks",
+  "import acks",
 ] as const satisfies readonly Operation["kind"][];
 /** A publish with preconditions. It has its own kind so that older releases do not apply it unconditionally. */
 const CONDITIONAL_PUBLISH = 32;
@@ -164,6 +166,21 @@ const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
   "delete message": MessageBody,
   "correct time": message({ channel: string(1), time: int64(2) }),
   "remove messages": message({ channel: string(1), incarnation: uint64(2), removed: packed(3), exhausted: packed(4) }),
+  "commit acks": message({
+    channel: string(1),
+    incarnation: uint64(2),
+    subscriptionId: uint64(3),
+    acknowledged: packed(4),
+    exhausted: packed(5),
+  }),
+  "import acks": message({
+    channel: string(1),
+    incarnation: uint64(2),
+    subscriptionId: uint64(3),
+    upTo: uint64(4),
+    unacknowledged: packed(5),
+    exhausted: packed(6),
+  }),
   purge: message({
     channel: string(1),
     incarnation: uint64(2),

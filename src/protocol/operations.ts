@@ -276,14 +276,49 @@ export interface Purge {
   readonly advances?: boolean;
 }
 
-/** Consumers have finished with messages of a stream that has interest or work-queue retention. */
-export interface RemoveAcknowledged {
+/**
+ * Removes messages of an indexed stream whose TTL has ended. Before {@link EXACT_STREAMS_VERSION} it also stands for
+ * {@link CommitAcks}, and the leader decides which messages retention removes.
+ */
+export interface RemoveMessages {
   readonly kind: "remove messages";
   readonly channel: string;
   readonly incarnation: number;
   /** The messages to remove, as pairs of the first and last sequence of each range. */
   readonly removed: readonly Sequence[];
   /** The ranges of messages that are retained but no longer delivered. */
+  readonly exhausted: readonly Sequence[];
+}
+
+/** A consumer of a stream with interest or work-queue retention. */
+interface RetainingConsumer {
+  readonly channel: string;
+  readonly incarnation: number;
+  /** The id of the consumer's subscription, which a reset replaces. */
+  readonly subscriptionId: number;
+}
+
+/**
+ * A consumer has finished with messages, and retention removes those that no consumer needs. The lists are pairs of the
+ * first and last sequence of each range. Needs {@link EXACT_STREAMS_VERSION}.
+ */
+export interface CommitAcks extends RetainingConsumer {
+  readonly kind: "commit acks";
+  /** Acknowledged or terminated. */
+  readonly acknowledged: readonly Sequence[];
+  /** They have reached `max_deliver`, and stay in the stream. Applied before `acknowledged`. */
+  readonly exhausted: readonly Sequence[];
+}
+
+/**
+ * States the acks that a consumer of an interest stream made before its acks were committed: under limits retention, or
+ * under an earlier release. The lists are ranges, as in {@link CommitAcks}. Needs {@link EXACT_STREAMS_VERSION}.
+ */
+export interface ImportAcks extends RetainingConsumer {
+  readonly kind: "import acks";
+  /** The messages up to here are acknowledged, except `unacknowledged`. */
+  readonly upTo: Sequence;
+  readonly unacknowledged: readonly Sequence[];
   readonly exhausted: readonly Sequence[];
 }
 
@@ -310,7 +345,9 @@ export type Operation =
   | RestartConsumer
   | DeleteMessage
   | Purge
-  | RemoveAcknowledged
+  | RemoveMessages
+  | CommitAcks
+  | ImportAcks
   | LoadOperation
   | CorrectTime;
 

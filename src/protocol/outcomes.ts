@@ -8,6 +8,8 @@ export interface Refusal {
   readonly text: string;
   /** The store refused the write; a retry may succeed. */
   readonly byStore?: boolean;
+  /** The store could not undo its write, so the operation may have taken effect after a crash. It gets no reply. */
+  readonly isUncertain?: boolean;
 }
 
 /** A message that was not stored, because a precondition failed or it is a duplicate. */

@@ -10,6 +10,11 @@ export function runsOf(sequences: readonly Sequence[]): Sequence[] {
   return runs;
 }
 
+/** As {@link runsOf}, for distinct sequences in any order. */
+export function runsOfSet(sequences: Iterable<Sequence>): Sequence[] {
+  return runsOf([...sequences].sort((a, b) => a - b));
+}
+
 export function sequencesIn(runs: readonly Sequence[]): Sequence[] {
   const sequences: Sequence[] = [];
   for (let i = 0; i < runs.length; i += 2) {

@@ -129,6 +129,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
       replied: (entry, keys) => isRecovered(entry) ? undefined : context.observer?.replied(keys),
       deleting: (index) => node.persistCommitIndex(index),
       inherit: (payload) => context.inheritance.apply(payload, replica, snapshotter.ownSource),
+      freeSpace: (failure) => node.lowSpace.spend(failure),
       full(reason) {
         if (reason !== undefined) log.error(fullStoreText(reason));
         node.setDisk("store", reason === undefined ? "ok" : "full");
@@ -196,6 +197,7 @@ function makeNode(context: AssemblyContext, summary: LogSummary, install: Snapsh
   const node: RaftNode = new RaftNode({
     ...{ options, directory, summary, transport, clock, random, log },
     founders: directory.member.founders,
+    storeReserve: context.replica.reserve,
     newIdentity: drawIdentity(Number(clock.wall() / 1_000_000n), (bytes) => random.fill(bytes)),
     events: {
       role: (change) => events.roleChange(change),

@@ -159,6 +159,11 @@ export class Cluster {
     return this.#running.node.propose(kind, payloads);
   }
 
+  /** Returns why this node proposes no messages although it may propose other operations, or `undefined`. */
+  lackOfSpace(): StoreFailed | undefined {
+    return this.#stopped ? undefined : this.#running?.node.lowSpace.check();
+  }
+
   /** Ends a batch of proposals, so that they are written and sent together. */
   endBatch(): void {
     this.#running?.node.endBatch();

@@ -86,6 +86,9 @@ export class RaftJournal implements ClusterJournal {
   commit(operations: readonly Operation[]): Promise<readonly Outcome[]> {
     // The other nodes receive the same requests and may execute them.
     if (this.#stopped) return Promise.reject(new NotCommitted("not-leader", Text.notLeader));
+    const lack = operations.some(addsMessages) ? this.#cluster.lackOfSpace() : undefined;
+    // A leader that is handing over leaves the request to its successor.
+    if (lack !== undefined && this.mayServe) return Promise.reject(new NotCommitted("store", lack.message));
     const batches = inBatches(operations);
     const payloads = batches.map(encodeOperations);
     const oversized = payloads.find(({ length }) => length > MAX_ENTRY_BYTES);
@@ -199,6 +202,10 @@ export class RaftJournal implements ClusterJournal {
     if (result.kind === "accepted") this.#proposals.addReport(result.first, result.term);
     return result.kind === "accepted";
   }
+}
+
+function addsMessages({ kind }: Operation): boolean {
+  return kind === "publish" || kind === "load messages" || kind === "create channel";
 }
 
 function refusal(reason: ProposalRefusal): NotCommitted {

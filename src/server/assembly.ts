@@ -86,7 +86,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     batchMessages: settings.batchMessages,
     budget: settings.buffers?.publishes,
   });
-  const deliverer = new Deliverer({ ...common, readBytes: settings.buffers?.deliveries });
+  const deliverer = new Deliverer({ ...common, timers, readBytes: settings.buffers?.deliveries });
   const sessions = new Sessions({ ...common, publisher, heartbeatTimeout: settings.heartbeatTimeout });
   const subscriptions = new Subscriptions({ ...common, publisher, deliverer, partitions, nuid, ...settings });
   const handlers = { sessions, publisher, subscriptions };
@@ -143,7 +143,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   });
   const acknowledge = (messages: PackedMessages) => leaderRole.acknowledgeAgain(messages);
   const deadLetters = new DeadLetters({ ...common, publisher });
-  const performing = { publisher, store, deliverer, deadLetters, sessions, acknowledge, jetstream };
+  const performing = { publisher, timers, deliverer, deadLetters, sessions, acknowledge, jetstream };
   outbound.connect(new EffectPerformer({ ...common, ...performing }));
   const { belongTo, damages } = core;
   const places = () => placesOf(deps.disk, journal);

@@ -70,10 +70,10 @@ export class HealthMonitor {
   }
 
   get present(): HealthProblems {
-    const { refused, clock, machine } = this.#deps;
+    const { refused, clock, machine, recorder } = this.#deps;
     const found = this.places;
     const full = found.find(({ free }) => free < FULL_BYTES);
-    const reason = refused.storeFailure(clock.now()) ?? this.#storeError;
+    const reason = refused.storeFailure(clock.now()) ?? recorder.policy.problem?.message ?? this.#storeError;
     const cause = reason === "" && full !== undefined ? `no space is left on the disk of ${full.path}` : reason;
     const low = found.filter((place) => place !== full && isLow(place)).map(lowSpaceText);
     const { problem } = this.#deps.deadLetters;

@@ -16,7 +16,7 @@ Deno.test("messages that were removed before delivery to a durable are reported 
   driver.close(subscription);
   driver.publish(20);
   const { machine } = driver;
-  const recorder = { channels: new Map([["foo", { messages: driver.channels.get("foo") }]]) };
+  const recorder = { channels: new Map([["foo", { messages: driver.channels.get("foo") }]]), policy: {} };
   const parts = { machine, recorder, store: {}, refused: new RefusedPublishes(), clock, nodeId: "", places: () => [] };
   const deadLetters = { problem: "" };
   const watch = new HealthMonitor({ ...parts, deadLetters } as unknown as HealthDependencies);

@@ -36,8 +36,6 @@ const MAINTENANCE_INTERVAL: Millis = 1000;
 const HEALTH_INTERVAL: Millis = 5_000;
 /** Publishes from this long before a fail-over are acknowledged again after it. */
 const PUBLISH_MEMORY: Millis = 10_000;
-/** How long delivery and ack records may stay unflushed. A crash redelivers the messages of this window. */
-const SUBSCRIPTIONS_FLUSH_DELAY: Millis = 50;
 
 export class StreamingServer {
   readonly serverId: string;
@@ -104,9 +102,8 @@ export class StreamingServer {
     this.journal = journal;
     this.#timers = new Timers(clock);
     this.#housekeeping = new Timers(clock);
-    const warn = (text: string) => log.warn(text);
-    this.recorder = new Recorder(store, () => this.#flushSubscriptionsLater(), deps.fence, warn);
     const { clustered } = settings;
+    this.recorder = new Recorder(store, { clock, log, clustered, fence: deps.fence, onFatal: deps.onFatal });
     const machineSettings = {
       ...settings,
       flagUncertain: clustered,
@@ -144,6 +141,7 @@ export class StreamingServer {
 
   /** Joins the cluster, if any, and starts to serve. Resolves when this server follows or leads. */
   async start(): Promise<void> {
+    this.#deps.store.reserve?.restore();
     this.#maintainLater();
     this.#checkHealth();
     this.#buffers?.listen(this.#info);
@@ -229,6 +227,11 @@ export class StreamingServer {
 
   async #stop(): Promise<void> {
     this.publisher.flush();
+    // An ack that is not committed costs a redelivery. In a cluster the next leader has received it too.
+    if (!this.#deps.settings.clustered && this.#jetstream !== undefined) {
+      this.deliverer.batchEnded();
+      await this.#jetstream.flushAcks();
+    }
     await this.journal.stop();
     this.#buffers?.stop();
     this.#jetstream?.stop();
@@ -236,6 +239,7 @@ export class StreamingServer {
     this.#housekeeping.clear();
     this.#refusals.close();
     this.reader.close();
+    await this.recorder.policy.close();
     await this.#deps.store.close();
   }
 
@@ -255,17 +259,6 @@ export class StreamingServer {
     this.deliverer.batchEnded();
   }
 
-  #flushSubscriptionsLater(): void {
-    const { clock, log } = this.#deps;
-    this.#housekeeping.set("store/subscriptions", clock.now() + SUBSCRIPTIONS_FLUSH_DELAY, async () => {
-      try {
-        await this.recorder.flushSubscriptions();
-      } catch (error) {
-        log.error(`Unable to store subscriptions: ${error instanceof Error ? error.message : error}`);
-      }
-    });
-  }
-
   #checkHealth(): void {
     this.#housekeeping.set("health", this.#deps.clock.now() + HEALTH_INTERVAL, async () => {
       await this.#health.look();
@@ -278,6 +271,7 @@ export class StreamingServer {
     this.#housekeeping.set("store/maintain", clock.now() + MAINTENANCE_INTERVAL, async () => {
       try {
         await store.maintain(clock.now());
+        store.reserve?.restore();
         this.reader.maintain(clock.now());
         this.machine.maintain(clock.now());
         this.#replica.maintain();

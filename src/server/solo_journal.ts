@@ -1,6 +1,6 @@
 /**
- * The journal of a standalone server, which applies each commit at once and in order. A full store refuses that
- * commit's clients and the server continues; a disk failure stops it.
+ * The journal of a standalone server, which applies each commit at once and in order. A commit is complete when
+ * its records are durable, but later commits do not wait for that. See `replica/write_policy.ts` for failed writes.
  */
 import type { Clock } from "../ports/clock.ts";
 import {
@@ -69,6 +69,14 @@ export class SoloJournal implements BaseJournal {
   }
 
   commit(operations: readonly Operation[]): Awaitable<readonly Outcome[]> {
+    const outcomes = this.#applyInOrder(operations);
+    if (operations.every(({ kind }) => kind === "publish")) return outcomes;
+    const whenDurable = (all: readonly Outcome[]) =>
+      this.#replica?.whenDurable?.(operations, all)?.then(() => all) ?? all;
+    return isLater(outcomes) ? outcomes.then(whenDurable) : whenDurable(outcomes);
+  }
+
+  #applyInOrder(operations: readonly Operation[]): Awaitable<readonly Outcome[]> {
     if (this.#tail === undefined) {
       // The publisher has a limit per turn already, and its latency should not include the cost of another.
       return this.#track(operations[0]?.kind === "publish" ? this.#apply(operations) : this.#applyInTurn(operations));
@@ -138,8 +146,12 @@ export class SoloJournal implements BaseJournal {
   #outcomesOf(error: unknown): readonly Outcome[] {
     if (error instanceof PartlyStored) return error.outcomes;
     if (!(error instanceof StoreFailed)) throw error;
-    if (error.code === "io" || error.code === "corrupt") this.#onFatal(error);
-    throw new NotCommitted("store", error.message, { cause: error });
+    if (error.code !== "io" && error.code !== "corrupt") {
+      throw new NotCommitted("store", error.message, { cause: error });
+    }
+    this.#onFatal(error);
+    // The disk may have kept any part of what was written since the last fsync.
+    throw new NotCommitted("unknown", error.message, { cause: error });
   }
 }
 

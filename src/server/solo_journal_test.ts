@@ -124,14 +124,14 @@ Deno.test("a full store refuses its batch and the next one goes on", async () =>
   assert.deepEqual(fatal, []);
 });
 
-Deno.test("a disk failure refuses the batch and is reported as fatal", async () => {
+Deno.test("a disk failure leaves the outcome unknown and is reported as fatal", async () => {
   for (const code of ["io", "corrupt"] as const) {
     const replica = new Noting();
     const fatal: StoreFailed[] = [];
     const journal = await started(replica, fatal);
     const failure = new StoreFailed(code, "broken");
     replica.responses.push(() => Promise.reject(failure));
-    await assert.rejects(journal.commit([create]) as Promise<unknown>, { name: "NotCommitted", code: "store" });
+    await assert.rejects(journal.commit([create]) as Promise<unknown>, { name: "NotCommitted", code: "unknown" });
     assert.deepEqual(fatal, [failure]);
   }
 });

@@ -1,5 +1,11 @@
 /** The base class of store decorators: it delegates to the inner store and wraps its channels. */
-import type { ChannelLimits, ChannelStore, RecoveredState, Store } from "../ports/store.ts";
+import {
+  type ChannelLimits,
+  type ChannelStore,
+  type RecoveredState,
+  type SpaceReserve,
+  type Store,
+} from "../ports/store.ts";
 import type { ClientInfo, ServerInfo } from "../protocol/stored_records.ts";
 import { type Awaitable, isLater, type Millis } from "../protocol/units.ts";
 
@@ -20,6 +26,10 @@ export abstract class WrappedStore implements Store {
 
   get name(): string {
     return this.inner.name;
+  }
+
+  get reserve(): SpaceReserve | undefined {
+    return this.inner.reserve;
   }
 
   tryLock(): Awaitable<boolean> {
@@ -45,6 +55,10 @@ export abstract class WrappedStore implements Store {
 
   deleteChannel(name: string): Awaitable<void> {
     return this.inner.deleteChannel(name);
+  }
+
+  persistDeletion(name: string): Awaitable<void> {
+    return this.inner.persistDeletion?.(name);
   }
 
   addClient(client: ClientInfo): Awaitable<void> {

@@ -1,5 +1,5 @@
 /** Routes a committed operation to the function that applies it. */
-import type { Operation } from "../protocol/operations.ts";
+import { type Operation, type SetStream } from "../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
 import type { Millis } from "../protocol/units.ts";
 import {
@@ -10,14 +10,14 @@ import {
   expire,
   publish,
   purge,
-  removeAcked,
   setLimits,
   setStream,
 } from "./streams/mod.ts";
 import { type Context, correctTime } from "./core/mod.ts";
 import { acknowledgeOriginal, connect, disconnect, subscribe, unsubscribe } from "./stan/mod.ts";
-import { deleteConsumer, restartConsumer, setConsumer } from "./consumers/mod.ts";
+import { applyAcks, deleteConsumer, restartConsumer, setConsumer } from "./consumers/mod.ts";
 import { applyLoad } from "./stream_load.ts";
+import { followRetention, removeMessages } from "./retention/mod.ts";
 
 /** Never throws. An operation that cannot be applied returns a refusal, the same on every node. */
 export function applyOperation(context: Context, operation: Operation, index: number, now: Millis): Outcome {
@@ -49,7 +49,7 @@ export function applyOperation(context: Context, operation: Operation, index: nu
     case "set limits":
       return setLimits(context, operation, now);
     case "set stream":
-      return setStream(context, operation, now);
+      return updateStream(context, operation, now);
     case "set consumer":
       return setConsumer(context, operation, now);
     case "restart consumer":
@@ -59,7 +59,10 @@ export function applyOperation(context: Context, operation: Operation, index: nu
     case "delete message":
       return deleteMessage(context, operation);
     case "remove messages":
-      return removeAcked(context, operation);
+      return removeMessages(context, operation);
+    case "commit acks":
+    case "import acks":
+      return applyAcks(context, operation);
     case "purge":
       return purge(context, operation);
     case "begin load":
@@ -69,4 +72,14 @@ export function applyOperation(context: Context, operation: Operation, index: nu
     case "correct time":
       return correctTime(context, operation);
   }
+}
+
+/** Sets the stream, and applies a retention policy or version that is new to it. */
+function updateStream(context: Context, operation: SetStream, now: Millis): Outcome {
+  const channel = context.state.channels.get(operation.channel);
+  const rules = () => `${channel?.stream?.config.retention} ${channel?.stream?.version}`;
+  const before = rules();
+  const outcome = setStream(context, operation, now);
+  if (channel !== undefined && rules() !== before) followRetention(context, channel);
+  return outcome;
 }

@@ -1,11 +1,11 @@
 /**
  * A rolling hash of the applied operations and their outcomes. Replicas that applied the same operations have the same
- * digest unless one has diverged. It covers neither message bytes, which have their own checksums, nor deliveries,
- * which followers learn of later.
+ * digest unless one has diverged. It covers the consumers' committed acks and what retention made of them. It covers
+ * neither message bytes, which have their own checksums, nor deliveries, which followers learn of later.
  */
-import { MARKS, type Operation, type PackedMessages } from "../protocol/operations.ts";
+import { EXACT_STREAMS_VERSION, MARKS, type Operation, type PackedMessages } from "../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
-import type { Channel, State } from "./core/mod.ts";
+import { type Channel, type Consumer, type State } from "./core/mod.ts";
 
 /**
  * The version of the digest algorithm. Digests of different versions are not compared. Increase it with any change that
@@ -38,6 +38,8 @@ const KINDS = {
   "begin load": 40,
   "load messages": 41,
   "finish load": 42,
+  "commit acks": 43,
+  "import acks": 44,
 } as const satisfies Record<Operation["kind"], number>;
 
 /**
@@ -55,6 +57,9 @@ export function digestAfter(state: State, operation: Operation, outcome: Outcome
   const channel = "channel" in operation ? state.channels.get(operation.channel) : undefined;
   if (channel === undefined) hash = mix(hash, state.clients.size);
   else hash = mixChannel(hash, channel);
+  if (channel !== undefined && (operation.kind === "commit acks" || operation.kind === "import acks")) {
+    hash = mixAcks(mixRetention(hash, channel), channel.subscriptions.get(operation.subscriptionId)?.consumer);
+  }
   // The sum is commutative, because a node whose store is full for one channel applies other channels' operations
   // first.
   return nonZero(state.digest + hash);
@@ -68,6 +73,11 @@ function digestOf(state: State): number {
   for (const channel of state.channels.values()) {
     hash = mixChannel(mixText(hash, channel.name), channel);
     for (const id of channel.subscriptions.keys()) hash = mix(hash, id);
+    // Only nodes that cover the following have streams of this version, so the scheme is unchanged.
+    if ((channel.stream?.version ?? 0) < EXACT_STREAMS_VERSION) continue;
+    hash = mixRetention(hash, channel);
+    // The order of a channel's consumers differs after a snapshot.
+    for (const consumer of channel.consumers.values()) hash = (hash + mixAcks(mixText(0, consumer.name), consumer)) | 0;
   }
   return nonZero(hash);
 }
@@ -79,6 +89,15 @@ function mixChannel(hash: number, channel: Channel): number {
   hash = mixLong(hash, channel.expiredBefore);
   hash = mix(hash, channel.lastSubscriptionId);
   return mix(hash, channel.subscriptions.size);
+}
+
+function mixRetention(hash: number, { stream }: Channel): number {
+  return mix(mix(hash, stream?.index?.size ?? 0), stream?.exhausted.size ?? 0);
+}
+
+function mixAcks(hash: number, consumer: Consumer | undefined): number {
+  const acks = consumer?.committedAcks;
+  return acks === undefined ? hash : mix(mix(mixLong(hash, acks.upTo), acks.unacknowledged.size), acks.exhausted.size);
 }
 
 function sizeOf({ count, bounds }: PackedMessages): number {

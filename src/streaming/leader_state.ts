@@ -16,8 +16,8 @@ import {
   forgetLeadership,
   isCounted,
   isExhausted,
+  isIndexed,
   keepDelivered,
-  ordersByKey,
   pendingInOrder,
   type QueueGroup,
   setDeadline,
@@ -27,7 +27,7 @@ import {
 } from "./core/mod.ts";
 import { startIdling } from "./streams/mod.ts";
 import { armHeartbeat, overdue as expire, REASSIGNED, redeliver, storeRecord } from "./stan/mod.ts";
-import { numberPending, releaseAllRemoved, resumeKeyOrder } from "./consumers/mod.ts";
+import { numberPending, releaseAllRemoved, resumeKeyOrder, resumeUnfinished } from "./consumers/mod.ts";
 
 /** Returns a message's timestamp, or 0n if the message was removed. */
 export type TimestampOf = (channel: string, sequence: Sequence) => Nanos;
@@ -124,6 +124,7 @@ function* resumeChannel(promotion: Promotion, channel: Channel): Steps {
   }
   for (const consumer of channel.consumers.values()) {
     if (consumer.sub.pending.size > 0) yield* resumeAckWaits(promotion, consumer);
+    if (resumeUnfinished(context, consumer)) yield* numberPending(consumer, budget);
     if (channel.stream!.contents.knowsSequences) consumer.storedAckState = undefined;
     resumeKeyOrder(context, consumer);
     expire(context, consumer.sub, now);
@@ -152,8 +153,8 @@ function* resumeAckWaits(promotion: Promotion, consumer: Consumer): Steps {
     const known = pending.get(sequence)!;
     // Inserting each message again leaves `pending` in ascending order.
     pending.delete(sequence);
-    // With ordering by key, a message is released only together with its key.
-    const stored = storedAt(promotion, sub.channel, sequence) ?? (ordersByKey(consumer) ? now : undefined);
+    // An indexed stream says itself which messages are gone, and a key is released only together with its message.
+    const stored = storedAt(promotion, sub.channel, sequence) ?? (isIndexed(sub.channel) ? now : undefined);
     if (stored === undefined) {
       context.acked(sub, sequence);
       continue;

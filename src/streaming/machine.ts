@@ -29,6 +29,7 @@ import {
   overdue,
   pinged,
   redeliverAll,
+  releaseExhausted,
   revoke,
   sentLate,
   undelivered,
@@ -82,6 +83,7 @@ import {
 import { applyOperation } from "./apply.ts";
 import { needsPreparation, prepare } from "./preparation.ts";
 import { Replay } from "./stream_replay.ts";
+import { type FinishedMessages, retentionOperations } from "./retention/mod.ts";
 
 export type { MachineSettings } from "./core/mod.ts";
 
@@ -388,6 +390,21 @@ export class Machine {
   /** Acknowledges all messages up to this one. */
   acknowledgeUpTo(consumer: Consumer, sequence: Sequence, number?: number): void {
     if (this.leading) acknowledgeUpTo(this.#changing.consumer(consumer), consumer, sequence, number);
+  }
+
+  /** Returns the operations for "propose ack" and "propose retention" effects. The stream's index must be complete. */
+  retentionOperations(
+    channel: Channel,
+    finished: ReadonlyMap<number, FinishedMessages>,
+    checksAll: boolean,
+  ): Operation[] {
+    return retentionOperations(this.#changing.unreplicated, channel, finished, checksAll);
+  }
+
+  /** Releases exhausted messages after their `remove messages` operation, which does not name the consumer. */
+  releaseExhausted(subscription: Subscription, sequences: readonly Sequence[]): void {
+    if (!this.leading) return;
+    for (const each of sequences) releaseExhausted(this.#changing.subscription(subscription), subscription, each);
   }
 
   /** Redelivers the message after `wait`. Without one, its ack wait starts again. */

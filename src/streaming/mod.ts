@@ -23,6 +23,7 @@ export {
   conditionPage,
   CONDITIONS,
   conditionText,
+  copiedBy,
   COPY_PREFIX,
   copyKey,
   deadLetterChannelOf,
@@ -101,11 +102,9 @@ export {
   type Arrival,
   conditionsOfCopy,
   copyMark,
-  findRemovable,
   firingMark,
   firstRefusalOfBatch,
   goneAt,
-  isNeeded,
   isOfInterest,
   isRetained,
   isStrict,
@@ -125,6 +124,7 @@ export {
   type SubjectMessages,
   SubjectPatterns,
 } from "./contents/mod.ts";
+export type { FinishedMessages } from "./retention/mod.ts";
 export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
 export type { Replay } from "./stream_replay.ts";

@@ -3,15 +3,7 @@ import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
 import { DEFAULT_LIMITS, type ResolvedLimits } from "../protocol/limits.ts";
 import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
-import {
-  addChannel,
-  channelLimits,
-  newChannel,
-  restoreDeleted,
-  restoreExhausted,
-  restoreOrigins,
-  restoreStream,
-} from "./streams/mod.ts";
+import { addChannel, channelLimits, newChannel, restoreDeleted, restoreOrigins, restoreStream } from "./streams/mod.ts";
 import {
   type Channel,
   consumerKey,
@@ -29,9 +21,10 @@ import {
   type Subscription,
   subscriptionOf,
 } from "./core/mod.ts";
-import { addClient, newClient, newGroup } from "./stan/mod.ts";
+import { addClient, copiedBy, COPY_PREFIX, newClient, newGroup } from "./stan/mod.ts";
 import { newConsumerSub, restoreConsumer } from "./consumers/mod.ts";
 import { attachRestored } from "./snapshot/mod.ts";
+import { consumersWithAcks, restoreAcks, restoreExhausted } from "./retention/mod.ts";
 
 /** A channel as its store holds it. */
 export interface StoredChannel {
@@ -98,6 +91,13 @@ function recoverChannel(work: Work, stored: StoredChannel): void {
     else groups.set(queueGroup, [...groups.get(queueGroup) ?? [], each]);
   }
   for (const [name, records] of groups) recoverGroup(work, channel, name, records, metadata);
+  // A consumer whose subscription record is missing still holds its messages. It resumes after its committed acks.
+  for (const [name, upTo] of consumersWithAcks(channel, metadata)) {
+    if (groups.has(name)) continue;
+    channel.groups.set(name, newGroup(name, Math.min(upTo, channel.last)));
+    recoverConsumer(work, channel, name, [], metadata);
+  }
+  restoreAcks(channel, metadata);
   recoverRedeliveries(channel, metadata);
 }
 
@@ -111,13 +111,24 @@ function recoverStream(state: State, channel: Channel, metadata: ReadonlyMap<str
   if (lastKnown > channel.last) channel.expiredBefore = (channel.last = lastKnown) + 1;
   const stream = restoreStream(state, channel, streamRecord);
   restoreDeleted(stream, metadata, channel.last);
-  restoreExhausted(stream, metadata);
+  restoreExhausted(channel, stream, metadata);
   restoreOrigins(stream, metadata);
   const checkpoints = readCheckpoints(stream.checkpoints, metadata);
   stream.contents.followStore(stream.checkpoints.latest?.first ?? 0);
   if (stream.index === undefined) return;
-  stream.recorded = { ...checkpoints, legacy: new LegacyRemovals(metadata), schedules: readScheduleRecords(metadata) };
+  stream.recorded = {
+    ...checkpoints,
+    legacy: new LegacyRemovals(metadata),
+    schedules: readScheduleRecords(metadata),
+    deadLetters: [...metadata.keys()].filter((key) => key.startsWith(COPY_PREFIX)).map(copiedBy),
+  };
   stream.index.isComplete = false;
+}
+
+/** Whether the stream of these records has interest or work-queue retention. Its replay finishes its dead letters. */
+export function hasAckRetention(metadata: ReadonlyMap<string, string> | undefined): boolean {
+  const record = metadata?.get(STREAM_KEY);
+  return record !== undefined && (JSON.parse(record) as Pick<Stream, "config">).config.retention !== "limits";
 }
 
 const NO_METADATA: ReadonlyMap<string, string> = new Map();

@@ -1,6 +1,5 @@
 /** Converts a stream that a cluster holds in its log to the metadata records in which a standalone server stores it. */
 import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
-import { runsOf } from "../protocol/sequence_runs.ts";
 import {
   type Channel,
   Context,
@@ -10,15 +9,16 @@ import {
   type State,
   storeConsumer,
 } from "./core/mod.ts";
-import { encodeStreamRecord, recordAllDeleted, recordOrigins, removeAcked } from "./streams/mod.ts";
+import { encodeStreamRecord, recordAllDeleted, recordOrigins } from "./streams/mod.ts";
+import { storeAllAcks } from "./retention/mod.ts";
 
 const STANDALONE = { heartbeatInterval: 0, heartbeatTimeout: 0, heartbeatFailCount: 0, clustered: false };
 
 /** Returns what `recoverState` needs besides the subscriptions. It changes the state, whose server must have stopped. */
 export function standaloneRecords(state: State, channel: Channel): Map<string, string> {
-  const { name, incarnation, consumers } = channel;
+  const { consumers } = channel;
   const stream = channel.stream!;
-  const { index, schedules, exhausted, origins } = stream;
+  const { index, schedules, origins } = stream;
   const context = new Context(state, STANDALONE);
   const records = new Map([[STREAM_KEY, encodeStreamRecord(stream)]]);
   for (const consumer of consumers.values()) {
@@ -29,10 +29,7 @@ export function standaloneRecords(state: State, channel: Channel): Map<string, s
   }
   recordOrigins(context, channel, origins.keys());
   recordAllDeleted(context, channel);
-  if (exhausted.size > 0) {
-    const runs = runsOf([...exhausted].sort((a, b) => a - b));
-    removeAcked(context, { kind: "remove messages", channel: name, incarnation, removed: [], exhausted: runs });
-  }
+  storeAllAcks(context, channel);
   if (schedules !== undefined) {
     const all = schedules.unrecorded = new Set();
     index!.visitSequences(0, (sequence) => {

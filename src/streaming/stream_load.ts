@@ -47,13 +47,13 @@ import {
   loadSchedule,
   recordOrigins,
   refusalToCapture,
-  removeAcked,
   restoreStream,
   scheduleOf,
   setStream,
   sizeOf,
   trim,
 } from "./streams/mod.ts";
+import { removeMessages } from "./retention/mod.ts";
 
 const DONE: Outcome = { kind: "done" };
 const version = EXTENDED_STREAMS_VERSION;
@@ -186,8 +186,7 @@ function restoreDeliveries(context: Context, consumer: Consumer, record: Consume
   const exhausted = record.exhausted.filter(isHeld).flatMap((sequence) => [sequence, sequence]);
   if (exhausted.length > 0 && channel.stream!.config.retention !== "limits") {
     const { name, incarnation } = channel;
-    for (const sequence of exhausted) consumer.dispatch.exhausted.set(sequence, "exhausted");
-    removeAcked(context, { kind: "remove messages", channel: name, incarnation, removed: [], exhausted });
+    removeMessages(context, { kind: "remove messages", channel: name, incarnation, removed: [], exhausted });
   }
   if (pending.length === 0) return;
   const [number, sequence] = record.floor;

@@ -30,6 +30,8 @@ import {
   upgradeStream,
 } from "./streams/mod.ts";
 import type { SubjectIndex } from "./contents/mod.ts";
+import { followRetention, storeAcks, storeExhausted } from "./retention/mod.ts";
+import { copyKey, retainOriginal } from "./stan/mod.ts";
 
 export class Replay {
   /** The stream was written by a release without checkpoints: retention is replayed for all of its messages. */
@@ -142,6 +144,10 @@ export class Replay {
     else checkpoint(context, channel);
     upgradeStream(context, channel);
     countUsage(context.state, stream);
+    for (const original of this.#recorded.deadLetters) {
+      retainOriginal(context, channel, original);
+      context.emit({ kind: "metadata", channel: channel.name, key: copyKey(original), text: undefined });
+    }
     replayed(context, channel);
   }
 
@@ -158,6 +164,10 @@ export class Replay {
 /** The index is complete: the stream's consumers can be served. */
 function replayed(context: Context, channel: Channel): void {
   resumeConsumers(context, channel);
+  // Recovery may have dropped acks of lost messages, and a crash may have separated acks from their removals.
+  storeExhausted(context, channel);
+  for (const consumer of channel.consumers.values()) storeAcks(context, consumer);
+  followRetention(context, channel);
   trim(context, channel);
   context.askMore(channel);
 }

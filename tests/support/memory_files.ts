@@ -4,6 +4,7 @@
  */
 import {
   type DirectoryEntry,
+  type DiskSpace,
   FileFailed,
   type FileFailure,
   type FileLock,
@@ -50,6 +51,8 @@ export class MemoryFiles implements Files {
   readonly sealed = new Set<string>();
   /** The total size that files may have. A write beyond it fills the free space and then fails with `full`. */
   capacity = Infinity;
+  /** Whether {@link space} reports a finite capacity, so that a store sets a reserve aside. */
+  reportsSpace = false;
   /** Until {@link settle}, syncs succeed but do not protect the data from a power loss. */
   lies = false;
   /**
@@ -157,6 +160,10 @@ export class MemoryFiles implements Files {
 
   exists(path: string): boolean {
     return this.#find(path) !== undefined;
+  }
+
+  space(): DiskSpace | undefined {
+    return this.reportsSpace ? { free: Math.max(0, this.capacity - this.#used), size: this.capacity } : undefined;
   }
 
   isWritable(path: string): boolean {

@@ -11,6 +11,9 @@ const FLUSH_LAG = 250;
 /** The size of each of the two files of a standalone server's write-ahead log. */
 const WAL_SEGMENT_SIZE = 4 * 1024 * 1024;
 
+/** The disk space that is set aside for acks, purges and deletions. */
+const RESERVE_SIZE = 8 * 1024 * 1024;
+
 export const fileStore: StorePlugin = {
   disownment: ({ streaming: { dir } }) => `remove ${dir}/server.dat`,
   nodeOf: ({ streaming: { dir, file } }, { files }) => inspectNode(files, dir, file.crcPolynomial),
@@ -31,6 +34,7 @@ export const fileStore: StorePlugin = {
       // The Raft log holds what has not been flushed.
       flushLag: clustered ? FLUSH_LAG : 0,
       replicated: clustered,
+      reserveBytes: RESERVE_SIZE,
       // The standby that takes over a shared store may be of a release that cannot replay the log.
       walSegmentSize: options.streaming.ftGroup === "" ? WAL_SEGMENT_SIZE : 0,
     }, { files, clock, random, log, commands });

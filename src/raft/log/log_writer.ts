@@ -13,6 +13,8 @@ import type { Reserve } from "./reserve.ts";
 import type { Wal } from "./wal.ts";
 
 export interface LogWriterEvents {
+  /** The disk is full. Returns whether space was released for another attempt. */
+  freeSpace?(failure: FileFailed): boolean;
   /** Everything up to this ticket is durable. */
   stored(ticket: Ticket): void;
   disk(state: DiskState): void;
@@ -161,6 +163,7 @@ export class LogWriter {
         this.#perform(write);
       } catch (error) {
         if (!(error instanceof FileFailed) || error.code !== "full") return this.#fail(error);
+        if (this.#events.freeSpace?.(error) === true) continue;
         if (this.#reserve?.spend() === true && this.#queue.some(({ hardState }) => hardState !== undefined)) continue;
         return this.#waitForSpace();
       }

@@ -23,6 +23,8 @@ export interface ApplierEvents {
   deleting(index: number): void;
   /** Applies the imported state of a Go cluster. Returns false if this server stops first. */
   inherit(payload: Uint8Array): Promise<boolean>;
+  /** The store is full. Returns whether space was released for another attempt. */
+  freeSpace?(failure: StoreFailed): boolean;
   /** The store is full for this reason, or has space again if the reason is `undefined`. */
   full(reason: StoreFailed | undefined): void;
   /** An entry cannot be applied, so this node's state can no longer be trusted. */
@@ -310,6 +312,7 @@ export class EntryApplier {
   /** Operations that found the store full had no effect, and are retried until there is space. */
   async #waitForSpace(error: unknown): Promise<boolean> {
     if (!(error instanceof StoreFailed) || error.code !== "full") throw error;
+    if (this.#events.freeSpace?.(error) === true) return false;
     if (!this.#isFull) this.#events.full(error);
     this.#isFull = true;
     await sleep(this.#clock, RETRY_INTERVAL);

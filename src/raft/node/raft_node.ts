@@ -29,6 +29,8 @@ import type { CheckedOptions } from "../raft_options.ts";
 import { entryFrom, type Transport } from "../wire/mod.ts";
 import type { EntryApplier } from "./entry_applier.ts";
 import { type Activity, Ticker } from "./ticker.ts";
+import { LowSpace } from "./low_space.ts";
+import type { SpaceReserve } from "../../ports/store.ts";
 
 /** One tick of the core. */
 const TICK_INTERVAL: Millis = 10;
@@ -63,6 +65,7 @@ export interface NodeEvents {
 export interface NodeDependencies {
   readonly options: CheckedOptions;
   readonly directory: RaftDirectory;
+  readonly storeReserve?: SpaceReserve | undefined;
   readonly summary: LogSummary;
   readonly founders: readonly NodeId[];
   /** 32 hexadecimal digits, for the first leader of a new cluster. */
@@ -76,6 +79,7 @@ export interface NodeDependencies {
 
 export class RaftNode {
   readonly raft: Raft;
+  readonly lowSpace: LowSpace;
   readonly #deps: NodeDependencies;
   readonly #writer: LogWriter;
   #applier: EntryApplier | undefined;
@@ -98,7 +102,7 @@ export class RaftNode {
   #restingTicks = 0;
   /** Consecutive fsyncs that exceeded the lease. */
   #slowSyncs = 0;
-  #disks = { log: "ok" as DiskState, store: "ok" as DiskState };
+  #disks = { log: "ok" as DiskState, store: "ok" as DiskState, reserve: "ok" as DiskState };
   readonly #reads = new Map<number, (index: number | undefined) => void>();
   /** The time of the leader's last message. */
   leaderContactAt: Millis;
@@ -109,7 +113,12 @@ export class RaftNode {
     this.leaderContactAt = clock.now();
     this.#nextTurn = new AtTurnEnd(clock, () => this.turn());
     this.#ticker = new Ticker(clock, options.heartbeatTimeout, options.leaseTimeout / 2, () => this.#tick());
+    this.lowSpace = new LowSpace(deps.storeReserve, deps.log, (isLow) => {
+      this.setDisk("reserve", isLow ? "slow" : "ok");
+      if (isLow) this.#handOverToBetterDisk("is full");
+    });
     this.#writer = new LogWriter(directory.wal, directory.vote, clock, options.sync, {
+      freeSpace: (failure) => this.lowSpace.spend(failure),
       stored: (ticket) => {
         this.raft.stored(ticket);
         this.#reportIdentity();
@@ -207,11 +216,11 @@ export class RaftNode {
     return voters.every(({ disk, silentTicks }) => disk === "full" && silentTicks < leaseTicks);
   }
 
-  /** Reports the health of the log's or the store's disk. */
-  setDisk(which: "log" | "store", state: DiskState): void {
+  /** Reports the health of the log's or the store's disk. To other nodes, a spent reserve looks like a slow disk. */
+  setDisk(which: "log" | "store" | "reserve", state: DiskState): void {
     this.#disks[which] = state;
-    const { log, store } = this.#disks;
-    this.raft.setDisk(log === "full" || store === "full" ? "full" : log);
+    const { log, store, reserve } = this.#disks;
+    this.raft.setDisk(log === "full" || store === "full" ? "full" : log === "ok" ? reserve : log);
     this.schedule();
   }
 
@@ -222,9 +231,14 @@ export class RaftNode {
     this.#slowSyncs = took > options.leaseTimeout ? this.#slowSyncs + 1 : 0;
     if (this.#slowSyncs < SLOW_SYNC_LIMIT || this.raft.role !== "leader") return;
     this.#slowSyncs = 0;
+    this.#handOverToBetterDisk("is too slow");
+  }
+
+  #handOverToBetterDisk(problem: string): void {
+    if (this.raft.role !== "leader") return;
     const better = this.raft.status().peers.some((peer) => peer.voter && peer.disk === "ok");
     if (!better || this.raft.transfer().kind === "refused") return;
-    log.warn("the disk of this leader is too slow: it hands over");
+    this.#deps.log.warn(`the disk of this leader ${problem}: it hands over`);
     this.schedule();
   }
 

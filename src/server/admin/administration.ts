@@ -101,6 +101,9 @@ export class Administration {
       const leftToRetry = error instanceof NotCommitted &&
         (error.code === "busy" || (clustered && mayYetCommit(error)));
       if (leftToRetry) return undefined;
+      if (error instanceof NotCommitted && error.code === "unknown") {
+        return { kind: "refused", text: `the outcome is unknown, and the command may take effect: ${error.message}` };
+      }
       if (error instanceof BadAdminRequest) return { kind: "refused", text: error.message };
       if (!(error instanceof NotCommitted || error instanceof StoreFailed)) return this.#bug(command, error);
       log.error(`Order ${command} failed: ${error.message}`);

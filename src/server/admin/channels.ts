@@ -1,9 +1,8 @@
 /** The admin commands for channels. */
-import { StoreFailed } from "../../ports/store.ts";
 import type { ChannelView } from "../../protocol/administration.ts";
 import { isLoading } from "../../protocol/load_operations.ts";
 import { goDuration } from "../../protocol/measures.ts";
-import { isRefusal, type Refusal, refused } from "../../protocol/outcomes.ts";
+import { isRefusal } from "../../protocol/outcomes.ts";
 import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import {
   admitChannelRemoval,
@@ -44,21 +43,10 @@ export function channelCommands(deps: AdminDependencies): AdminHandlers {
       if (isRefusal(expire)) return expire;
       const [outcome] = await commit(deps, [expire]);
       if (isRefusal(outcome!)) return { kind: "gone" };
-      return refusalByStore(deps, channel) ?? { kind: "done", what: { channel: viewOf(deps, channel) } };
+      return { kind: "done", what: { channel: viewOf(deps, channel) } };
     },
     "channel.rm": (request) => remove(deps, request),
   };
-}
-
-/** A purge takes effect even if the store cannot record it, so that it can free space. It has not succeeded then. */
-function refusalByStore({ recorder }: AdminDependencies, { name }: Channel): Refusal | undefined {
-  try {
-    recorder.channels.get(name)?.messages.persistEvictions?.();
-    return undefined;
-  } catch (error) {
-    if (!(error instanceof StoreFailed)) throw error;
-    return refused(`the purge is not recorded yet, and a restart may undo it: ${error.message}`);
-  }
 }
 
 /** Returns the channel that the request names, or the result to reply with if it is not here. */

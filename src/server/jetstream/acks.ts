@@ -6,7 +6,7 @@ import { sameBytes } from "../../protocol/bytes.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Consumer } from "../../streaming/mod.ts";
-import { ByteTable, commitBarrier, type CommitDependencies, replyTo } from "../requests/mod.ts";
+import { ByteTable, type CommitDependencies, replyTo } from "../requests/mod.ts";
 import { type Ack, readAck } from "./ack_payload.ts";
 import { AckSampler } from "./ack_sampler.ts";
 import { AckSubjectReader } from "./ack_subject.ts";
@@ -186,7 +186,7 @@ export class Acks {
     const applied = this.#cumulative.whenApplied(channel);
     if (applied !== undefined && !await applied) return;
     try {
-      if (!await commitBarrier(this.#deps, channel)) return;
+      if (!await this.#deps.ackProposer.commitAcks(channel)) return;
     } catch (error) {
       // A client that gets no reply repeats its ack.
       if (error instanceof NotCommitted) return;

@@ -114,8 +114,8 @@ export interface ApiDependencies {
   readonly log: Log;
   readonly nuid: Nuid;
   readonly clustered: boolean;
-  /** Commits the deletions that acks have made due. */
-  readonly removeAcknowledged: () => Promise<void>;
+  /** Commits the acks that retention has not seen yet. */
+  readonly flushAcks: () => Promise<void>;
 }
 
 /** A refusal in both of its forms: JSON, and the status for operations that reply with messages. */
@@ -257,7 +257,7 @@ export class Api {
 
   /** `deposed` is called if the request is left to the next leader. */
   async #handle(operation: ApiOperation, request: ApiRequest, deposed?: () => void): Promise<void> {
-    const { publisher, journal, removeAcknowledged, clustered } = this.#deps;
+    const { publisher, journal, flushAcks, clustered } = this.#deps;
     if (this.#held.takeReplied(operation, request)) return;
     if (this.#inFlight >= IN_FLIGHT_MAX) {
       this.total++;
@@ -269,7 +269,7 @@ export class Api {
       // A client that publishes and then sends a request finds its message stored. Pulls and direct gets do not wait
       // for publishes in flight, which would add a commit to their latency under load.
       await (operation.replyType === "" ? publisher.flush() : publisher.drain());
-      await removeAcknowledged();
+      await flushAcks();
       // The lease is not enough: a new leader acknowledges writes while its predecessor's lease may still run. If a quorum
       // does not confirm this leader, the request is left to the next one.
       if (operation.lasting === undefined && journal.confirm !== undefined && !await journal.confirm()) {
@@ -279,8 +279,10 @@ export class Api {
       if (result === undefined) return;
       this.#held.reply(operation, request, isApiError(result), () => this.#send(operation.replyType, request, result));
     } catch (error) {
-      const isRepeated = error instanceof NotCommitted && mayYetCommit(error) && operation.isRepeatable === true;
-      if (!isRepeated || !clustered) this.#reject(operation, request, this.#rejectionOf(error, request));
+      // A request that may still take effect must not be refused. The next leader repeats it if that is safe.
+      const isOpen = error instanceof NotCommitted &&
+        (error.code === "unknown" || (clustered && mayYetCommit(error) && operation.isRepeatable === true));
+      if (!isOpen) this.#reject(operation, request, this.#rejectionOf(error, request));
     } finally {
       this.#inFlight--;
       this.total++;
@@ -297,6 +299,9 @@ export class Api {
   #rejectionOf(error: unknown, { subject }: ApiRequest): Rejection {
     if (error instanceof WrongField || error instanceof SyntaxError) {
       return { error: invalidJson(error), status: "408 Malformed Request" };
+    }
+    if (error instanceof NotCommitted && error.code === "store" && !this.#deps.clustered) {
+      return { error: notStored(error.message), status: "500 Store Failed" };
     }
     if (error instanceof NotCommitted) return { error: ApiErrors.notLeader, status: "503" };
     if (error instanceof StoreFailed) return { error: notStored(error.message), status: "500 Store Failed" };

@@ -71,10 +71,6 @@ export async function commitOn(
 ): Promise<ApiError | undefined> {
   const outdated = refusalByAge(deps.journal);
   if (outdated !== undefined) return outdated;
-  // A sweep decides by the consumers, so their change would keep messages that are already due for removal.
-  const [first] = operations;
-  const sweep = first !== undefined && "channel" in first ? deps.sweepOf(first.channel) : undefined;
-  if (sweep !== undefined) await sweep;
   const refusal = (await commit(deps, operations)).find(isRefusal);
   return refusal === undefined ? undefined : errorOf(refusal, invalidConsumer);
 }

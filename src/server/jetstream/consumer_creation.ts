@@ -148,7 +148,12 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
   };
   if (present === undefined && asked.action === "update") return ApiErrors.consumerMissing;
   if (present !== undefined) {
-    if (isSameConsumer(present.config, config)) return infoOf(deps, channel, present);
+    if (isSameConsumer(present.config, config)) {
+      // A repeated request may find the consumer of an earlier one whose records are still waiting.
+      await deps.recorder.policy.whenResumed(channel.name);
+      const isDeleted = deps.machine.state.channels.get(channel.name) !== channel;
+      return isDeleted ? ApiErrors.streamNotFound : infoOf(deps, channel, present);
+    }
     if (asked.action === "create") return ApiErrors.consumerExists;
   }
   return withDisjointFilters(deps, channel, config, () => setConsumer(deps, channel, name, config));
@@ -183,7 +188,6 @@ async function setConsumer(
   const refusal = await (present === undefined ? deps.services.whileCreating(channel, name, propose) : propose());
   if (refusal !== undefined) return refusal;
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
-  else await deps.sweepOf(channel.name);
   if (isLong) {
     await yieldAfter(deps.clock, Infinity);
     if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;

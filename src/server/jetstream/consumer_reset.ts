@@ -1,9 +1,6 @@
 /** Decides where a reset request moves a consumer. */
 import type { ApiError, ConsumerConfig } from "../../protocol/jetstream/mod.ts";
-import type { Operation } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { ShownConsumer } from "./shared_groups.ts";
-import type { StreamChannel } from "./stream_info.ts";
 
 /** A consumer's start, like a stream's `first_seq`, must leave room for exact arithmetic. */
 const SEQUENCE_MAX = 2 ** 52;
@@ -32,22 +29,4 @@ export function refusalToReset(
     default:
       return invalidReset("not allowed");
   }
-}
-
-/**
- * Returns the commits of a reset, in order. `setting` stores the new start. A work queue removes the messages between a
- * consumer's start and its cursor, and a standalone store writes the cursor first. A later start must therefore be
- * durable before the cursor moves.
- */
-export function resetCommits(
-  { name: channel, stream }: StreamChannel,
-  { name: consumer, config }: ShownConsumer,
-  sequence: Sequence,
-  setting: Operation,
-  isClustered: boolean,
-): Operation[][] {
-  const start = { kind: "sequence", sequence } as const;
-  const restart: Operation = { kind: "restart consumer", channel, consumer, start, renumbers: true };
-  const isStartFirst = !isClustered && stream.config.retention === "workqueue" && sequence > (config.reset_seq ?? 0);
-  return isStartFirst ? [[setting], [restart]] : [[setting, restart]];
 }

@@ -5,7 +5,7 @@ import type { MessageBus } from "../../ports/message_bus.ts";
 import { MILLISECOND, pauseLeft } from "../../protocol/jetstream/mod.ts";
 import { isLater, type Millis, millisFromNanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { ackCapacity, type Consumer, DELIVERY_BATCH, hasDeliveries } from "../../streaming/mod.ts";
-import type { Recorder, Timers } from "../replica/mod.ts";
+import { PAUSED_DELIVERY_RETRY, type Recorder, type Timers } from "../replica/mod.ts";
 import type { CommitDependencies, Deliverer } from "../requests/mod.ts";
 import { DispatchPass, type PassDependencies, type PassEnd } from "./dispatch_pass.ts";
 import { KeyCommits } from "./key_commits.ts";
@@ -13,9 +13,11 @@ import { type Envelope, envelopeOf, type OutgoingMessage } from "./outgoing_mess
 import { isPaced, Pacer } from "./pacer.ts";
 import type { Receivers } from "./receivers.ts";
 import { SentTimestamps } from "./sent_timestamps.ts";
+import type { AckProposer } from "./ack_proposer.ts";
 
 export interface ServiceDependencies extends PassDependencies, CommitDependencies {
   readonly recorder: Recorder;
+  readonly ackProposer: AckProposer;
   readonly deliverer: Deliverer;
   readonly timers: Timers;
   readonly bus: MessageBus;
@@ -81,6 +83,9 @@ export class ConsumerService {
     const { machine, recorder, clock } = this.#deps;
     const log = recorder.channels.get(this.consumer.sub.channel.name)?.messages;
     if (this.#isBusy || this.#isClosed || log === undefined) return;
+    if (!recorder.policy.mayDeliver(this.consumer.sub.channel.name)) {
+      this.#notBefore = Math.max(this.#notBefore, clock.now() + PAUSED_DELIVERY_RETRY);
+    }
     const limit = Math.min(this.#demand(clock.now()), DELIVERY_BATCH);
     const sequences = machine.nextDeliveries(this.consumer, limit, log.first);
     const offer = (sequence: Sequence, prior: number, stored: Uint8Array, start: Offset, end: Offset) => {

@@ -6,7 +6,7 @@ import { ackFloorOf, type Consumer, consumerInUse } from "../../streaming/mod.ts
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
 import { createConsumer } from "./consumer_creation.ts";
-import { invalidReset, refusalToReset, resetCommits } from "./consumer_reset.ts";
+import { invalidReset, refusalToReset } from "./consumer_reset.ts";
 import { refusalByVersion } from "./errors.ts";
 import { pageOf } from "./lists.ts";
 import { sharedGroups, type ShownConsumer } from "./shared_groups.ts";
@@ -139,18 +139,22 @@ async function reset(
   }
   const sequence = asked || ackFloorOf(shown).sequence + 1;
   const setting = settingOf(deps, channel, { name, group, config: { ...config, reset_seq: sequence } });
-  let refusal = (asked === 0 ? undefined : refusalToReset(config, asked, startByTime)) ??
-    refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, "a consumer reset");
-  for (const operations of resetCommits(channel, shown, sequence, setting, deps.machine.isClustered)) {
-    refusal ??= await commitOn(deps, operations);
-  }
+  const start = { kind: "sequence", sequence } as const;
+  const restart: Operation = {
+    kind: "restart consumer",
+    channel: channel.name,
+    consumer: name,
+    start,
+    renumbers: true,
+  };
+  const refusal = (asked === 0 ? undefined : refusalToReset(config, asked, startByTime)) ??
+    refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, "a consumer reset") ??
+    await commitOn(deps, [setting, restart]);
   if (refusal !== undefined) return refusal;
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   deps.services.restarted(consumer);
-  const info = infoOf(deps, channel, asBegun({ ...consumer, begunAt: sequence - 1 }));
-  await deps.sweepOf(channel.name);
-  return { ...info, reset_seq: sequence };
+  return { ...infoOf(deps, channel, asBegun({ ...consumer, begunAt: sequence - 1 })), reset_seq: sequence };
 }
 
 /** Deletes the consumer, unless its group currently has STAN members. */
@@ -161,7 +165,6 @@ async function remove(deps: ConsumerDependencies, channel: StreamChannel, shown:
   const refusal = await commitOn(deps, [...adoption, deletion]);
   if (refusal !== undefined) return refusal;
   deps.advisories.consumer(channel.stream.config.name, name, "delete");
-  await deps.sweepOf(channel.name);
   return { success: true };
 }
 

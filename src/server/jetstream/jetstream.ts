@@ -30,7 +30,7 @@ import { StreamBackups } from "./stream_backups.ts";
 import { StreamLoader } from "./stream_loader.ts";
 import { Scheduler } from "./scheduler.ts";
 import { rebuildStreams } from "./stream_recovery.ts";
-import { AckedMessageRemover } from "./interest_retention.ts";
+import { AckProposer } from "./ack_proposer.ts";
 import { Mirrors } from "./mirrors.ts";
 import { keepSummary } from "./stream_summaries.ts";
 import { streamOperations } from "./streams.ts";
@@ -38,7 +38,7 @@ import type { UncapturedDependencies } from "./uncaptured_publishes.ts";
 
 export interface AccountDependencies
   extends
-    Omit<ServicesDependencies, "abandoned" | "pinChanged">,
+    Omit<ServicesDependencies, "abandoned" | "pinChanged" | "ackProposer">,
     CommitDependencies,
     Omit<CapacityDependencies, "machine"> {
   readonly journal: Journal;
@@ -68,7 +68,7 @@ export class AccountJetStream {
   readonly #publishes: StreamPublishes;
   readonly #mirrors: Mirrors;
   readonly #acks: Acks;
-  readonly #ackedRemover: AckedMessageRemover;
+  readonly #ackProposer: AckProposer;
   readonly #times: MessageExpirer;
   readonly #scheduler: Scheduler;
   readonly #backups: StreamBackups;
@@ -80,13 +80,15 @@ export class AccountJetStream {
   constructor(deps: AccountDependencies) {
     this.#deps = deps;
     const advisories = this.#advisories = new Advisories(deps);
+    const ackProposer = this.#ackProposer = new AckProposer(deps);
     const services = this.#services = new ConsumerServices({
       ...deps,
+      ackProposer,
       abandoned: (consumer) => void this.#remove(consumer),
       pinChanged: (consumer, change) => advisories.pin(consumer, change),
     });
     this.#publishes = new StreamPublishes({ ...deps, advisories });
-    this.#acks = new Acks({ ...deps, services, advisories });
+    this.#acks = new Acks({ ...deps, services, advisories, ackProposer });
     const mirrors = this.#mirrors = new Mirrors(deps);
     const common = {
       ...deps,
@@ -95,20 +97,18 @@ export class AccountJetStream {
       services,
       advisories,
       useOf: (consumer: Consumer) => services.useOf(consumer),
-      removeAcknowledged: () => this.#ackedRemover.flush(),
+      flushAcks: () => this.#ackProposer.flush(),
       whenSubscribed: (channel: string) => this.#publishes.whenSubscribed(channel),
-      sweepOf: (channel: string) => this.#ackedRemover.sweepOf(channel),
     };
     this.#common = common;
     this.loader = new StreamLoader(common);
     this.#backups = new StreamBackups(common, this.loader);
-    this.#ackedRemover = new AckedMessageRemover(common);
     this.#times = new MessageExpirer(common);
     this.#scheduler = new Scheduler(common);
     this.#api = new Api({
       ...deps,
       account: deps.machine.state.account,
-      removeAcknowledged: common.removeAcknowledged,
+      flushAcks: common.flushAcks,
     }, {
       ...accountOperations(common, () => this.#api),
       ...streamOperations(common),
@@ -130,9 +130,9 @@ export class AccountJetStream {
     return this.#api;
   }
 
-  /** Commits the deletions that acks have made due. */
-  removeAcknowledged(): Promise<void> {
-    return this.#ackedRemover.flush();
+  /** Commits the acks that retention has not seen yet. */
+  flushAcks(): Promise<void> {
+    return this.#ackProposer.flush();
   }
 
   /** Handles an API request that arrived before this service had subscribed. */
@@ -207,7 +207,7 @@ export class AccountJetStream {
     for (const channel of this.#deps.machine.state.streams.values()) {
       this.#mirrors.changed(channel.name);
       this.#scheduler.changed(channel.name);
-      this.#ackedRemover.lookAtAll(channel);
+      this.#ackProposer.checkAll(channel);
       if (budget.spend(RESUME_COST)) yield;
     }
     yield* this.#countBacklogs();
@@ -252,7 +252,7 @@ export class AccountJetStream {
     this.#backups.abortAll();
     this.#mirrors.follow();
     this.#scheduler.follow();
-    this.#ackedRemover.close();
+    this.#ackProposer.close();
   }
 
   /** Must be called before the store is closed. */
@@ -287,7 +287,7 @@ export class AccountJetStream {
         this.#deps.publisher.streamsChanged();
         this.#mirrors.changed(effect.channel);
         this.#acks.streamsChanged(effect.channel);
-        this.#retentionChanged(effect.channel);
+        this.#checkRetention(effect.channel);
         return this.#publishes.follow(effect.channel);
       case "schedules changed":
         return this.#scheduler.changed(effect.channel);
@@ -296,7 +296,6 @@ export class AccountJetStream {
         return this.#services.changed(effect.consumer);
       case "consumer deleted":
         this.#acks.consumersChanged();
-        this.#retentionChanged(effect.consumer.sub.channel.name);
         return this.#services.end(effect.consumer);
       case "dispatch":
         return this.#services.dispatch(effect.consumer);
@@ -305,12 +304,11 @@ export class AccountJetStream {
       case "removed unacknowledged":
         this.#services.terminated(effect.consumer);
         return this.#advisories.message("ended", effect.consumer, { ...effect, reason: REMOVED_BY_LIMITS });
-      case "done with":
-        return this.#ackedRemover.done(effect.channel, effect.sequence);
-      case "interest lost":
-        return this.#ackedRemover.lookAtAll(effect.channel);
+      case "propose ack":
+        return this.#ackProposer.add(effect.consumer, effect.sequence, effect.isExhausted);
+      case "propose retention":
+        return this.#ackProposer.checkAll(effect.channel);
       case "exhausted":
-        this.#ackedRemover.markExhausted(effect.consumer.sub.channel, effect.sequence);
         return this.#advisories.message("exhausted", effect.consumer, effect);
     }
   }
@@ -335,12 +333,10 @@ export class AccountJetStream {
     outbound.perform(machine.takeEffects());
   }
 
-  /** Under interest retention, an update of the stream or the deletion of a consumer can make any message removable. */
-  #retentionChanged(name: string): void {
+  /** The consumers of a stream that was just restored have no committed acks yet. */
+  #checkRetention(name: string): void {
     const channel = this.#deps.machine.state.channels.get(name);
-    if (this.#deps.outbound.leading && channel?.stream?.config.retention === "interest") {
-      this.#ackedRemover.lookAtAll(channel);
-    }
+    if (this.#deps.outbound.leading && channel !== undefined) this.#ackProposer.checkAll(channel);
   }
 
   /** A reply on `$JS.FC.<stream>.<consumer>.<id>`. The consumer compares the whole subject with its open request. */

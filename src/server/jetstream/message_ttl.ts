@@ -14,6 +14,7 @@ import { commit } from "../requests/mod.ts";
 import type { Timers } from "../replica/mod.ts";
 import { readStored } from "./stored_copy.ts";
 import type { StreamDependencies } from "./streams.ts";
+import { isLoading } from "../../protocol/load_operations.ts";
 
 /** The longest time between two rounds. */
 const ROUND_INTERVAL_MAX: Millis = 500;
@@ -56,7 +57,9 @@ export class MessageExpirer {
   async #raiseVersions(): Promise<void> {
     const { machine, journal: { operationsVersion: version } } = this.#deps;
     if (version === undefined) return;
-    const operations = [...machine.state.streams.values()].filter(({ stream }) => stream!.version < version)
+    // An update would give a loading stream an index. It is raised when its load has finished.
+    const operations = [...machine.state.streams.values()]
+      .filter(({ stream }) => stream!.version < version && !isLoading(stream))
       .slice(0, RAISED_AT_ONCE)
       .map(({ name: channel }): Operation => ({ kind: "set stream", channel, config: "", created: 0n, version }));
     if (operations.length === 0) return;

@@ -7,7 +7,6 @@ import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./
 import { contentsOf } from "./contents.ts";
 import { counterAfterDeletion } from "./counter_recovery.ts";
 import { getDirectly } from "./direct_gets.ts";
-import { whyNotDurable } from "./durability.ts";
 import { FollowerGets } from "./follower_gets.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
@@ -72,6 +71,5 @@ async function remove(deps: StreamDependencies, channel: StreamChannel, request:
   if (isRefusal(outcome!)) {
     return outcome.text === COUNTER_CHANGED ? messageNotDeleted(outcome.text) : sequenceNotFound(sequence);
   }
-  const reason = await whyNotDurable(deps, name);
-  return reason === undefined ? { success: true } : messageNotDeleted(reason);
+  return { success: true };
 }

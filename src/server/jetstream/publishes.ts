@@ -314,7 +314,10 @@ export class StreamPublishes implements PlainReplies {
     const { channels } = this.#deps.machine.state;
     const messages = batch.packed();
     const isOwn = this.#ownPlaces(batch);
-    const results = outcomes.map((outcome, place) => isOwn[place] ? new PublishOutcomes(outcome) : undefined);
+    const isKnown = (outcome: Outcome) => outcome.kind !== "refused" || outcome.isUncertain !== true;
+    const results = outcomes.map((outcome, place) =>
+      isOwn[place] && isKnown(outcome) ? new PublishOutcomes(outcome) : undefined
+    );
     for (let i = 0; i < messages.count; i++) {
       const place = batch.placeOf(i);
       const result = results[place]?.next();

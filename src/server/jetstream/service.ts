@@ -72,7 +72,7 @@ export class JetStream {
     deps.publisher.refusalToGrow = (stream, size) => refusalToGrow(capacityOf(stream.account), stream, size);
     deps.journal.followerReads?.beforeRead(async () => {
       await deps.publisher.flush();
-      await Promise.all(this.#services.values().map((service) => service.removeAcknowledged()));
+      await this.flushAcks();
     });
     deps.publisher.setPlainReplies({
       committed: (batch, outcomes) => this.#repliersTo(batch).forEach((each) => each.committed(batch, outcomes)),
@@ -80,6 +80,11 @@ export class JetStream {
       reply: (channel, subject, outcome) =>
         this.#services.get(accountOfChannel(channel))?.replies.reply(channel, subject, outcome),
     });
+  }
+
+  /** Commits the acks that retention has not seen yet. */
+  async flushAcks(): Promise<void> {
+    await Promise.all(this.#services.values().map((service) => service.flushAcks()));
   }
 
   /** Resolves once this server receives client requests, as leader or as follower. */

@@ -40,13 +40,13 @@ export async function rebuildStreams(
       failed(stream!.config.name, error);
     }
   }
-  // A publish must not follow checkpoints that are not durable. On a full disk the next flush writes them.
   try {
-    await deps.recorder.flushSubscriptions();
+    // A publish must not follow checkpoints that are not durable. A stalled channel refuses it.
+    await deps.recorder.policy.flush();
     // After a kill, recovered messages may be only in the page cache, and a duplicate ack would vouch for them.
     await deps.recorder.syncAll();
   } catch (error) {
-    if (!(error instanceof StoreFailed)) throw error;
+    if (deps.outbound.leading) deps.recorder.policy.failedInBackground(error, "sync the recovered streams");
   }
 }
 

@@ -28,7 +28,7 @@ Deno.test("an unreadable stream does not keep the others from being rebuilt", as
     machine,
     recorder: {
       channels: new Map(stored.map(({ name }) => [name, { messages }])),
-      flushSubscriptions() {},
+      policy: { flush() {} },
       syncAll() {},
     },
     reader: { read },

@@ -9,7 +9,6 @@ import {
   channelOf,
   invalidStream,
   isSameStream,
-  notStored,
   refusalToChange,
   STREAM_CHANNEL_PREFIX,
   type StreamConfig,
@@ -33,11 +32,9 @@ import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { limitsOf } from "./account_quota.ts";
 import type { Advisories } from "./advisories.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
-import { whyNotDurable } from "./durability.ts";
 import { errorOf, refusalByAge } from "./errors.ts";
 import { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
-import { mayRemoveMany, removeExcess } from "./lowered_limits.ts";
 import { apiTime, type MessageStores } from "./stored_copy.ts";
 import { formsCycle, localMirrors, type Mirrors } from "./mirrors.ts";
 import { admitStream, hasLongList } from "./stream_admission.ts";
@@ -57,10 +54,8 @@ export interface StreamDependencies extends CommitDependencies, MessageStores, C
   readonly clusterName: string;
   readonly mirrors: Mirrors;
   readonly mutations: KeyedQueue;
-  /** Resolves when the messages that interest retention has found removable so far are removed. */
-  removeAcknowledged(): Promise<void>;
-  /** Resolves when retention has checked every message of a large stream; `undefined` if it is not doing that. */
-  sweepOf(channel: string): Promise<void> | undefined;
+  /** Commits the acks that retention has not seen yet. */
+  flushAcks(): Promise<void>;
   /** Resolves when this server receives the publishes to all subjects of the channel's stream. */
   whenSubscribed(channel: string): Awaitable<void>;
 }
@@ -265,28 +260,11 @@ async function update(deps: StreamDependencies, request: ApiRequest): Promise<Ap
   const previousRetention = present.stream.config.retention;
   const hasOldNodes = Math.max(versionOf(deps), present.stream.version) < STRICT_STREAMS_VERSION;
   const proposed = config.sealed && hasOldNodes ? sealedForOldNodes(config, present) : config;
-  const refusal = refusalToChange(present.stream.config, config) ?? await enforceInSteps(deps, present, config) ??
-    await set(deps, proposed, present.name, false);
+  const refusal = refusalToChange(present.stream.config, config) ?? await set(deps, proposed, present.name, false);
   if (refusal !== undefined) return refusal;
   deps.advisories.stream(config.name, "modify");
-  if (config.retention !== previousRetention) {
-    await Promise.all([deps.removeAcknowledged(), deps.sweepOf(present.name)]);
-  }
+  if (config.retention !== previousRetention) await deps.flushAcks();
   return replyWhenDurable(deps, request);
-}
-
-/** Removes the messages above lowered limits if they are many. Returns why the update will be refused, and keeps them then. */
-async function enforceInSteps(
-  deps: StreamDependencies,
-  channel: StreamChannel,
-  config: StreamConfig,
-): Promise<ApiError | undefined> {
-  if (!mayRemoveMany(channel, config)) return undefined;
-  const overlapping = await runInSlices(refusalToCapture(deps.machine.state, config, channel.name), deps.clock);
-  const refusal = refusalByAge(deps.journal) ?? refusalToReserve(deps, config) ??
-    (overlapping && errorOf(overlapping, invalidStream));
-  if (refusal === undefined) await removeExcess(deps, channel, config);
-  return refusal;
 }
 
 /** Commits the configuration. Returns why it was refused. Under limits, each request must count its predecessors. */
@@ -350,9 +328,11 @@ function contentsFor(
 
 async function replyWhenDurable(deps: StreamDependencies, request: ApiRequest, more: object = {}): Promise<ApiReply> {
   const name = findStream(deps.machine, request)?.name;
-  const reason = name === undefined ? undefined : await whyNotDurable(deps, name, "configuration");
-  if (reason !== undefined) return notStored(reason);
-  if (name !== undefined) await deps.whenSubscribed(name);
+  if (name !== undefined) {
+    // A repeated request may find the stream of an earlier one whose records are still waiting.
+    await deps.recorder.policy.whenResumed(name);
+    await deps.whenSubscribed(name);
+  }
   return onStream(deps, request, async (channel) => ({ ...await infoOf(deps, channel), ...more }));
 }
 

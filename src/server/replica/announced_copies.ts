@@ -8,7 +8,7 @@ import { readProvenance } from "../../protocol/letter_headers.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Original } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { COPY_PREFIX } from "../../streaming/mod.ts";
+import { copiedBy, COPY_PREFIX, copyKey, hasAckRetention } from "../../streaming/mod.ts";
 
 /** Completes the interrupted moves, in the store and in the recovered state. Rejects with StoreFailed. */
 export async function finishCopies(recovered: RecoveredState): Promise<RecoveredState> {
@@ -18,24 +18,25 @@ export async function finishCopies(recovered: RecoveredState): Promise<Recovered
     if (announced.length === 0) continue;
     const done: Original[] = [];
     for (const [key, text] of announced) {
-      const original = originalOf(name, key);
+      const original = { channel: name, incarnation: 0, ...copiedBy(key) };
       const [sequence = "", ...target] = text.split(" ");
       if (await isStored(channels.get(target.join(" "))?.store, Number(sequence), original)) done.push(original);
     }
-    channels.set(name, await resolveCopies(channel, done, announced.map(([key]) => key)));
+    // Retention applies the ack of a dead letter when the stream has been read, and deletes the record then.
+    const kept = new Set(
+      hasAckRetention(channel.notes) ? done.filter((each) => each.subscriptionId > 0).map(copyKey) : [],
+    );
+    channels.set(
+      name,
+      await resolveCopies(channel, done, announced.map(([key]) => key).filter((key) => !kept.has(key))),
+    );
   }
   return { ...recovered, channels };
 }
 
-function originalOf(channel: string, key: string): Original {
-  const [subscriptionId = 0, sequence = 0] = key.slice(COPY_PREFIX.length).split("/").map(Number);
-  return { channel, incarnation: 0, subscriptionId, sequence };
-}
-
-/** Whether the message at `at` is the copy; another may have taken that sequence. An evicted one counts as stored. */
+/** Whether the message at `at` is the copy; another may have taken that sequence. If it is evicted, a repeat is the safe choice. */
 async function isStored(target: ChannelStore | undefined, at: Sequence, original: Original): Promise<boolean> {
-  if (target === undefined || at > target.messages.last) return false;
-  if (at < target.messages.first) return true;
+  if (target === undefined || at > target.messages.last || at < target.messages.first) return false;
   let isCopy = false;
   await target.messages.read(at, at, 1, (_sequence, buffer, start, end) => {
     const parts = new MessageParts();
@@ -64,7 +65,7 @@ async function resolveCopies(
   await log.flush();
   for (const key of keys) metadata?.delete(key);
   await metadata?.flush();
-  return { ...channel, subscriptions };
+  return { ...channel, subscriptions, notes: new Map([...channel.notes ?? []].filter(([key]) => !keys.includes(key))) };
 }
 
 /** Whether the original was for this subscription, or for its group. */

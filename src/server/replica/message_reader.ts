@@ -1,6 +1,6 @@
 /**
- * Reads stored messages for delivery. A corrupt message is fetched from another node. If no node has it, it is skipped,
- * so that later messages are still delivered.
+ * Reads stored messages for delivery. A corrupt message is fetched from another node. It is skipped only if it is known
+ * to be lost on every node. While it may come back, the read fails and the delivery waits.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { FileFailed } from "../../ports/files.ts";
@@ -14,20 +14,12 @@ import { type Losses, lossText, type LostMessages } from "./losses.ts";
 import { PeerFetcher } from "./peer_fetcher.ts";
 import { readWithPlaceholders } from "./placeholders.ts";
 
-/** How long a message that neither the disk nor other nodes return is retried before it is skipped. */
-const RETRY_TIMEOUT: Millis = 10_000;
-/** The limit of messages whose retries are tracked. */
-const MAX_FAILING = 1_000;
-
 export class MessageReader {
   readonly #channels: ReadonlyMap<string, ChannelStore>;
   readonly #losses: Losses;
   /** Only in a cluster. */
   readonly #peers: PeerFetcher | undefined;
-  readonly #clock: Clock;
   readonly #log: LimitedLog;
-  /** The time of the first failure, by channel and sequence. */
-  readonly #failing = new Map<string, Millis>();
 
   constructor(
     { machine, recorder: { channels }, journal, losses, clock, log }: {
@@ -41,7 +33,6 @@ export class MessageReader {
   ) {
     this.#channels = channels;
     this.#losses = losses;
-    this.#clock = clock;
     this.#log = new LimitedLog(log, clock, "messages that cannot be read");
     const recall = journal.recall?.bind(journal);
     this.#peers = recall && new PeerFetcher({ recall, machine, channels, losses, clock, log });
@@ -110,8 +101,8 @@ export class MessageReader {
     const { cause } = error;
     const isOfDisk = cause instanceof FileFailed && cause.code !== "not-found";
     // Open failures and I/O errors may be transient.
-    if (isOfDisk && (cause.code !== "other" || this.#shouldRetry(channel, error))) throw error;
-    const lost = { ...corruptionOf(channel, error), isFinal: !isOfDisk };
+    if (isOfDisk) throw error;
+    const lost = { ...corruptionOf(channel, error), isFinal: true };
     if (this.#losses.add(lost)) this.#logLost(lost);
     return Math.min(lost.to, to) + 1;
   }
@@ -130,24 +121,13 @@ export class MessageReader {
       if (isNew) this.#log.error(() => `${lossText(corruption)}. Another node has it, and gives it back`);
       return fetched.next;
     }
-    if (fetched.kind === "unknown" && this.#shouldRetry(channel, error)) throw error;
-    const next = fetched.kind === "lost" ? fetched.next : Math.min(error.to, wanted) + 1;
-    this.#logLost({ ...corruption, to: next - 1 });
-    return next;
+    if (fetched.kind === "unknown") throw error;
+    this.#logLost({ ...corruption, to: fetched.next - 1 });
+    return fetched.next;
   }
 
   #logLost(lost: LostMessages): void {
     this.#log.error(() => `${lossText(lost)}. Subscribers get all others; only a backup can still have it`);
-  }
-
-  #shouldRetry(channel: string, { from }: MessagesUnreadable): boolean {
-    const now = this.#clock.now();
-    const message = `${channel} ${from}`;
-    const since = this.#failing.get(message);
-    if (since !== undefined) return now - since < RETRY_TIMEOUT;
-    if (this.#failing.size >= MAX_FAILING) this.#failing.clear();
-    this.#failing.set(message, now);
-    return true;
   }
 }
 

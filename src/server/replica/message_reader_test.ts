@@ -49,13 +49,14 @@ Deno.test("messages after a corrupt one are delivered; the corrupt one is logged
   assert.equal(losses.texts.length, 1, "what was removed meanwhile is not missed");
 });
 
-Deno.test("a transient disk failure loses nothing; a lasting one loses only the unreadable messages", async () => {
-  const { clock, readAll } = damagedStore([3], new FileFailed("other", "x", "input/output error"));
+Deno.test("an I/O error skips no message, however long it lasts", async () => {
+  const bad = [3];
+  const { clock, readAll } = damagedStore(bad, new FileFailed("other", "x", "input/output error"));
   assert.throws(readAll, StoreFailed);
-  await clock.advance(9_000);
+  await clock.advance(600_000);
   assert.throws(readAll, StoreFailed);
-  await clock.advance(2_000);
-  assert.equal(readAll().length, 9);
+  bad.pop();
+  assert.equal(readAll().length, 10);
 });
 
 Deno.test("a file that cannot be opened is retried, and a missing one is not", async () => {

@@ -20,3 +20,4 @@ export { fieldsUnder, packStored, splitStored } from "./stored_message.ts";
 export { doInSlices, runInSlices } from "./time_slices.ts";
 export { Timers } from "./timers.ts";
 export { removeTornBatches } from "./torn_batches.ts";
+export { isFatal, PAUSED_DELIVERY_RETRY } from "./write_policy.ts";

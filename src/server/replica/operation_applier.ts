@@ -4,12 +4,11 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import { PartlyStored } from "../../ports/journal.ts";
-import { StoreFailed } from "../../ports/store.ts";
+import { OutcomeUnknown, StoreFailed } from "../../ports/store.ts";
 import { wantsCompression } from "../../protocol/jetstream/mod.ts";
 import { limitsOf } from "../../protocol/limits.ts";
 import {
   type CreateChannel,
-  type DeleteMessage,
   messageKind,
   type Operation,
   type Original,
@@ -84,6 +83,8 @@ export class OperationApplier {
   }
 
   apply(operations: readonly Operation[], index: number): Awaitable<readonly Outcome[]> {
+    const refusal = this.#machine.isClustered ? undefined : this.#recorder.policy.refusalOf(operations);
+    if (refusal !== undefined) throw refusal;
     const outcomes: Outcome[] = [];
     const before = this.#unfinished?.index === index ? this.#unfinished.outcomes : undefined;
     this.#unfinished = undefined;
@@ -93,6 +94,19 @@ export class OperationApplier {
     const done = this.#applyFrom(left, 0, index, outcomes);
     const check = () => this.#checked(operations, index, merged(before, outcomes));
     return isLater(done) ? done.then(check) : check();
+  }
+
+  /** As {@link StandaloneReplica.whenDurable}. A publish is durable by itself, and nobody waits for a batch of acks. */
+  whenDurable(operations: readonly Operation[], outcomes: readonly Outcome[]): Promise<void> | undefined {
+    const { policy } = this.#recorder;
+    if (policy.problem === undefined) return undefined;
+    const channels = new Set(operations.flatMap((operation, i) => {
+      const isAwaited = !isPublishing(operation) && operation.kind !== "commit acks" &&
+        operation.kind !== "import acks";
+      return isAwaited && "channel" in operation && outcomes[i]?.kind !== "refused" ? [operation.channel] : [];
+    }));
+    const waits = [...channels].flatMap((channel) => policy.whenResumed(channel) ?? []);
+    return waits.length === 0 ? undefined : Promise.all(waits).then(() => undefined);
   }
 
   /** Throws PartlyStored when the store was full for some of the operations. */
@@ -132,7 +146,7 @@ export class OperationApplier {
   /** Work in steps happens only between runs: the preparation of an operation, and the cursor moves after a purge. */
   #shareRun(previous: Operation, next: Operation): boolean {
     return isPublishing(previous) === isPublishing(next) && purgeFilterOf(previous) === undefined &&
-      !this.#machine.needsPreparation(next);
+      !this.#machine.needsPreparation(next) && moveOf(previous) === moveOf(next);
   }
 
   #prepare(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
@@ -161,7 +175,7 @@ export class OperationApplier {
   #record(run: readonly Operation[]): Awaitable<void> {
     const ends = new Map<string, End>();
     const steps: Step[] = [];
-    let hasCopies = false;
+    const copies: { readonly from: string; readonly to: string }[] = [];
     for (const operation of run) {
       const to = operation.kind === "publish" ? operation.channel : "";
       const lastBefore = (ends.get(to) ?? this.#machine.state.channels.get(to))?.last;
@@ -172,11 +186,19 @@ export class OperationApplier {
       if (operation.kind !== "publish" || operation.original === undefined) continue;
       // A sealed or full stream does not store the copy.
       if (ends.get(channel)!.last === lastBefore) continue;
-      hasCopies = true;
+      copies.push({ from: operation.original.channel, to: channel });
       this.#recorder.announceCopy(operation.original, { channel, sequence: ends.get(channel)!.last });
     }
-    const announced = hasCopies ? this.#recorder.flushSubscriptions() : undefined;
-    return isLater(announced) ? announced.then(() => this.#take(steps)) : this.#take(steps);
+    if (copies.length === 0) return this.#take(steps);
+    const takeAnnounced = () => {
+      for (const { from, to } of copies) {
+        const failure = this.#recorder.policy.stallOf(from);
+        if (failure !== undefined) this.#recorder.refuse(to, failure);
+      }
+      return this.#take(steps);
+    };
+    const announced = this.#recorder.policy.flush();
+    return isLater(announced) ? announced.then(takeAnnounced) : takeAnnounced();
   }
 
   /** A slow write delays only its own channel. */
@@ -265,7 +287,11 @@ export class OperationApplier {
       if (failure !== undefined) {
         this.#failure = failure;
         this.#failed.add(operation);
-        outcomes.push({ kind: "refused", text: failure.message, byStore: true });
+        const isUncertain = failure instanceof OutcomeUnknown;
+        outcomes.push({ kind: "refused", text: failure.message, byStore: true, ...(isUncertain && { isUncertain }) });
+        if (operation.kind === "publish" && operation.original !== undefined) {
+          this.#recorder.withdrawCopy(operation.original);
+        }
         continue;
       }
       const outcome = this.#machine.apply(operation, index, now);
@@ -284,17 +310,25 @@ export class OperationApplier {
   #remove({ channel, sequence }: Original): void {
     this.#recorder.removals.operator++;
     this.#recorder.evictBefore(channel, sequence + 1, true);
+    this.#persistEvictions(channel);
+  }
+
+  /** A stream has its first sequence in its records, and a cluster in its log. */
+  #persistEvictions(channel: string): void {
+    const isOnlyEvidence = !this.#machine.isClustered &&
+      this.#machine.state.channels.get(channel)?.stream === undefined;
+    if (isOnlyEvidence) this.#recorder.persistEvictions(channel);
   }
 
   #unstage(failed: readonly Operation[]): void {
     for (const operation of failed.toReversed()) if (operation.kind === "publish") this.#machine.unstage(operation);
   }
 
-  /** Applies operations other than publishes. Their records are durable before the outcomes are returned. */
+  /** Applies operations other than publishes. Their records are durable, or their channels stalled, afterwards. */
   #applyRest(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
     const now = this.#clock.now();
     let waiting: Promise<void>[] | undefined;
-    const deletions: DeleteMessage[] = [];
+    this.#recorder.defersEvictions = !this.#machine.isClustered;
     const updated: string[] = [];
     for (const operation of run) {
       const outcome = this.#machine.apply(operation, index, now);
@@ -309,6 +343,7 @@ export class OperationApplier {
         const before = this.#messagesOf(operation.channel);
         const { byOperator = false } = operation;
         this.#recorder.evictBefore(operation.channel, operation.first, byOperator);
+        if (byOperator) this.#persistEvictions(operation.channel);
         this.#recorder.removals[byOperator ? "operator" : "max_age"] += before - this.#messagesOf(operation.channel);
       } else if (operation.kind === "set limits") {
         const limited = runInSlices(this.limitAll(), this.#clock);
@@ -318,15 +353,21 @@ export class OperationApplier {
       ) {
         this.#limit(operation.channel);
         updated.push(operation.channel);
-      } else if (operation.kind === "delete message" && !isRefusal(outcome)) deletions.push(operation);
+      } else if (operation.kind === "delete message" && !isRefusal(outcome)) {
+        this.#recorder.erase(operation.channel, operation.sequence);
+      }
     }
     const first = outcomes.length - run.length;
     this.#outbound.perform(this.#machine.takeEffects());
+    this.#recorder.defersEvictions = false;
     this.#revoke(run, outcomes, first, this.#outbound.takeRefused());
-    const flush = () => this.#flushSubscriptions(run, outcomes, first);
+    const flush = () => this.#recorder.policy.flush();
     const recorded = doInSlices(this.#doDeferredStep, this.#clock);
     const flushed = isLater(recorded) ? recorded.then(flush) : flush();
-    const finish = () => this.#finishStreams(deletions, updated);
+    const finish = () => {
+      this.#revoke(run, outcomes, first, this.#unrecordedSubscriptions(run, outcomes.slice(first)));
+      if (updated.length > 0) return this.measure(updated);
+    };
     const finished = isLater(flushed) ? flushed.then(finish) : finish();
     if (isLater(finished)) (waiting ??= []).push(finished);
     if (waiting !== undefined) return Promise.all(waiting).then(() => undefined);
@@ -338,15 +379,6 @@ export class OperationApplier {
   #performAfter(hasMore: boolean): boolean {
     this.#outbound.perform(this.#machine.takeEffects());
     return hasMore;
-  }
-
-  /** A message is erased only after its deletion is durable: a replay may need it until then. */
-  #finishStreams(deletions: readonly DeleteMessage[], updated: readonly string[]): Awaitable<void> {
-    const { channels } = this.#machine.state;
-    const current = deletions.filter(({ channel, incarnation }) => channels.get(channel)?.incarnation === incarnation);
-    const work = current.map(({ channel, sequence }) => this.#recorder.erase(channel, sequence));
-    if (updated.length > 0) work.push(this.measure(updated));
-    if (work.some(isLater)) return Promise.all(work).then(() => undefined);
   }
 
   /** Reads the sizes of the messages that the streams in these channels began with. No publish may be applied meanwhile. */
@@ -364,23 +396,15 @@ export class OperationApplier {
     return this.#recorder.channels.get(channel)?.messages.count ?? 0;
   }
 
-  /** A subscription that cannot be made durable is refused. */
-  #flushSubscriptions(run: readonly Operation[], outcomes: Outcome[], first: number): Awaitable<void> {
-    const failed = (error: unknown) => {
-      if (!(error instanceof StoreFailed) || error.code !== "full") throw error;
-      const refused = outcomes.slice(first).flatMap((outcome, i): RefusedRecord[] => {
-        const operation = run[i]!;
-        if (outcome.kind !== "subscribed" || operation.kind !== "subscribe") return [];
-        return [{ channel: operation.channel, subscriptionId: outcome.subscriptionId, text: error.message }];
-      });
-      this.#revoke(run, outcomes, first, refused);
-    };
-    try {
-      const flushed = this.#recorder.flushSubscriptions();
-      return isLater(flushed) ? flushed.catch(failed) : flushed;
-    } catch (error) {
-      failed(error);
-    }
+  /** A subscription can be undone, so its client gets an error and need not wait. */
+  #unrecordedSubscriptions(run: readonly Operation[], outcomes: readonly Outcome[]): RefusedRecord[] {
+    return run.flatMap((operation, i) => {
+      const outcome = outcomes[i];
+      if (operation.kind !== "subscribe" || outcome?.kind !== "subscribed") return [];
+      const { channel } = operation;
+      const text = this.#recorder.policy.stallOf(channel)?.message;
+      return text === undefined ? [] : [{ channel, subscriptionId: outcome.subscriptionId, text }];
+    });
   }
 
   /** Revokes the subscriptions whose records the store refused. The client receives the store's error. */
@@ -402,6 +426,16 @@ export class OperationApplier {
 
 function isPublishing(operation: Operation): boolean {
   return operation.kind === "publish" || operation.kind === "create channel" || operation.kind === "load messages";
+}
+
+/**
+ * Names the two channels of a publish that replaces a message. It can remove that message, which must not happen while
+ * a publish to the same stream is staged. Only equal moves therefore share a run.
+ */
+function moveOf(operation: Operation): string | undefined {
+  return operation.kind === "publish"
+    ? operation.original && `${operation.original.channel} ${operation.channel}`
+    : undefined;
 }
 
 /** Merges the outcomes of an earlier attempt with those of this one. */

@@ -33,8 +33,8 @@ export interface Performers {
   /** Handles the effects that concern only JetStream clients. */
   onStreams(effect: StreamEffect): void;
   wake(key: string): void;
-  storeClient(effect: Extract<Effect, { kind: "store client" }>): void;
-  forgetClient(clientId: string): void;
+  /** A client has connected or closed. */
+  clientsChanged(): void;
 }
 
 /** A subscription's record that the store refused. */
@@ -179,31 +179,29 @@ export class Outbound {
   /** Performs an effect that every node records. Returns `false` for any other effect. */
   #record(effect: Effect): boolean {
     switch (effect.kind) {
-      case "store client":
-        this.#performers!.storeClient(effect);
+      case "store client": {
+        const { id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut } = effect.client;
+        this.#recorder.setClient(id, { id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut });
+        this.#performers!.clientsChanged();
         return true;
+      }
       case "forget client":
-        this.#performers!.forgetClient(effect.clientId);
+        this.#recorder.setClient(effect.clientId, undefined);
+        this.#performers!.clientsChanged();
         return true;
       case "store subscription":
-        this.#attempt(effect.channel, effect.state.id, () => {
-          this.#recorder.storeSubscription(effect.how, effect.channel, effect.state);
-        });
+        this.#storeSubscription(effect);
         return true;
       case "sent":
-        this.#attempt(effect.subscription.channel.name, 0, () => {
-          this.#recorder.sent(effect.subscription, effect.sequences);
-        });
+        this.#recorder.sent(effect.subscription, effect.sequences);
         this.#report(effect.subscription, effect.sequences, NONE);
         return true;
       case "acked":
-        this.#attempt(effect.subscription.channel.name, 0, () => {
-          this.#recorder.acked(effect.subscription, effect.sequences);
-        });
+        this.#recorder.acked(effect.subscription, effect.sequences);
         this.#report(effect.subscription, NONE, effect.sequences);
         return true;
       case "metadata":
-        this.#attempt(effect.channel, 0, () => this.#recorder.setMetadata(effect.channel, effect.key, effect.text));
+        this.#recorder.setMetadata(effect.channel, effect.key, effect.text);
         return true;
       case "trim":
         this.#recorder.trim(effect.channel, effect.first, effect.durably);
@@ -243,11 +241,7 @@ export class Outbound {
     for (let i = 0; i < counts.length; i += 2) {
       const count = counts[i + 1]!;
       const text = count === 0 ? undefined : String(count);
-      this.#attempt(
-        channel,
-        0,
-        () => this.#recorder.setMetadata(channel, redeliveriesKey(subscription, counts[i]!), text),
-      );
+      this.#recorder.setMetadata(channel, redeliveriesKey(subscription, counts[i]!), text);
     }
     this.#report(subscription, NONE, NONE, counts);
   }
@@ -264,14 +258,14 @@ export class Outbound {
     return refused;
   }
 
-  /** A failure is not fatal: an unrecorded delivery or ack only causes a redelivery. */
-  #attempt(channel: string, subscriptionId: number, write: () => void): void {
+  /** A record is refused if it has names that are too long for the store. */
+  #storeSubscription({ how, channel, state }: Extract<Effect, { kind: "store subscription" }>): void {
     try {
-      write();
+      this.#recorder.storeSubscription(how, channel, state);
     } catch (error) {
-      if (!(error instanceof StoreFailed)) throw error;
+      if (!(error instanceof StoreFailed) || error.code !== "refused") throw error;
       this.#log.error(`Unable to store subscription state of channel "${channel}": ${error.message}`);
-      if (subscriptionId > 0) this.#refused.push({ channel, subscriptionId, text: error.message });
+      this.#refused.push({ channel, subscriptionId: state.id, text: error.message });
     }
   }
 
@@ -325,8 +319,8 @@ export class Outbound {
       case "dispatch":
       case "removed unacknowledged":
       case "removed undeliverable":
-      case "done with":
-      case "interest lost":
+      case "propose ack":
+      case "propose retention":
       case "exhausted":
         performers.onStreams(effect);
         break;

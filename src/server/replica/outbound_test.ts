@@ -19,8 +19,9 @@ class Fixture {
       return { unsubscribe: () => this.subscribed.delete(inbox) };
     };
     const deps = { clock, timers: new Timers(clock), log: silentLog, bus: { subscribe }, journal: { mayServe: true } };
-    this.outbound = new Outbound(deps as never);
-    this.outbound.connect({ heartbeat: note, wake: note, forgetClient: note } as never);
+    const recorder = { setClient: note };
+    this.outbound = new Outbound({ ...deps, recorder } as never);
+    this.outbound.connect({ heartbeat: note, wake: note, clientsChanged() {} } as never);
     this.outbound.activate();
   }
 }

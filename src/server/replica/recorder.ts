@@ -2,42 +2,56 @@
  * Writes committed operations and delivery facts to the store. It is the only writer of channels, messages and
  * subscriptions, and tracks which channel stores need a flush.
  */
-import { type ChannelLimits, type ChannelStore, type MessageLog, type Store, StoreFailed } from "../../ports/store.ts";
+import {
+  type ChannelLimits,
+  type ChannelStore,
+  type MessageLog,
+  type SpaceReserve,
+  type Store,
+  StoreFailed,
+} from "../../ports/store.ts";
 import { type CreateChannel, MARKS, type Original } from "../../protocol/operations.ts";
-import type { SubscriptionState } from "../../protocol/stored_records.ts";
+import { type ClientInfo, type SubscriptionState } from "../../protocol/stored_records.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { copyKey, type Repair, type Subscription } from "../../streaming/mod.ts";
 import { CompressedLog, withCompression } from "./compressed_log.ts";
 import { noRemovals, type Removals } from "./removals.ts";
 import { type Committed, firstDifference } from "./stored_comparison.ts";
+import { isFatal, type PolicyDependencies, WritePolicy } from "./write_policy.ts";
+import { ChannelRecords, ClientRecords } from "./record_sources.ts";
+
+export type RecorderDependencies = Omit<PolicyDependencies, "reserve"> & { readonly clustered?: boolean };
 
 export class Recorder {
+  /** Flushes the records, and decides what a failed write means. */
+  readonly policy: WritePolicy;
+  readonly removals: Removals = noRemovals();
   readonly #store: Store;
+  readonly #deps: RecorderDependencies;
   readonly #channels = new Map<string, ChannelStore>();
   readonly #dirtyMessages = new Set<ChannelStore>();
-  readonly #dirtySubscriptions = new Set<ChannelStore>();
-  #subscriptionFlush: Promise<void> | undefined;
-
+  readonly #records = new WeakMap<ChannelStore, ChannelRecords>();
+  readonly #clients: ClientRecords;
   readonly #limits = new WeakMap<ChannelStore, ChannelLimits>();
-  readonly removals: Removals = noRemovals();
-
-  readonly #onNews: () => void;
   /** The channels whose appends have failed since the last flush. */
   #failures = new Map<string, StoreFailed>();
   /** A failure after which nothing can be stored. */
   #broken: StoreFailed | undefined;
-  readonly #fence: () => void;
-  readonly #warn: (text: string) => void;
+  /** While set, a stream's messages are evicted only after the records that say why are durable. */
+  defersEvictions = false;
 
-  /**
-   * `onNews` is called when subscription records become dirty, so that a flush can be scheduled. `fence` is called
-   * before each flush, and throws StoreFailed if this server may no longer write. `warn` logs for the operator.
-   */
-  constructor(store: Store, onNews = () => {}, fence = () => {}, warn: (text: string) => void = () => {}) {
+  constructor(store: Store, deps: RecorderDependencies) {
     this.#store = store;
-    this.#onNews = onNews;
-    this.#fence = fence;
-    this.#warn = warn;
+    this.#deps = deps;
+    this.policy = new WritePolicy({ ...deps, reserve: deps.clustered === true ? undefined : store.reserve });
+    this.#clients = new ClientRecords(
+      store,
+      (error, id) => this.policy.failedInBackground(error, `store client "${id}"`),
+    );
+  }
+
+  get reserve(): SpaceReserve | undefined {
+    return this.#store.reserve;
   }
 
   /** The stores of all channels by name. */
@@ -57,7 +71,7 @@ export class Recorder {
 
   /** Creates the channel's store, unless it exists, as in a replay. */
   createChannel({ channel, last = 0 }: CreateChannel): Awaitable<void> {
-    if (this.#channels.has(channel)) return;
+    if (this.#channels.has(channel) || !this.#mayGrow(channel)) return;
     const keep = (store: ChannelStore) => {
       this.#channels.set(channel, withCompression(store));
       if (last > 0) store.messages.skipTo(last + 1);
@@ -77,15 +91,17 @@ export class Recorder {
     if (store === undefined) return;
     this.#channels.delete(channel);
     this.#dirtyMessages.delete(store);
-    this.#dirtySubscriptions.delete(store);
-    return this.#store.deleteChannel(channel);
+    const deleted = Promise.resolve(this.#store.deleteChannel(channel));
+    const flush = () => deleted.then(() => this.#store.persistDeletion?.(channel));
+    this.policy.replace(this.#recordsOf(store), { name: channel, flush });
+    return deleted;
   }
 
   /** Appends messages. Identical stored ones are kept; the log is truncated at the first one that differs. */
   append(committed: Committed): Awaitable<void> {
     const { channel, first } = committed;
     const store = this.#channels.get(channel);
-    if (store === undefined || this.#failures.has(channel)) return;
+    if (store === undefined || !this.#mayGrow(channel)) return;
     try {
       if (first <= store.messages.last) {
         const cut = this.#cutWhatDiffers(store, committed);
@@ -100,13 +116,25 @@ export class Recorder {
   /** Lets `append` write to the channel's log. A failure counts like that of any other append. */
   async write(channel: string, append: (messages: MessageLog) => Promise<void>): Promise<void> {
     const store = this.#channels.get(channel);
-    if (store === undefined || this.#failures.has(channel)) return;
+    if (store === undefined || !this.#mayGrow(channel)) return;
     try {
       await append(store.messages);
     } catch (error) {
       this.#recordFailure(channel, error);
     }
     this.#dirtyMessages.add(store);
+  }
+
+  #mayGrow(channel: string): boolean {
+    if (this.#failures.has(channel)) return false;
+    const refusal = this.policy.refusalToGrow(channel);
+    if (refusal !== undefined) this.refuse(channel, refusal);
+    return refusal === undefined;
+  }
+
+  /** Refuses the channel's appends up to the next flush. */
+  refuse(channel: string, failure: StoreFailed): void {
+    this.#failures.set(channel, failure);
   }
 
   async #appendAfter(cut: Promise<void>, store: ChannelStore, committed: Committed): Promise<void> {
@@ -121,7 +149,9 @@ export class Recorder {
   /** The store's first messages were lost, not evicted. It is emptied, and stores the channel again from `from` on. */
   storeAgain({ name, messages }: ChannelStore, from: Sequence): Awaitable<void> {
     const channel = `channel ${JSON.stringify(name)}`;
-    this.#warn(`${channel}: the store lacks the messages before ${messages.first}: it is set aside and rebuilt`);
+    this.#deps.log.warn(
+      `${channel}: the store lacks the messages before ${messages.first}: it is set aside and rebuilt`,
+    );
     return messages.empty(from);
   }
 
@@ -132,7 +162,7 @@ export class Recorder {
     const cut = (from: Sequence | undefined) => {
       if (from === undefined) return;
       const which = `channel ${JSON.stringify(name)}: messages ${from} to ${messages.last} in the store`;
-      this.#warn(`${which} are not those that were committed: they are dropped`);
+      this.#deps.log.warn(`${which} are not those that were committed: they are dropped`);
       return messages.forgetAfter(from - 1);
     };
     const from = firstDifference(messages, committed);
@@ -181,10 +211,23 @@ export class Recorder {
     this.setMetadata(original.channel, copyKey(original), `${copy.sequence} ${copy.channel}`);
   }
 
-  /** Erases a message's content. Its sequence stays occupied. */
-  erase(channel: string, sequence: Sequence): Awaitable<void> {
+  /** The copy was not stored, and another message may take its sequence. */
+  withdrawCopy(original: Original): void {
+    this.setMetadata(original.channel, copyKey(original), undefined);
+  }
+
+  /** Erases a deleted message's content once the deletion is durable: a replay may need it until then. */
+  erase(channel: string, sequence: Sequence): void {
+    const store = this.#channels.get(channel);
+    if (store === undefined) return;
     this.removals.operator++;
-    return this.#channels.get(channel)?.messages.erase(sequence);
+    this.policy.wrote(this.#recordsOf(store), 0, async () => {
+      try {
+        await store.messages.erase(sequence);
+      } catch (error) {
+        this.policy.failedInBackground(error, `erase the deleted message ${sequence} of channel "${channel}"`);
+      }
+    });
   }
 
   /**
@@ -202,6 +245,11 @@ export class Recorder {
   trim(channel: string, first: Sequence, durably: boolean): void {
     const store = this.#channels.get(channel);
     if (store === undefined) return;
+    if (durably || !this.defersEvictions) this.#trim(store, first, durably);
+    else this.policy.wrote(this.#recordsOf(store), 0, () => this.#trim(store, first, false));
+  }
+
+  #trim(store: ChannelStore, first: Sequence, durably: boolean): void {
     const { count } = store.messages;
     store.messages.evictBefore(first, durably);
     const { maxMessages = 0, maxBytes = 0 } = this.#limits.get(store) ?? {};
@@ -213,12 +261,21 @@ export class Recorder {
     this.#channels.get(channel)?.messages.evictBefore(first, durably);
   }
 
+  /** The next flush of the records waits until the channel's durable evictions are complete. */
+  persistEvictions(channel: string): void {
+    const store = this.#channels.get(channel);
+    if (store === undefined) return;
+    const records = this.#recordsOf(store);
+    records.hasEviction = true;
+    this.policy.wrote(records);
+  }
+
   /**
    * Makes appended messages durable. Returns the channels whose store was full; none of their appends since the last
    * call is stored. Throws or rejects with StoreFailed if the disk failed.
    */
   flushMessages(): Awaitable<ReadonlyMap<string, StoreFailed>> {
-    if (this.#dirtyMessages.size > 0) this.#fence();
+    if (this.#dirtyMessages.size > 0) this.#deps.fence?.();
     let waiting: Promise<void>[] | undefined;
     const dirty = [...this.#dirtyMessages];
     this.#dirtyMessages.clear();
@@ -238,7 +295,7 @@ export class Recorder {
   /** A full store fails only its channel in this run; an I/O error or corruption fails the whole run. */
   #recordFailure(channel: string, error: unknown): void {
     if (!(error instanceof StoreFailed)) throw error;
-    if (error.code === "io" || error.code === "corrupt") this.#broken ??= error;
+    if (isFatal(error)) this.#broken ??= error;
     this.#failures.set(channel, error);
   }
 
@@ -251,93 +308,63 @@ export class Recorder {
     return failures;
   }
 
+  /** Stores a client's record, or deletes it if `client` is `undefined`. */
+  setClient(id: string, client: ClientInfo | undefined): void {
+    this.#clients.set(id, client);
+    this.policy.wrote(this.#clients);
+  }
+
+  /** Throws StoreFailed `refused` if the store cannot hold such a record. */
   storeSubscription(how: "create" | "update" | "forget", channel: string, state: SubscriptionState): void {
-    const store = this.#channels.get(channel);
-    if (store === undefined) return;
-    this.#touch(store);
-    if (how === "create") store.subscriptions.create(state);
-    else if (how === "update") store.subscriptions.update(state);
-    else store.subscriptions.delete(state.id);
+    this.#record(channel, 1, ({ subscriptions }) => {
+      if (how === "forget") subscriptions.delete(state.id);
+      else subscriptions[how](state);
+    });
   }
 
-  sent(subscription: Subscription, sequences: readonly Sequence[]): void {
-    const store = this.#channels.get(subscription.channel.name);
-    if (store === undefined) return;
-    this.#touch(store);
-    for (const sequence of sequences) store.subscriptions.addPending(subscription.id, sequence);
+  sent({ channel, id }: Subscription, sequences: readonly Sequence[]): void {
+    this.#record(channel.name, sequences.length, ({ subscriptions }) => {
+      for (const sequence of sequences) subscriptions.addPending(id, sequence);
+    });
   }
 
-  acked(subscription: Subscription, sequences: readonly Sequence[]): void {
-    const store = this.#channels.get(subscription.channel.name);
-    if (store === undefined) return;
-    this.#touch(store);
-    for (const sequence of sequences) store.subscriptions.acknowledge(subscription.id, sequence);
+  acked({ channel, id }: Subscription, sequences: readonly Sequence[]): void {
+    this.#record(channel.name, sequences.length, ({ subscriptions }) => {
+      for (const sequence of sequences) subscriptions.acknowledge(id, sequence);
+    });
   }
 
   /** Sets a metadata record of the channel, or deletes it if `text` is `undefined`. */
   setMetadata(channel: string, key: string, text: string | undefined): void {
-    const store = this.#channels.get(channel);
-    if (store?.notes === undefined) return;
-    this.#touch(store);
-    if (text === undefined) store.notes.delete(key);
-    else store.notes.set(key, text);
+    this.#record(channel, 1, ({ notes }) => text === undefined ? notes?.delete(key) : notes?.set(key, text));
   }
 
   /** Fixes an inconsistency that recovery found in the store. */
   repair(repair: Repair): void {
-    const store = this.#channels.get(repair.channel);
-    if (store === undefined) return;
-    this.#touch(store);
-    const { subscriptions } = store;
-    if (repair.kind === "forget") subscriptions.delete(repair.id);
-    else if (repair.kind === "update") subscriptions.update(repair.state);
-    else if (repair.kind === "sent") repair.sequences.forEach((each) => subscriptions.addPending(repair.id, each));
-    else repair.sequences.forEach((each) => subscriptions.acknowledge(repair.id, each));
+    this.#record(repair.channel, 1, ({ subscriptions }) => {
+      if (repair.kind === "forget") subscriptions.delete(repair.id);
+      else if (repair.kind === "update") subscriptions.update(repair.state);
+      else if (repair.kind === "sent") repair.sequences.forEach((each) => subscriptions.addPending(repair.id, each));
+      else repair.sequences.forEach((each) => subscriptions.acknowledge(repair.id, each));
+    });
   }
 
-  #touch(store: ChannelStore): void {
-    if (this.#dirtySubscriptions.size === 0) this.#onNews();
-    this.#dirtySubscriptions.add(store);
+  #record(channel: string, count: number, write: (store: ChannelStore) => void): void {
+    const store = this.#channels.get(channel);
+    if (store === undefined) return;
+    const records = this.#recordsOf(store);
+    records.add(() => write(store));
+    this.policy.wrote(records, count);
+  }
+
+  #recordsOf(store: ChannelStore): ChannelRecords {
+    let records = this.#records.get(store);
+    if (records === undefined) this.#records.set(store, records = new ChannelRecords(store));
+    return records;
   }
 
   /** Makes everything recorded so far survive a power loss, regardless of the store's sync setting. */
   syncAll(): Awaitable<void> {
     return this.#store.settle?.();
   }
-
-  /** Makes subscription records durable that were written since the last flush. */
-  flushSubscriptions(): Awaitable<void> {
-    if (this.#dirtySubscriptions.size > 0) this.#fence();
-    const flushed = flushAll(this.#dirtySubscriptions, flushRecords);
-    // A flush in flight has already taken the records that the caller may be waiting for.
-    const earlier = this.#subscriptionFlush;
-    if (!isLater(flushed)) return earlier;
-    const all = earlier === undefined ? flushed : Promise.all([earlier, flushed]).then(nothing);
-    const clear = () => {
-      if (this.#subscriptionFlush === all) this.#subscriptionFlush = undefined;
-    };
-    all.then(clear, clear);
-    return this.#subscriptionFlush = all;
-  }
 }
-
-/** Flushes all members and empties the set. Returns a promise only if a flush is asynchronous. */
-function flushAll(dirty: Set<ChannelStore>, flush: (store: ChannelStore) => Awaitable<void>): Awaitable<void> {
-  if (dirty.size === 0) return;
-  let waiting: Promise<void>[] | undefined;
-  const members = [...dirty];
-  dirty.clear();
-  for (const store of members) {
-    const flushed = flush(store);
-    if (isLater(flushed)) (waiting ??= []).push(flushed);
-  }
-  if (waiting !== undefined) return Promise.all(waiting).then(nothing);
-}
-
-/** Metadata is flushed last, so that a move's intent record is deleted only after the original's ack is durable. */
-function flushRecords({ subscriptions, notes: metadata }: ChannelStore): Awaitable<void> {
-  const flushed = subscriptions.flush();
-  return isLater(flushed) ? flushed.then(() => metadata?.flush()) : metadata?.flush();
-}
-
-function nothing(): void {}

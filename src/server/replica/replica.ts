@@ -5,7 +5,7 @@
 import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
-import type { Corruption, MessageVisitor } from "../../ports/store.ts";
+import { type Corruption, type MessageVisitor, type SpaceReserve } from "../../ports/store.ts";
 import { type DeliveryFact, type Operation, OPERATIONS_VERSION } from "../../protocol/operations.ts";
 import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
@@ -129,10 +129,18 @@ export class Replica implements ReplicaPort {
     return this.#applying.apply(operations, index);
   }
 
+  whenDurable(operations: readonly Operation[], outcomes: readonly Outcome[]): Promise<void> | undefined {
+    return this.#applying.whenDurable(operations, outcomes);
+  }
+
   readonly digestScheme = DIGEST_SCHEME;
 
   get digest(): number {
     return this.#machine.state.digest;
+  }
+
+  get reserve(): SpaceReserve | undefined {
+    return this.#recorder.reserve;
   }
 
   get troubles(): HealthProblems {

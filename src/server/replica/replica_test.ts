@@ -7,6 +7,7 @@ import { Machine } from "../../streaming/mod.ts";
 import { Recorder } from "./recorder.ts";
 import { Replica } from "./replica.ts";
 import { packStored } from "./stored_message.ts";
+import { recorderOf } from "../../../tests/support/recorder.ts";
 
 const UNLIMITED = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
 const LIMITS: Operation = { kind: "set limits", maxChannels: 0, channels: [{ pattern: ">", ...UNLIMITED }] };
@@ -76,7 +77,7 @@ const warnings: string[] = [];
 
 function emptyRecorder(): Recorder {
   const store = openMemoryStore({ limits: { maxChannels: 0, global: UNLIMITED } });
-  return new Recorder(store, () => {}, () => {}, (text) => warnings.push(text));
+  return recorderOf(store, warnings);
 }
 
 /** A replica with one channel, whose store is empty or left by an earlier replica. */

@@ -6,8 +6,8 @@ import { Place } from "../../../tests/support/store_place.ts";
 import type { MessageSource } from "../../ports/journal.ts";
 import { decodeSnapshot } from "../../streaming/mod.ts";
 import { readWithPlaceholders } from "./placeholders.ts";
-import { Recorder } from "./recorder.ts";
 import { restoreMessages } from "./restore.ts";
+import { recorderOf } from "../../../tests/support/recorder.ts";
 
 Deno.test("long runs of removed messages are not fetched, and the store does not count the gaps as lost", async () => {
   const live = [1, 3, 5_000_000, 9_000_000];
@@ -31,7 +31,7 @@ Deno.test("long runs of removed messages are not fetched, and the store does not
   };
   const place = new Place();
   const { store, foo } = await place.withChannel({ replicated: true });
-  const recorder = new Recorder(store);
+  const recorder = recorderOf(store);
   recorder.adopt(foo);
   const status = { outdated: () => false, certain: () => undefined, unverified: new Set<string>() };
   await restoreMessages(decodeSnapshot(driver.machine.snapshot()).channels, status, source, recorder);

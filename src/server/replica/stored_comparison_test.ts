@@ -4,9 +4,9 @@ import { MsgProto } from "../../protocol/client_messages.ts";
 import type { PackedMessages } from "../../protocol/operations.ts";
 import { type MessageLog, MessagesUnreadable } from "../../ports/store.ts";
 import { openMemoryStore } from "../../store/mod.ts";
-import { Recorder } from "./recorder.ts";
 import { firstDifference } from "./stored_comparison.ts";
 import { packStored } from "./stored_message.ts";
+import { recorderOf } from "../../../tests/support/recorder.ts";
 
 const UNLIMITED = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
 
@@ -16,12 +16,7 @@ function messagesOf(texts: readonly string[]): PackedMessages {
 
 class Store {
   readonly warnings: string[] = [];
-  readonly recorder = new Recorder(
-    openMemoryStore({ limits: { maxChannels: 0, global: UNLIMITED } }),
-    () => {},
-    () => {},
-    (text) => this.warnings.push(text),
-  );
+  readonly recorder = recorderOf(openMemoryStore({ limits: { maxChannels: 0, global: UNLIMITED } }), this.warnings);
 
   static async with(texts: readonly string[], time = 100n): Promise<Store> {
     const store = new Store();
@@ -84,7 +79,8 @@ for (
 
 Deno.test("a message that was deleted since does not count as different", async () => {
   const store = await Store.with(["a", "b", "c"]);
-  await store.recorder.erase("foo", 2);
+  store.recorder.erase("foo", 2);
+  await store.recorder.policy.flush();
   await store.apply(["b"], 2, 101n);
   await store.apply(["c"], 3, 102n);
   assert.deepEqual(store.held, ["1 a@100", "2 @101", "3 c@102"]);

@@ -1,6 +1,6 @@
 /** Decides when a stream's store is compacted. One stream is compacted at a time, on every node by itself. */
 import { type Clock, Pauses } from "../../ports/clock.ts";
-import { type MessageLog, StoreFailed } from "../../ports/store.ts";
+import type { MessageLog } from "../../ports/store.ts";
 import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import type { Channel, Machine } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";
@@ -103,7 +103,8 @@ export class StreamCompactor {
     this.#isRunning = true;
     try {
       if (!machine.isClustered) {
-        await recorder.flushSubscriptions();
+        await recorder.policy.flush();
+        if (recorder.policy.stallOf(name) !== undefined) return;
         await recorder.syncAll();
       }
       if (this.#isStopped || recorder.channels.get(name)?.messages !== messages) return;
@@ -116,8 +117,7 @@ export class StreamCompactor {
       const delay = footprint < footprintBefore ? 0 : DELAY_AFTER_NO_GAIN;
       this.#histories.set(messages, { footprint, residue, delay });
     } catch (error) {
-      // The applier meets the same failure and has the policy for it.
-      if (!(error instanceof StoreFailed)) throw error;
+      if (!this.#isStopped) recorder.policy.failedInBackground(error, `compact channel ${JSON.stringify(name)}`);
     } finally {
       this.#isRunning = false;
       this.resume();

@@ -3,7 +3,7 @@
  * channel becomes a stream. A store counts bytes in its own way, and a stream as nats-server does.
  */
 import { type Clock, Pauses } from "../../ports/clock.ts";
-import { type MessageLog, MessagesUnreadable, StoreFailed } from "../../ports/store.ts";
+import { type MessageLog, MessagesUnreadable } from "../../ports/store.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { type Channel, ChannelContents, type Machine, sizeOf } from "../../streaming/mod.ts";
@@ -42,11 +42,7 @@ async function measureAll({ machine, recorder, outbound, clock }: Dependencies, 
     machine.measured(channel);
     outbound.perform(machine.takeEffects());
   }
-  try {
-    await recorder.flushSubscriptions();
-  } catch (error) {
-    if (!(error instanceof StoreFailed) || error.code !== "full") throw error;
-  }
+  await recorder.policy.flush();
 }
 
 async function measure({ stream }: Channel, messages: MessageLog, pauses: Pauses): Promise<void> {

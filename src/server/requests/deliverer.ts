@@ -13,7 +13,13 @@ import { AckOffsets } from "../../protocol/publish_request.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { writeVarint } from "../../protocol/varint.ts";
 import { DELIVERY_BATCH, type Effect, isRetained, type Machine, type Subscription } from "../../streaming/mod.ts";
-import type { MessageReader, Outbound, Recorder } from "../replica/mod.ts";
+import {
+  type MessageReader,
+  type Outbound,
+  PAUSED_DELIVERY_RETRY,
+  type Recorder,
+  type Timers,
+} from "../replica/mod.ts";
 
 type Deliver = Extract<Effect, { kind: "deliver" }>;
 
@@ -40,6 +46,9 @@ export class Deliverer {
   #names = new WeakMap<Subscription, Uint8Array>();
   /** The channels that need a delivery round at the end of the batch. */
   readonly #woken = new Set<string>();
+  /** The channels whose deliveries wait until the store takes their records. */
+  readonly #paused = new Set<string>();
+  readonly #timers: Timers;
   #acked = false;
   #hasFreshAcks = false;
   #isLater = false;
@@ -58,6 +67,7 @@ export class Deliverer {
       outbound: Outbound;
       bus: MessageBus;
       clock: Clock;
+      timers: Timers;
       log: Log;
       refusals: LimitedLog;
       readBytes?: number | undefined;
@@ -69,6 +79,7 @@ export class Deliverer {
     this.#outbound = deps.outbound;
     this.#bus = deps.bus;
     this.#clock = deps.clock;
+    this.#timers = deps.timers;
     this.#log = deps.log;
     this.#refusals = deps.refusals;
     this.#readBytes = deps.readBytes ?? bufferSizes().deliveries;
@@ -91,9 +102,19 @@ export class Deliverer {
     const now = this.#clock.now();
     for (const name of names) {
       const store = this.#recorder.channels.get(name);
-      if (store !== undefined) this.#machine.deliver(name, store.messages.first, now);
+      if (!this.#recorder.policy.mayDeliver(name)) this.#pause(name);
+      else if (store !== undefined) this.#machine.deliver(name, store.messages.first, now);
     }
     this.#outbound.perform(this.#machine.takeEffects());
+  }
+
+  #pause(channel: string): void {
+    if (this.#paused.has(channel)) return;
+    this.#paused.add(channel);
+    this.#timers.set(`paused/${channel}`, this.#clock.now() + PAUSED_DELIVERY_RETRY, () => {
+      this.#paused.delete(channel);
+      this.more(channel);
+    });
   }
 
   /** Handles an ack from a subscription's ack inbox. Its effects wait for the end of the batch. */

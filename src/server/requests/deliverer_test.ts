@@ -29,7 +29,7 @@ function lonely() {
     clock,
     outbound,
     machine: { deliver: (name: string) => rounds.push(name), takeEffects: () => [] },
-    recorder: { channels: new Map([["foo", channel], ["bar", channel]]) },
+    recorder: { channels: new Map([["foo", channel], ["bar", channel]]), policy: { mayDeliver: () => true } },
     bus,
     log: silentLog,
     refusals: { error() {} },

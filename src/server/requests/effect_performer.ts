@@ -1,15 +1,12 @@
 /**
- * Performs the machine's larger effects: deliveries, client heartbeats and evictions, client records, and channel
- * deletions.
+ * Performs the machine's larger effects: deliveries, client heartbeats and evictions, and channel deletions.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
-import { type Store, StoreFailed } from "../../ports/store.ts";
 import type { PackedMessages } from "../../protocol/operations.ts";
-import { type Awaitable, isLater } from "../../protocol/units.ts";
 import type { Effect, Machine, StreamEffect, Subscription } from "../../streaming/mod.ts";
-import type { Outbound, Performers } from "../replica/mod.ts";
+import { type Outbound, PAUSED_DELIVERY_RETRY, type Performers, type Recorder, type Timers } from "../replica/mod.ts";
 import type { DeadLetters } from "./dead_letters.ts";
 import type { Deliverer } from "./deliverer.ts";
 import { IdleChannels } from "./idle_channels.ts";
@@ -18,7 +15,8 @@ import type { Sessions } from "./sessions.ts";
 
 export interface EffectPerformerDependencies {
   readonly machine: Machine;
-  readonly store: Store;
+  readonly recorder: Recorder;
+  readonly timers: Timers;
   readonly journal: Journal;
   readonly publisher: Publisher;
   readonly deliverer: Deliverer;
@@ -79,34 +77,16 @@ export class EffectPerformer implements Performers {
   }
 
   wake(key: string): void {
-    const { machine, outbound, clock } = this.#deps;
+    const { machine, outbound, recorder, timers, clock } = this.#deps;
+    const [what, channel = ""] = key.split("/");
+    if (what === "ack" && !recorder.policy.mayDeliver(channel)) {
+      return timers.set(key, clock.now() + PAUSED_DELIVERY_RETRY, () => this.wake(key));
+    }
     machine.wake(key, clock.now());
     outbound.perform(machine.takeEffects());
   }
 
-  storeClient({ client }: Extract<Effect, { kind: "store client" }>): void {
+  clientsChanged(): void {
     this.#deps.publisher.clientsChanged();
-    const { id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut } = client;
-    const record = { id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut };
-    this.#inStore(() => this.#deps.store.addClient(record), `store client "${id}"`);
-  }
-
-  forgetClient(clientId: string): void {
-    this.#deps.publisher.clientsChanged();
-    this.#inStore(() => this.#deps.store.deleteClient(clientId), `delete client "${clientId}"`);
-  }
-
-  /** A failure to write a client's record is logged, and the client is still served. */
-  #inStore(write: () => Awaitable<void>, what: string): void {
-    const failed = (error: unknown) => {
-      if (!(error instanceof StoreFailed)) throw error;
-      this.#deps.log.error(`Unable to ${what}: ${error.message}`);
-    };
-    try {
-      const done = write();
-      if (isLater(done)) done.catch(failed);
-    } catch (error) {
-      failed(error);
-    }
   }
 }

@@ -365,8 +365,8 @@ export class Publisher {
 
   #failed(batch: PublishBatch, error: unknown): void {
     if (!(error instanceof NotCommitted)) throw error;
-    // Followers have buffered these requests, so the next leader replays and acknowledges them.
-    if (!mayYetCommit(error) || !this.#clustered) this.#replies.failed(batch, error);
+    // In a cluster, followers have buffered these requests, so the next leader replays and acknowledges them.
+    if (!mayYetCommit(error)) this.#replies.failed(batch, error);
     this.#release(batch);
   }
 

@@ -143,10 +143,11 @@ Deno.test("a refused channel creation is reported to its publishers and leaves n
   assert.deepEqual([...fixture.machine.state.channels.keys()], ["Foo"]);
 });
 
-Deno.test("a failed commit refuses the publisher unless the next leader may replay the request", async () => {
+Deno.test("a failed commit refuses the publisher unless the message may still be stored", async () => {
   for (
     const [clustered, code, response] of [
-      [false, "unknown", "sorry"],
+      [false, "store", "sorry"],
+      [false, "unknown", "timeout"],
       [true, "store", "sorry"],
       [true, "unknown", "timeout"],
       [true, "not-leader", "timeout"],

@@ -199,14 +199,14 @@ export class Sessions {
 
   /** A disconnect is committed after the client's last publishes. A connecting client has sent none. */
   async #commit(operation: Operation): Promise<Failure | undefined> {
-    const { journal, publisher, clustered } = this.#deps;
+    const { journal, publisher } = this.#deps;
     if (operation.kind === "disconnect") publisher.flushClient(operation.clientId);
     try {
       const outcome: Outcome = (await journal.commit([operation]))[0]!;
       return isRefusal(outcome) ? { text: outcome.text } : undefined;
     } catch (error) {
       if (!(error instanceof NotCommitted)) throw error;
-      return clustered && mayYetCommit(error) ? "elsewhere" : { text: error.message };
+      return mayYetCommit(error) ? "elsewhere" : { text: error.message };
     } finally {
       publisher.clientsChanged();
     }

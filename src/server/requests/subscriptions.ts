@@ -187,7 +187,7 @@ export class Subscriptions {
   }
 
   #failed(refuse: Refuse, error: unknown): void {
-    if (error instanceof NotCommitted && this.#deps.clustered && mayYetCommit(error)) return;
+    if (error instanceof NotCommitted && mayYetCommit(error)) return;
     if (error instanceof NotCommitted || error instanceof StoreFailed) refuse(error.message);
     else throw error;
   }

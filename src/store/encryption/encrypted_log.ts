@@ -136,8 +136,8 @@ export class EncryptedLog implements MessageLog {
   evictBefore(sequence: Sequence, durably?: boolean): void {
     this.#inner.evictBefore(sequence, durably);
   }
-  persistEvictions(): void {
-    this.#inner.persistEvictions?.();
+  persistEvictions(): Awaitable<void> {
+    return this.#inner.persistEvictions?.();
   }
   forgetAfter(sequence: Sequence): Awaitable<void> {
     return this.#inner.forgetAfter(sequence);

@@ -23,7 +23,7 @@ export class ChannelRemoval {
   }
 
   /**
-   * Rejects with StoreFailed `io`. Recoverable errors are only logged: the rest of the server has deleted the channel.
+   * Rejects with StoreFailed `io`. After a recoverable error, {@link persist} completes the removal.
    */
   remove(channel: Folder): Promise<void> {
     return this.#slots.run(() => this.#remove(channel));
@@ -44,13 +44,22 @@ export class ChannelRemoval {
       if (!(failure instanceof StoreFailed) || failure.code !== "full") throw failure;
       this.#left.add(name);
       const what = `Folder "${directory}" of the deleted channel ${JSON.stringify(name)}`;
-      log.error(`${what} cannot be removed, and is a channel again with the next start: ${failure.message}`);
+      log.error(`${what} cannot be removed yet: ${failure.message}`);
     }
   }
 
   /** Whether the directory of a deleted channel with this name still exists. */
   hasLeft(name: string): boolean {
     return this.#left.has(name);
+  }
+
+  /** Completes a failed removal durably. Throws FileFailed. */
+  persist({ name, directory }: Folder): void {
+    if (!this.#left.has(name)) return;
+    const { ports: { files }, directories, options } = this.#context;
+    removeFolderNow(files, directory);
+    directories.keep(files.exists(directory) ? directory : options.directory);
+    this.#left.delete(name);
   }
 
   /** Completes a failed removal, so that the name can be reused. Throws FileFailed. */

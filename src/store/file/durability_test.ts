@@ -295,7 +295,7 @@ Deno.test("messages appended during a flush that hits a full disk are rolled bac
   await store.close();
 });
 
-Deno.test("on a full disk subscriptions and clients are refused, too", async () => {
+Deno.test("on a full disk clients are refused, and the records of subscriptions wait for the next flush", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   foo.subscriptions.create(subscriptionOf(1));
@@ -313,7 +313,7 @@ Deno.test("on a full disk subscriptions and clients are refused, too", async () 
   await store.addClient(clientOf("c"));
   await store.close();
   const state = await start(place.open());
-  assert.deepEqual(state.channels.get("foo")!.subscriptions.map(({ state }) => state.id), [1, 3]);
+  assert.deepEqual(state.channels.get("foo")!.subscriptions.map(({ state }) => state.id), [1, 2, 3]);
   assert.deepEqual(state.clients.map(({ id }) => id), ["a", "c"]);
 });
 
@@ -332,7 +332,8 @@ for (const beside of [false, true]) {
     place.files.onCall = undefined;
     assert.throws(() => put(foo.messages, "foo", 6, "x"), failedWith("io"));
     assert.throws(() => put(bar.messages, "bar", 2, "x"), failedWith("io"));
-    assert.throws(() => foo.subscriptions.create(subscriptionOf(1)), failedWith("io"));
+    foo.subscriptions.create(subscriptionOf(1));
+    await assert.rejects(async () => await foo.subscriptions.flush(), failedWith("io"));
     await assert.rejects(async () => await store.addClient(clientOf("a")), failedWith("io"));
     assert.equal(textOf(await lookup(foo.messages, 2)), "message 2", "cursor goes on");
     const calls = await place.callsOf(() => assert.rejects(async () => await foo.messages.flush(), failedWith("io")));

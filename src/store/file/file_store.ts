@@ -29,6 +29,7 @@ import { removeRewritten } from "./temporary_files.ts";
 import { replayLog } from "./wal/mod.ts";
 import { ChannelJobs } from "./channel_jobs.ts";
 import { ChannelRemoval } from "./channel_removal.ts";
+import { FileReserve } from "./space_reserve.ts";
 
 /** Held by the process that uses the directory. */
 const LOCK_FILE = ".rootdir.lck";
@@ -62,6 +63,7 @@ export function openFileStore(options: OpenFileStoreOptions, ports: FileStorePor
 
 class FileStore implements Store {
   readonly name = "FILE";
+  readonly reserve: FileReserve | undefined;
   readonly #context: FileContext;
   readonly #limits: ResolvedLimits;
   readonly #clients: ClientsLog;
@@ -86,6 +88,9 @@ class FileStore implements Store {
     this.#removal = new ChannelRemoval(context);
     this.#record = new ServerRecord(context);
     this.#inventory = new Inventory(context);
+    this.reserve = context.options.reserveBytes === 0 ? undefined : new FileReserve(context, () => {
+      for (const { messages } of this.#channels.values()) while (messages.removeEvicted());
+    });
   }
 
   #path(name: string): string {
@@ -277,6 +282,14 @@ class FileStore implements Store {
       await this.#removal.remove(channel);
     });
     this.#channels.delete(name);
+  }
+
+  persistDeletion(name: string): void {
+    try {
+      this.#removal.persist({ name, directory: this.#path(name) });
+    } catch (error) {
+      throw diskFailure(error);
+    }
   }
 
   addClient(client: ClientInfo): void {

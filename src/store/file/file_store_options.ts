@@ -28,6 +28,8 @@ export interface FileStoreOptions {
    * `sync`, and a cluster node has its Raft log instead.
    */
   readonly walSegmentSize: number;
+  /** The disk space that is set aside for the records of acks, purges and deletions; 0: none. */
+  readonly reserveBytes: number;
   /** A slice is closed at this many messages; 0: no such limit. With all three 0 the channel's limits decide. */
   readonly sliceMaxMessages: number;
   /** A slice is closed at this size in bytes. */
@@ -68,6 +70,7 @@ export const defaultFileStoreOptions: Omit<FileStoreOptions, "directory"> = {
   crcPolynomial: IEEE,
   sync: true,
   walSegmentSize: 0,
+  reserveBytes: 0,
   sliceMaxMessages: 0,
   sliceMaxBytes: 64 * 1024 * 1024,
   sliceMaxAge: 0,

@@ -142,13 +142,17 @@ export class SqlMessageLog implements MessageLog, LogView {
     this.#limits = limits;
   }
 
-  evictBefore(sequence: Sequence, durably = false): void {
+  evictBefore(sequence: Sequence): void {
     const limit = Math.min(sequence, this.last + 1);
     if (limit <= this.first) return;
     this.#evict(limit);
     this.#floor = limit;
-    // An explicit purge is not repeated after a restart, so its rows are deleted now. Maintenance retries a failure.
-    if (durably) this.tidy().catch(() => {});
+  }
+
+  /** An explicit purge is not repeated after a restart, so its rows must go. A deletion in flight may end below them. */
+  async persistEvictions(): Promise<void> {
+    await this.#deleting;
+    await this.tidy();
   }
 
   flush(): Awaitable<void> {

@@ -177,7 +177,7 @@ class SqlStore implements Store {
     return new SqlMetadataLog(id, this.#metadata, this.#context, found);
   }
 
-  /** If the database is unreachable, the deletion is retried. The channel only reappears if the process dies first. */
+  /** If the database is unreachable, the deletion is left to {@link persistDeletion} and to maintenance. */
   async deleteChannel(name: string): Promise<void> {
     const channel = this.#channels.get(name);
     if (channel === undefined) throw new StoreFailed("refused", "not found");
@@ -193,6 +193,10 @@ class SqlStore implements Store {
     }
     await channel.messages.close();
     this.#remove(id);
+  }
+
+  persistDeletion(): Promise<void> {
+    return this.#markDeleted();
   }
 
   async #markDeleted(): Promise<void> {

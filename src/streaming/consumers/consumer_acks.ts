@@ -85,7 +85,7 @@ export function acknowledgeUpTo(context: Context, consumer: Consumer, last: Sequ
   if (to < from) return;
   dispatch.pendingFloor = to + 1;
   // The ack also covers the messages that retention has kept after `max_deliver`.
-  const exhausted = [dispatch.undeliverable, dispatch.exhausted, sub.channel.stream!.exhausted];
+  const exhausted = [dispatch.undeliverable, sub.channel.stream!.exhausted];
   for (const messages of [...group.members.map(({ pending }) => pending), ...exhausted]) {
     const candidates = to - from < messages.size
       ? Array.from({ length: to - from + 1 }, (_, i) => from + i)

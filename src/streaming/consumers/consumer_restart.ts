@@ -3,9 +3,17 @@ import { ApiErrors } from "../../protocol/jetstream/mod.ts";
 import type { RestartConsumer } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { type Context, DispatchState, forgetCounts, storeAckState, storeDelivered } from "../core/mod.ts";
-import { configureSub, consumerInUse, newConsumerSub, releaseInterest } from "./consumers.ts";
+import {
+  type Consumer,
+  type Context,
+  DispatchState,
+  forgetCounts,
+  storeAckState,
+  storeDelivered,
+} from "../core/mod.ts";
+import { configureSub, consumerInUse, newConsumerSub } from "./consumers.ts";
 import { newGroup, positionBefore, storeRecord } from "../stan/mod.ts";
+import { beginAcks, withChangedInterest } from "../retention/mod.ts";
 
 /**
  * Replaces the consumer's group and subscription, so that late delivery reports about the old ones do not affect them.
@@ -15,9 +23,13 @@ export function restartConsumer(context: Context, operation: RestartConsumer, no
   const consumer = channel?.consumers.get(operation.consumer);
   if (channel === undefined || consumer === undefined) return refused(ApiErrors.consumerNotFound.description);
   if (consumer.group.members.length > 1) return refused(consumerInUse(consumer));
-  const { sub: former } = consumer;
+  withChangedInterest(context, consumer, () => restart(context, consumer, operation, now));
+  return { kind: "done" };
+}
+
+function restart(context: Context, consumer: Consumer, operation: RestartConsumer, now: Millis): void {
+  const { sub: former, sub: { channel } } = consumer;
   const position = positionBefore(operation.start, channel.last);
-  releaseInterest(context, consumer, position);
   forgetCounts(context, consumer);
   channel.subscriptions.delete(former.id);
   const group = consumer.group = newGroup(consumer.group.name, position);
@@ -38,8 +50,8 @@ export function restartConsumer(context: Context, operation: RestartConsumer, no
   // In this order: a power loss between the two records must not lose the consumer.
   storeRecord(context, sub, "create");
   storeRecord(context, former, "forget");
+  beginAcks(context, consumer);
   storeDelivered(context, consumer);
   storeAckState(context, consumer, { pending: [] });
   context.emit({ kind: "consumer changed", consumer });
-  return { kind: "done" };
 }

@@ -11,7 +11,6 @@ import { runAtOnce, StepBudget, type Steps } from "../../protocol/steps.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { findLastMatch, oldestLastValue, SubjectPatterns } from "../contents/mod.ts";
 import {
-  ackFloorOf,
   type AckState,
   ackStateKey,
   ackWait,
@@ -32,6 +31,7 @@ import {
   pendingInOrder,
   type QueueGroup,
   queueRedelivery,
+  removesAcked,
   selectInAdvance,
   selectionOf,
   storeAckState,
@@ -39,16 +39,16 @@ import {
   type Subscription,
   subscriptionOf,
 } from "../core/mod.ts";
-import { newGroup, positionBefore, shareDurable, storeRecord } from "../stan/mod.ts";
+import { newGroup, positionBefore, proposeAck, shareDurable, storeRecord } from "../stan/mod.ts";
 import { resumeKeyOrder } from "./key_dispatch.ts";
 import { conflictInQueue } from "./queue_conflicts.ts";
 import { releaseAllRemoved } from "./removed_messages.ts";
+import { beginAcks, followRetention, forgetAcks, unfinishedUpTo, withChangedInterest } from "../retention/mod.ts";
+import { resumeUnfinished } from "./finished_messages.ts";
 
 const DONE: Outcome = { kind: "done" };
 /** The value for "no limit" in subscription records. */
 const UNLIMITED = 2 ** 31 - 1;
-/** If a consumer loses interest in more messages, the whole stream is checked in steps. */
-const RELEASED_SINGLY_MAX = 2_000;
 
 /**
  * Returns the group name for a consumer that a JetStream client creates. STAN clients join a durable consumer by using
@@ -92,6 +92,9 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   // As for a resumed member, the pending messages are redelivered first.
   if (context.leading) { for (const sequence of pendingInOrder(sub)) queueRedelivery(consumer, sequence, now); }
   storeRecord(context, sub, placeholder === undefined ? "create" : "update");
+  // The position of an existing group is not the same on every replica.
+  if (placeholder === undefined) beginAcks(context, consumer);
+  else followRetention(context, channel);
   storeConsumer(context, consumer);
   storeAckState(context, consumer, { pending: [] });
   return DONE;
@@ -101,18 +104,19 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
   const { sub, dispatch } = consumer;
   const waitBefore = ackWait(sub);
   const changesFilters = filtersOf(config).join(" ") !== filtersOf(consumer.config).join(" ");
-  if (changesFilters) {
-    releaseInterest(context, consumer);
-    dropSelection(consumer);
-  }
-  consumer.config = config;
+  const update = () => {
+    consumer.config = config;
+    if (changesFilters) dropSelection(consumer);
+    storeConsumer(context, consumer);
+  };
+  if (changesFilters) changeFilters(context, consumer, update);
+  else update();
   selectInAdvance(consumer);
   if (changesFilters && dispatch.purgedUpTo > consumer.group.lastSent) {
     const next = firstUndelivered(sub.channel, consumer.group.lastSent, sub.channel.expiredBefore, consumer);
     dispatch.purgedUpTo = Math.min(dispatch.purgedUpTo, (next ?? Infinity) - 1);
   }
   configureSub(sub, config);
-  storeConsumer(context, consumer);
   const shift = ackWait(sub) - waitBefore;
   if (!context.leading || shift === 0) return;
   // The new ack wait also applies to the messages that are pending already.
@@ -125,19 +129,16 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
   armAtMost(context, sub, dispatch.deadlines.next);
 }
 
-/**
- * The consumer's filters or position are about to change, so an interest stream must check whether its messages up to
- * `last` are still needed.
- */
-export function releaseInterest(context: Context, consumer: Consumer, last: Sequence = Infinity): void {
-  const { channel, pending } = consumer.sub;
-  if (!context.leading || channel.stream!.config.retention !== "interest") return;
-  // The messages that wait for an earlier one of their key lie between the ack floor and the cursor.
-  const lastSent = ordersByKey(consumer) ? ackFloorOf(consumer).sequence : consumer.group.lastSent;
-  const undelivered = selectionOf(consumer)?.after(lastSent, Math.min(last - lastSent, RELEASED_SINGLY_MAX + 1)) ?? [];
-  if (pending.size + undelivered.length > RELEASED_SINGLY_MAX) return context.emit({ kind: "interest lost", channel });
-  for (const sequence of [...pending.keys(), ...consumer.dispatch.exhausted.keys(), ...undelivered]) {
-    if (sequence <= last) context.emit({ kind: "done with", channel, sequence });
+/** The new filters apply after the cursor, so an interest stream need not keep the earlier messages that they add. */
+function changeFilters(context: Context, consumer: Consumer, update: () => void): void {
+  const { sub, sub: { channel }, group } = consumer;
+  const proposes = context.leading && channel.stream?.config.retention === "interest";
+  const unfinished = () => proposes && removesAcked(channel) ? unfinishedUpTo(channel, consumer, group.lastSent) : [];
+  const before = new Set(unfinished());
+  withChangedInterest(context, consumer, update);
+  // With ordering by key, such a message is delivered if it follows a pending one of its key.
+  for (const sequence of ordersByKey(consumer) ? [] : unfinished()) {
+    if (!before.has(sequence) && !sub.pending.has(sequence)) proposeAck(context, sub, sequence);
   }
 }
 
@@ -198,6 +199,7 @@ export function attachConsumer(
     created,
     delivered,
     storedDelivered: undefined,
+    committedAcks: undefined,
     dispatch: new DispatchState(sub.pending),
     ackFloor: undefined,
     storedAckState: undefined,
@@ -248,6 +250,7 @@ export function* numberPending(consumer: Consumer, budget = new StepBudget()): S
 export function resumeConsumers(context: Context, channel: Channel): void {
   for (const consumer of channel.consumers.values()) {
     dropSelection(consumer);
+    resumeUnfinished(context, consumer);
     runAtOnce(releaseAllRemoved(context, consumer));
     runAtOnce(numberPending(consumer));
     consumer.storedAckState = undefined;
@@ -290,15 +293,18 @@ export function deleteConsumer(context: Context, operation: DeleteConsumer): Out
   if (consumer === undefined) return refused(ApiErrors.consumerNotFound.description);
   const { group, sub } = consumer;
   if (group.members.length > 1) return refused(consumerInUse(consumer));
-  dropSelection(consumer);
-  forgetCounts(context, consumer);
-  channel.consumers.delete(consumer.name);
-  channel.groups.delete(group.name);
-  channel.subscriptions.delete(sub.id);
-  for (const key of [consumerKey(group), deliveredKey(group), ackStateKey(group)]) {
-    context.emit({ kind: "metadata", channel: channel.name, key, text: undefined });
-  }
-  storeRecord(context, sub, "forget");
+  withChangedInterest(context, consumer, () => {
+    dropSelection(consumer);
+    forgetAcks(context, consumer);
+    forgetCounts(context, consumer);
+    channel.consumers.delete(consumer.name);
+    channel.groups.delete(group.name);
+    channel.subscriptions.delete(sub.id);
+    for (const key of [consumerKey(group), deliveredKey(group), ackStateKey(group)]) {
+      context.emit({ kind: "metadata", channel: channel.name, key, text: undefined });
+    }
+    storeRecord(context, sub, "forget");
+  });
   context.emit({ kind: "consumer deleted", consumer });
   return DONE;
 }

@@ -28,7 +28,7 @@ import {
   setDeadline,
 } from "../core/mod.ts";
 import { isRetained } from "../streams/mod.ts";
-import { countUp, offerQueued, reportDone } from "../stan/mod.ts";
+import { countUp, offerQueued, proposeAck } from "../stan/mod.ts";
 import { queueByKey, resumeKeyOrder } from "./key_dispatch.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
 
@@ -101,16 +101,16 @@ export function markSent(context: Context, consumer: Consumer, sequence: Sequenc
   if (sequence <= group.lastSent) {
     sub.redelivered++;
     context.emit({ kind: "repeated", subscription: sub, counts: [sequence, countUp(group.redeliveries, sequence)] });
-    // Only a message that a STAN member left behind is redelivered to receivers that do not acknowledge.
-    if (consumer.config.ack_policy === "none") releaseMessage(context, consumer, sequence);
-    else awaitAck(context, consumer, sequence, now);
-    return;
+    // Receivers that do not acknowledge get a message again only if a STAN member left it, or its commit was lost.
+    if (consumer.config.ack_policy !== "none") return awaitAck(context, consumer, sequence, now);
+    releaseMessage(context, consumer, sequence);
+    return proposeAck(context, sub, sequence);
   }
   advanceCursor(consumer, sequence);
   if (dispatch.quota > 0) dispatch.quota--;
   if (consumer.config.ack_policy === "none") {
     dispatch.hasUnrecordedCursor = true;
-    reportDone(context, sub, sequence);
+    proposeAck(context, sub, sequence);
     return;
   }
   if (sub.pending.size === 0) {

@@ -28,3 +28,4 @@ export {
 export { resumeKeyOrder } from "./key_dispatch.ts";
 export { mayCheckManyFilters, prepareSetConsumer } from "./queue_conflicts.ts";
 export { moveSomeCursors, purgeFilterOf, releaseAllRemoved, releaseRemoved, releaseSome } from "./removed_messages.ts";
+export { applyAcks, resumeUnfinished } from "./finished_messages.ts";

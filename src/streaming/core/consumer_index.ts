@@ -112,6 +112,20 @@ export class ConsumerIndex implements IndexWatcher {
     return this.#some(subject, ({ consumer, selection }) => test(consumer, selection));
   }
 
+  /**
+   * Returns a form of {@link some} for many calls, which tests only the consumer of the lowest rank among those that
+   * share a filter. A consumer without a rank is always tested. The consumers must not change while it is used.
+   */
+  someOfLowest(rankOf: (consumer: Consumer) => number | undefined): ConsumerIndex["some"] {
+    const known = new Map<readonly Entry[], Entry[]>();
+    const narrow = (entries: readonly Entry[]) => {
+      let tested = known.get(entries);
+      if (tested === undefined) known.set(entries, tested = lowestOf(entries, rankOf));
+      return tested;
+    };
+    return (subject, test) => this.#some(subject, ({ consumer, selection }) => test(consumer, selection), narrow);
+  }
+
   forEach(subject: ByteRun, visitor: (consumer: Consumer) => void): void {
     this.#some(subject, ({ consumer }) => void visitor(consumer));
   }
@@ -266,6 +280,17 @@ export class ConsumerIndex implements IndexWatcher {
     }
     return false;
   }
+}
+
+function lowestOf(entries: readonly Entry[], rankOf: (consumer: Consumer) => number | undefined): Entry[] {
+  const unranked: Entry[] = [];
+  let lowest: { readonly entry: Entry; readonly rank: number } | undefined;
+  for (const entry of entries) {
+    const rank = entry.isWide ? undefined : rankOf(entry.consumer);
+    if (rank === undefined) unranked.push(entry);
+    else if (lowest === undefined || rank < lowest.rank) lowest = { entry, rank };
+  }
+  return lowest === undefined ? unranked : [lowest.entry, ...unranked];
 }
 
 /** A batch counts a message once per matching filter, and does not tell its subject. */

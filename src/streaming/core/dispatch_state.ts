@@ -1,6 +1,5 @@
 /** The leader-only state of a consumer. It is replaced whenever leadership changes or the consumer is reset. */
 import type { Millis, Sequence } from "../../protocol/units.ts";
-import type { Exhaustion } from "./consumer_exhaustion.ts";
 import { DeadlineHeap } from "./deadline_heap.ts";
 import type { KeyOrder } from "./key_order.ts";
 
@@ -20,8 +19,6 @@ export class DispatchState {
   pendingFloor: Sequence = 0;
   /** Set if the consumer orders by key, once the leader has found the keys of its pending messages. */
   keys: KeyOrder | undefined;
-  /** See `consumer_exhaustion.ts`. */
-  readonly exhausted = new Map<Sequence, Exhaustion>();
   /**
    * The messages that reached `max_deliver`, are not acknowledged and are still in the stream. They count in
    * `num_redelivered`. Invariant: none of them is pending.
@@ -56,7 +53,6 @@ export class DispatchState {
     this.ackState = "stored";
     this.deadlines.clear();
     if (this.redeliveryQueue.size > 0) this.redeliveryQueue.clear();
-    if (this.exhausted.size > 0) this.exhausted.clear();
     if (this.undeliverable.size > 0) this.undeliverable.clear();
   }
 }

@@ -115,10 +115,15 @@ export type StreamEffect =
   | { readonly kind: "removed undeliverable"; readonly consumer: Consumer }
   /** The consumer was deleted, so its waiting requests will get no messages. */
   | { readonly kind: "consumer deleted"; readonly consumer: Consumer }
-  /** A consumer no longer needs the message, so retention may be able to remove it. */
-  | { readonly kind: "done with"; readonly channel: Channel; readonly sequence: Sequence }
-  /** The same for many messages, so that retention must check all. */
-  | { readonly kind: "interest lost"; readonly channel: Channel }
+  /** Propose that the consumer has acknowledged the message, or that the message has reached its `max_deliver`. */
+  | {
+    readonly kind: "propose ack";
+    readonly consumer: Consumer;
+    readonly sequence: Sequence;
+    readonly isExhausted: boolean;
+  }
+  /** Propose what {@link Machine.retentionOperations} returns for the whole stream. */
+  | { readonly kind: "propose retention"; readonly channel: Channel }
   /** The message reached the consumer's `max_deliver` and will not be redelivered. */
   | {
     readonly kind: "exhausted";

@@ -44,18 +44,8 @@ export class HeldMessages {
     this.#source = source;
   }
 
-  /** Returns one character per byte. A subject that lacks a position contributes nothing for it. */
-  keyOf({ bytes, start, end }: ByteRun): string {
-    const { positions } = this.#source;
-    if (positions.length === 0) return charactersOf(bytes, start, end);
-    const tokens: string[] = [];
-    for (let from = start, position = 1; from < end && tokens.length < positions.length; position++) {
-      let to = from;
-      while (to < end && bytes[to] !== DOT) to++;
-      if (position === positions[tokens.length]) tokens.push(charactersOf(bytes, from, to));
-      from = to + 1;
-    }
-    return tokens.join(".");
+  keyOf(subject: ByteRun): string {
+    return keyOf(subject, this.#source.positions);
   }
 
   /** The cursor has passed a message of the key without making it pending. */
@@ -141,4 +131,17 @@ function charactersOf(bytes: Uint8Array, start: number, end: number): string {
 
 function bytesOf(key: string): ByteRun {
   return { bytes: Uint8Array.from(key, (character) => character.charCodeAt(0)), start: 0, end: key.length };
+}
+
+/** Returns a subject's key, with one character per byte. A subject that lacks a position contributes nothing for it. */
+export function keyOf({ bytes, start, end }: ByteRun, positions: readonly number[]): string {
+  if (positions.length === 0) return charactersOf(bytes, start, end);
+  const tokens: string[] = [];
+  for (let from = start, position = 1; from < end && tokens.length < positions.length; position++) {
+    let to = from;
+    while (to < end && bytes[to] !== DOT) to++;
+    if (position === positions[tokens.length]) tokens.push(charactersOf(bytes, from, to));
+    from = to + 1;
+  }
+  return tokens.join(".");
 }

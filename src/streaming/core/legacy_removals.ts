@@ -10,6 +10,7 @@ import { decodeText } from "../../protocol/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type RecoveredCheckpoints, RemovedRuns } from "./checkpoints.ts";
 import type { StreamLimits } from "./state.ts";
+import type { Original } from "../../protocol/operations.ts";
 
 const FLOOR_PREFIX = "floor/";
 const GONE_KEY = "gone";
@@ -60,4 +61,6 @@ export interface RecordedRemovals extends RecoveredCheckpoints {
   readonly legacy: LegacyRemovals;
   /** See `schedule_records.ts`. */
   readonly schedules: readonly number[];
+  /** The messages whose dead letters are stored, and whose acks may not be. */
+  readonly deadLetters: readonly Pick<Original, "subscriptionId" | "sequence">[];
 }

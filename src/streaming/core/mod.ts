@@ -24,7 +24,7 @@ export {
   recordRemovals,
   restateAll,
 } from "./checkpoints.ts";
-export { markAckOfExhausted, markExhausted, mayHaveExhausted } from "./consumer_exhaustion.ts";
+export { CommittedAcks } from "./committed_acks.ts";
 export { ackFloorOf, countPending, cursorOf, pinAckFloor, startOf } from "./consumer_position.ts";
 export {
   consumerKey,
@@ -47,6 +47,7 @@ export {
 export { DispatchState } from "./dispatch_state.ts";
 export type { Effect, StreamEffect, WakeKey } from "./effects.ts";
 export { awaitsFirstDelivery, awaitsKeys, mayBeHeld, ordersByKey, releaseKey, reserve } from "./key_delivery.ts";
+export { keyOf } from "./held_messages.ts";
 export { KeyOrder } from "./key_order.ts";
 export { LegacyRemovals, type RecordedRemovals } from "./legacy_removals.ts";
 export type { KnownPublishes } from "./recent_publishes.ts";
@@ -60,14 +61,18 @@ export {
   firstUndelivered,
   isForNone,
   selectInAdvance,
+  type Selection,
   selectionOf,
 } from "./selection.ts";
+export { RecordedSet } from "./recorded_set.ts";
 export type { Rollup, StagedPublish } from "./staged_publish.ts";
 export {
   type Channel,
   type Client,
   type Consumer,
   emptyState,
+  hasIndex,
+  type IndexedChannel,
   isIndexed,
   type QueueGroup,
   rebuildProblem,

@@ -170,6 +170,17 @@ export class Selection {
     return found;
   }
 
+  /** The selected messages in `(after, to]`, ascending. It uses no cache, so all replicas get the same result. */
+  between(after: Sequence, to: Sequence): Sequence[] {
+    const found: Sequence[] = [];
+    if (after >= to) return found;
+    this.#visitFrom(after + 1, (sequence) => {
+      if (sequence <= to && this.isCurrent(sequence)) found.push(sequence);
+      return sequence < to;
+    }, to);
+    return found;
+  }
+
   /** A message with a matching subject was appended. */
   added(sequence: Sequence): void {
     // A rolled-back append frees its sequence for another subject.
@@ -262,8 +273,11 @@ export class Selection {
    * passed.
    */
   #visit(after: Sequence, visitor: (sequence: Sequence) => boolean, to: Sequence = Infinity): void {
+    this.#visitFrom((after >= this.#gapFrom && after < this.#gapTo ? this.#gapTo : after) + 1, visitor, to);
+  }
+
+  #visitFrom(from: Sequence, visitor: (sequence: Sequence) => boolean, to: Sequence): void {
     const index = this.#index;
-    const from = (after >= this.#gapFrom && after < this.#gapTo ? this.#gapTo : after) + 1;
     if (!this.#followsChains) return index.visitMatching(this.#filters, from, to, visitor);
     const heads = Array.from(index.subjectsOf(this.#filters), (subject) => subject.firstFrom(from));
     for (let next = heads.filter((sequence) => sequence > 0); next.length > 0;) {

@@ -17,6 +17,8 @@ import type { Selection } from "./selection.ts";
 import type { RecordedRemovals } from "./legacy_removals.ts";
 import type { StorageBytes } from "./stream_usage.ts";
 import type { Subscription } from "./subscription_state.ts";
+import type { CommittedAcks } from "./committed_acks.ts";
+import type { RecordedSet } from "./recorded_set.ts";
 
 export type { Subscription };
 
@@ -69,6 +71,8 @@ export interface Consumer {
   delivered: number;
   /** The last stored value of `delivered`, and the group's cursor at that time; `undefined` if it may not be stored. */
   storedDelivered: { readonly number: number; readonly at: Sequence } | undefined;
+  /** With interest or work-queue retention. Without it, a consumer of an interest stream needs all of its messages. */
+  committedAcks: CommittedAcks | undefined;
   /** Leader only. */
   dispatch: DispatchState;
   /** Leader only. */
@@ -114,7 +118,7 @@ export interface Stream {
   /** The message ids within the duplicate window. */
   readonly ids: MessageIds;
   /** Messages that reached `max_deliver`. Interest and work-queue retention keep them. */
-  readonly exhausted: Set<Sequence>;
+  readonly exhausted: RecordedSet;
   /** The last sequence copied from each mirror or source, by its key. */
   readonly origins: Map<string, Sequence>;
   /** Set once the configuration allows message schedules. */
@@ -193,9 +197,17 @@ export function rebuildProblem(channel: Channel | undefined): string | undefined
   return `stream "${stream.config.name}" has not been read from the store since the start`;
 }
 
-/** Whether the stream has work-queue or interest retention. */
-export function removesAcked(channel: Channel): boolean {
-  return isIndexed(channel) && channel.stream!.config.retention !== "limits";
+/** The channel of an indexed stream. */
+export type IndexedChannel = Channel & { readonly stream: Stream & { readonly index: SubjectIndex } };
+
+/** As {@link isIndexed}, and narrows the type. */
+export function hasIndex(channel: Channel): channel is IndexedChannel {
+  return isIndexed(channel);
+}
+
+/** Whether the stream has work-queue or interest retention, and is not sealed. */
+export function removesAcked(channel: Channel): channel is IndexedChannel {
+  return hasIndex(channel) && channel.stream.config.retention !== "limits" && !channel.stream.config.sealed;
 }
 
 /** The streams of one account. */

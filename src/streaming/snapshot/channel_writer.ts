@@ -12,6 +12,7 @@ import {
 import { REASSIGNED } from "../stan/mod.ts";
 import { fieldOf, writeStream, type Writing } from "../streams/mod.ts";
 import { CHANNELS_FIELD, ChannelSnapshot, type ConsumerSnapshot, STREAMS_FIELD } from "./format.ts";
+import { runsOfSet } from "../../protocol/sequence_runs.ts";
 
 /** This many pending messages cost as much as one subscription. */
 const PENDING_PER_ITEM = 32;
@@ -86,9 +87,12 @@ function groupSnapshot({ group: { name }, lastSent, formerIds, consumer }: Group
 }
 
 /** An update replaces a consumer's configuration, so the reference suffices. */
-function copyConsumer({ name, config, created, sub, group, lastOnlyUpTo, delivered }: Consumer) {
+function copyConsumer({ name, config, created, sub, group, lastOnlyUpTo, delivered, committedAcks: acks }: Consumer) {
   const redeliveries = group.redeliveries.size === 0 ? undefined : [...group.redeliveries];
-  return { name, config, created, sub: sub.id, delivered, redeliveries, lastOnlyUpTo };
+  const committedAcks = acks === undefined
+    ? []
+    : [{ upTo: acks.upTo, unacknowledged: runsOfSet(acks.unacknowledged), exhausted: runsOfSet(acks.exhausted) }];
+  return { name, config, created, sub: sub.id, delivered, redeliveries, lastOnlyUpTo, committedAcks };
 }
 
 function consumerSnapshot(copy: ReturnType<typeof copyConsumer>): ConsumerSnapshot {

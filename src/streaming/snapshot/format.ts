@@ -62,6 +62,9 @@ const SubscriptionSnapshot = message({
   redeliveries: packed(14),
 });
 
+/** The lists are ranges, by their first and last sequences. */
+const AcksSnapshot = message({ upTo: uint64(1), unacknowledged: packed(2), exhausted: packed(3) });
+
 const ConsumerSnapshot = message({
   name: string(1),
   /** In JSON. */
@@ -73,6 +76,8 @@ const ConsumerSnapshot = message({
   /** Pairs of sequence and count. */
   redeliveries: packed(6),
   lastOnlyUpTo: uint64(7),
+  /** One at most. */
+  committedAcks: repeated(8, AcksSnapshot),
 });
 export type ConsumerSnapshot = Message<typeof ConsumerSnapshot>;
 

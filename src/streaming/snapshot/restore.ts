@@ -5,6 +5,7 @@ import { attachConsumer } from "../consumers/mod.ts";
 import {
   bringOnline,
   type Channel,
+  CommittedAcks,
   durableKey,
   emptyState,
   type QueueGroup,
@@ -18,6 +19,7 @@ import { DIGEST_SCHEME, UNKNOWN_DIGEST } from "../digest.ts";
 import { addClient, newClient, newGroup, REASSIGNED } from "../stan/mod.ts";
 import { addChannel, channelLimits, newChannel, restoreStreamFrom } from "../streams/mod.ts";
 import type { ChannelSnapshot, ConsumerSnapshot, StateSnapshot } from "./format.ts";
+import { sequencesIn } from "../../protocol/sequence_runs.ts";
 
 /** Builds the state that a snapshot holds, in steps. Throws Malformed. */
 export function* stateOf(decoded: StateSnapshot): Steps<State> {
@@ -90,7 +92,13 @@ function* restoreChannel(state: State, from: ChannelSnapshot): Steps {
 function restoredConsumer(channel: Channel, group: QueueGroup, from: ConsumerSnapshot): void {
   const sub = channel.subscriptions.get(from.sub);
   if (sub === undefined) return;
-  selectInAdvance(attachConsumer(channel, group, sub, { ...from, config: JSON.parse(from.config) }));
+  const consumer = attachConsumer(channel, group, sub, { ...from, config: JSON.parse(from.config) });
+  selectInAdvance(consumer);
+  for (const { upTo, unacknowledged, exhausted } of from.committedAcks) {
+    const acks = consumer.committedAcks = new CommittedAcks(upTo);
+    for (const sequence of sequencesIn(unacknowledged)) acks.unacknowledged.add(sequence);
+    for (const sequence of sequencesIn(exhausted)) acks.exhausted.add(sequence);
+  }
   for (let i = 0; i < from.redeliveries.length; i += 2) {
     group.redeliveries.set(from.redeliveries[i]!, from.redeliveries[i + 1]!);
   }

@@ -1,7 +1,8 @@
 /**
  * Messages that reached their delivery limit. If their consumer or channel has dead letters, they stay pending until
  * a copy is stored. One operation stores the copy and releases the original, so neither a crash nor a leader change
- * loses or duplicates a message.
+ * loses or duplicates a message. In an interest stream or a work queue they likewise stay pending until the operation
+ * that retains them is applied.
  */
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import type { Original } from "../../protocol/operations.ts";
@@ -11,19 +12,25 @@ import {
   type Channel,
   type Context,
   isExhausted,
-  markExhausted,
+  rebuildProblem,
+  removesAcked,
   repeatsOf,
   reserve,
   selectionOf,
   setDeadline,
   type Subscription,
 } from "../core/mod.ts";
-import { forgetRedeliveries, release, reportDone } from "./pending.ts";
+import { forgetRedeliveries, proposesAcks, release } from "./pending.ts";
 import { forgetDeleted } from "../streams/mod.ts";
 import { holderOf, learnSent } from "./queue_group.ts";
+import { commitAcks, commitsAcks, retainingConsumer } from "../retention/mod.ts";
 
-/** The retry interval for a message whose dead letter is not stored yet. Milliseconds. */
+/** The retry interval for a message whose dead letter or exhaustion is not committed yet. Milliseconds. */
 const RETRY = 5_000;
+/** The same while a start still reads the stream. */
+const REBUILD_RETRY = 250;
+/** A consumer counts at most this many exhausted messages in its info. */
+const UNDELIVERABLE_MAX = 100_000;
 
 /** Dead-letters or drops a message that reached its delivery limit. Returns `false` if it may be delivered again. */
 export function endExhausted(context: Context, owner: Subscription, sequence: Sequence, now: Millis): boolean {
@@ -31,23 +38,34 @@ export function endExhausted(context: Context, owner: Subscription, sequence: Se
   const { channel, consumer } = owner;
   if (consumer !== undefined && awaitsFirstDelivery(consumer, sequence)) return false;
   const deliveries = deliveriesOf(owner, sequence);
-  if (hasOwnDeadLetters(owner) || deadLetterChannelOf(channel) !== undefined) {
+  const isRetained = consumer !== undefined && proposesAcks(consumer);
+  if (isRetained && rebuildProblem(channel) !== undefined) setDeadline(owner, sequence, now + REBUILD_RETRY);
+  else if (hasOwnDeadLetters(owner) || deadLetterChannelOf(channel) !== undefined) {
     if (consumer?.dispatch.keys !== undefined) {
       reserve(context, consumer, consumer.dispatch.keys.beginDeadLetter(sequence));
     }
     setDeadline(owner, sequence, now + RETRY);
     context.emit({ kind: "dead letter", subscription: owner, sequence, deliveries });
-    return true;
+  } else if (isRetained) {
+    setDeadline(owner, sequence, now + RETRY);
+    context.emit({ kind: "propose ack", consumer, sequence, isExhausted: true });
+  } else {
+    if (owner.group?.consumer === undefined) {
+      channel.givenUp++;
+      const end = `was delivered ${deliveries} times and not acknowledged: it will not come again`;
+      context.log("warn", `Message ${sequence} of channel "${channel.name}" ${end}`);
+    }
+    releaseExhausted(context, owner, sequence);
   }
+  return true;
+}
+
+/** Leader: ends the deliveries of a pending message that has reached its delivery limit. */
+export function releaseExhausted(context: Context, owner: Subscription, sequence: Sequence): void {
+  if (!owner.pending.has(sequence)) return;
   emitExhausted(context, owner, sequence);
-  if (owner.group?.consumer === undefined) {
-    channel.givenUp++;
-    const end = `was delivered ${deliveries} times and not acknowledged: it will not come again`;
-    context.log("warn", `Message ${sequence} of channel "${channel.name}" ${end}`);
-  }
   forgetRedeliveries(context, owner, sequence);
   release(context, owner, sequence);
-  return true;
 }
 
 /** The server's dead-letter channel belongs to the streaming account, so it gets no messages of other accounts. */
@@ -67,7 +85,8 @@ function deliveriesOf(subscription: Subscription, sequence: Sequence): number {
 function emitExhausted(context: Context, owner: Subscription, sequence: Sequence): void {
   const consumer = owner.group?.consumer;
   if (consumer === undefined) return;
-  if (!hasOwnDeadLetters(owner)) markExhausted(consumer, sequence);
+  const { undeliverable } = consumer.dispatch;
+  if (!hasOwnDeadLetters(owner) && undeliverable.size < UNDELIVERABLE_MAX) undeliverable.add(sequence);
   context.emit({ kind: "exhausted", consumer, sequence, deliveries: deliveriesOf(owner, sequence) });
 }
 
@@ -77,6 +96,12 @@ export function copyKey({ subscriptionId, sequence }: Pick<Original, "subscripti
 }
 
 export const COPY_PREFIX = "copy/";
+
+/** The inverse of {@link copyKey}. */
+export function copiedBy(key: string): Pick<Original, "subscriptionId" | "sequence"> {
+  const [subscriptionId = 0, sequence = 0] = key.slice(COPY_PREFIX.length).split("/").map(Number);
+  return { subscriptionId, sequence };
+}
 
 /** Releases the original of a dead letter that has been stored. */
 export function acknowledgeOriginal(context: Context, original: Original): void {
@@ -89,6 +114,7 @@ export function acknowledgeOriginal(context: Context, original: Original): void 
   } else {
     channel.deadLetters++;
     releaseDelivery(context, channel, subscriptionId, sequence);
+    retainOriginal(context, channel, original);
   }
   // The record is deleted after the ack, because the store must not lose the record first.
   context.emit({ kind: "metadata", channel: channel.name, key: copyKey(original), text: undefined });
@@ -105,7 +131,21 @@ function releaseDelivery(context: Context, channel: Channel, subscriptionId: num
   forgetRedeliveries(context, owner, sequence);
   if (holder === undefined) return;
   release(context, holder, sequence);
-  if (context.leading && hasOwnDeadLetters(holder)) reportDone(context, holder, sequence);
+}
+
+/** A consumer's own dead letter counts as its ack. After one of the server's, the original stays as exhausted. */
+export function retainOriginal(
+  context: Context,
+  channel: Channel,
+  { subscriptionId, sequence }: Pick<Original, "subscriptionId" | "sequence">,
+): void {
+  const consumer = retainingConsumer(channel, subscriptionId);
+  if (consumer === undefined || !removesAcked(channel)) return;
+  const isExhausted = !hasOwnDeadLetters(consumer.sub);
+  if (commitsAcks(context, channel)) {
+    const [acknowledged, exhausted] = isExhausted ? [[], [sequence]] : [[sequence], []];
+    commitAcks(context, channel, consumer, { acknowledged, exhausted });
+  } else if (context.leading) context.emit({ kind: "propose ack", consumer, sequence, isExhausted });
 }
 
 /**

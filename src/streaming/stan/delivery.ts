@@ -16,14 +16,14 @@ import {
   isIndexed,
   isShared,
   keepDelivered,
-  markAckOfExhausted,
   type QueueGroup,
   recordDeadline,
   selectionOf,
   type Subscription,
 } from "../core/mod.ts";
-import { askIfCapacity, forgetRedeliveries, release, reportDone } from "./pending.ts";
+import { askIfCapacity, forgetRedeliveries, proposeAck, release } from "./pending.ts";
 import { chooseForNew, holderOf, loadOf } from "./queue_group.ts";
+import { hasExhausted } from "../retention/mod.ts";
 
 /** One round requests dispatch passes for this many consumers. */
 const ARRIVALS_AT_ONCE = 500;
@@ -178,15 +178,19 @@ export function acknowledge(context: Context, subscription: Subscription, sequen
   if (!subscription.pending.has(sequence) && group !== undefined) holder = holderOf(group, sequence);
   subscription.retryAfter = FIRST_RETRY;
   const { consumer } = subscription;
-  const wasExhausted = consumer !== undefined && markAckOfExhausted(consumer, sequence);
+  if (consumer !== undefined && consumer.dispatch.undeliverable.size > 0) {
+    consumer.dispatch.undeliverable.delete(sequence);
+  }
   if (holder === undefined) {
     // A late ack still completes a message that retention has kept after `max_deliver`.
-    if (wasExhausted && isSelected(consumer, sequence)) reportDone(context, subscription, sequence);
+    if (consumer !== undefined && hasExhausted(consumer, sequence) && isSelected(consumer, sequence)) {
+      proposeAck(context, subscription, sequence);
+    }
     return askIfCapacity(context, subscription);
   }
   forgetRedeliveries(context, holder, sequence);
   release(context, holder, sequence);
-  reportDone(context, holder, sequence);
+  proposeAck(context, holder, sequence);
 }
 
 function isSelected(consumer: Consumer, sequence: Sequence): boolean {

@@ -37,10 +37,18 @@ export {
   newClient,
   pinged,
 } from "./clients.ts";
-export { acknowledgeOriginal, COPY_PREFIX, copyKey, deadLetterChannelOf } from "./dead_letters.ts";
+export {
+  acknowledgeOriginal,
+  copiedBy,
+  COPY_PREFIX,
+  copyKey,
+  deadLetterChannelOf,
+  releaseExhausted,
+  retainOriginal,
+} from "./dead_letters.ts";
 export { acknowledge, deliver } from "./delivery.ts";
 export { type Destination, inboxOf, movedTo } from "./moved.ts";
-export { forgetRedeliveries, release, reportDone } from "./pending.ts";
+export { forgetRedeliveries, proposeAck, proposesAcks, release } from "./pending.ts";
 export { holderOf, learnFormerAcknowledged, learnSent, newGroup, REASSIGNED, storeRecord } from "./queue_group.ts";
 export {
   countUp,

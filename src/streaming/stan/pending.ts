@@ -1,6 +1,7 @@
 /** Takes messages out of a subscription's pending set, and asks for the deliveries that the freed capacity allows. */
 import type { Sequence } from "../../protocol/units.ts";
 import {
+  type Consumer,
   type Context,
   isCounted,
   isFull,
@@ -38,9 +39,15 @@ export function release(context: Context, subscription: Subscription, sequence: 
   if (consumer !== undefined) context.askDispatch(consumer);
 }
 
-/** Tells work-queue and interest retention that a message was acknowledged. A direct consumer only reads. */
-export function reportDone(context: Context, { channel, consumer }: Subscription, sequence: Sequence): void {
-  if (removesAcked(channel) && consumer?.config.direct !== true) context.emit({ kind: "done with", channel, sequence });
+/** Whether retention needs to learn through the log what the consumer has finished. A direct consumer only reads. */
+export function proposesAcks({ sub, config }: Consumer): boolean {
+  return removesAcked(sub.channel) && config.direct !== true;
+}
+
+/** Tells work-queue and interest retention that a message was acknowledged. */
+export function proposeAck(context: Context, { consumer }: Subscription, sequence: Sequence): void {
+  if (consumer === undefined || !proposesAcks(consumer)) return;
+  context.emit({ kind: "propose ack", consumer, sequence, isExhausted: false });
 }
 
 /** Asks for a delivery round if the subscription has capacity and its channel has messages after its position. */

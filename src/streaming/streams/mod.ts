@@ -22,14 +22,7 @@ export {
 } from "./channel.ts";
 export { needsIndex } from "./index_building.ts";
 export { removedRanges } from "./index_snapshot.ts";
-export {
-  findRemovable,
-  isNeeded,
-  isOfInterest,
-  removeAcked,
-  restoreExhausted,
-  retainArrival,
-} from "./interest_retention.ts";
+export { isOfInterest, retainArrival } from "./arrivals.ts";
 export { deleteMessage, forgetDeleted, isRetained, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
 export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
 export { firstRefusalOfBatch } from "./batch_check.ts";

@@ -27,7 +27,8 @@ export function purge(context: Context, operation: Purge): Outcome {
     index.removeAll(matching.slice(0, Math.max(0, matching.length - keep)));
   }
   const count = size - index.size;
-  if (count > 0) trim(context, channel!, true);
+  // Evicting at once frees a full disk, but would be half of a filtered purge.
+  if (count > 0) trim(context, channel!, filter === ">");
   return { kind: "purged", count };
 }
 

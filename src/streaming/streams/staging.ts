@@ -6,7 +6,7 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, Rollup, StagedPublish, Stream } from "../core/mod.ts";
 import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
-import { isOfInterest, retainArrival } from "./interest_retention.ts";
+import { isOfInterest, retainArrival } from "./arrivals.ts";
 import type { Copied } from "./mirror_positions.ts";
 import { type Arrival, exceededLimit, isStrict, type Removed } from "./retention.ts";
 import { refusalToFire, refusalToSchedule } from "./schedules.ts";

@@ -41,6 +41,8 @@ export function refusalBySeal(state: State, operation: Operation): Refusal | und
     case "purge":
     case "delete message":
     case "remove messages":
+    case "commit acks":
+    case "import acks":
       return refuseIf(isSealed(operation.channel));
     default:
       return undefined;
@@ -63,7 +65,7 @@ export function afterStreamChange(context: Context, channel: Channel, kind: Oper
   }
   if (kind === "publish") checkpointIfDue(context, channel);
   else if (kind === "set stream" || kind === "delete message") checkpoint(context, channel);
-  else if (kind === "expire" || kind === "purge" || kind === "remove messages") checkpointRemovals(context, channel);
+  else if (kind === "expire" || kind === "purge") checkpointRemovals(context, channel);
 }
 
 /** The sizes of a channel-backed stream's messages were read from the store: its limits can be enforced. */

@@ -95,12 +95,12 @@ for (const [name, { operation, request, isKept }] of Object.entries(CHANGES)) {
     assert.deepEqual(await sequencesIn(servers), expected);
   });
 
-  virtualTest(`the next leader completes the removal after ${name}`, threeNodes, async (servers) => {
+  virtualTest(`the removal after ${name} is atomic, also across a leader change`, threeNodes, async (servers) => {
     await interestStream(servers);
     const { contents } = (await servers.harness.leader()).server!.machine.state.streams.get("S")!.stream!;
     servers.client.send(`$JS.API.${operation}`, request);
-    await servers.clock.until(() => contents.size < MANY, 5_000, "the first step");
-    assert.ok(contents.size > expected.length);
+    await servers.clock.until(() => contents.size < MANY, 5_000, "the removal");
+    assert.equal(contents.size, expected.length);
     await servers.harness.failOver();
     await servers.clock.advance(1_000);
     assert.deepEqual(await sequencesIn(servers), expected);

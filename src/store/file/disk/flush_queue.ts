@@ -1,5 +1,5 @@
 /** Serializes the flushes of one log, batching requests into the next flush, and handles write failures. */
-import { StoreFailed } from "../../../ports/store.ts";
+import { OutcomeUnknown, StoreFailed } from "../../../ports/store.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import { FileLost } from "./disk_failure.ts";
 import type { DiskWriter, FlushKind, WriteSteps } from "./disk_writer.ts";
@@ -165,14 +165,9 @@ export class FlushQueue {
     try {
       this.#cut();
     } catch (cause) {
-      if (this.#writer.failure !== undefined) return cause;
+      return this.#writer.failure !== undefined ? cause : new OutcomeUnknown(error);
     }
     return error;
-  }
-
-  /** The log has written again what a rollback had dropped, so no caller needs to learn of it. */
-  recovered(): void {
-    this.#lost = undefined;
   }
 
   /** Waits until no flush is in flight. */

@@ -111,6 +111,7 @@ export class ClientsLog {
     try {
       this.#end = compactClients(this.#clients.values(), this.handle, ADD, this.#context);
       this.#removals = 0;
+      this.#context.directories.keep(this.#context.options.directory);
     } catch (error) {
       this.#context.ports.log.error(
         `Unable to compact ${this.handle.path}: ${error instanceof Error ? error.message : error}`,

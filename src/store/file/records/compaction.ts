@@ -24,11 +24,15 @@ export interface Compactable {
   whenIdle(): Promise<void>;
 }
 
-/** Compacts `subs.dat`. Returns the live state and the new end offset. A port's error leaves the file unchanged. */
+/**
+ * Compacts `subs.dat`, and passes the live state and the new end offset to `install` before any further append. A port's
+ * error before that leaves the file unchanged.
+ */
 export async function compactSubscriptions(
   log: Compactable,
   context: FileContext,
-): Promise<{ readonly replay: SubscriptionReplay; readonly end: Offset }> {
+  install: (replay: SubscriptionReplay, end: Offset) => void,
+): Promise<void> {
   const replay = new SubscriptionReplay();
   const pauses = new Pauses(context.ports.clock);
   let at: Offset = VERSION_SIZE;
@@ -40,7 +44,7 @@ export async function compactSubscriptions(
   // No await between here and the rename, so the new file includes all records appended in the meantime.
   log.drain();
   replayUntil(log, context, replay, at, log.end);
-  return { replay, end: rewriteSubscriptions(replay, log.handle, context) };
+  install(replay, rewriteSubscriptions(replay, log.handle, context));
 }
 
 /** Rewrites `subs.dat` with these subscriptions and returns the new end offset. Throws the ports' errors. */
@@ -116,6 +120,7 @@ export function rewriteMetadata<T>(
 
 /**
  * Writes a temporary file in the root and renames it over the old one. `content` adds records and yields between them.
+ * The caller fsyncs the directory.
  */
 function rewrite(
   context: FileContext,
@@ -150,6 +155,5 @@ function rewrite(
     throw error;
   }
   handle.unsynced = false;
-  context.directories.keep(handle.path.slice(0, handle.path.lastIndexOf("/")));
   return end;
 }

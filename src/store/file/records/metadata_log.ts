@@ -1,9 +1,9 @@
 /** A channel's key-value metadata records, in `.notes`. The file is created with the first record. */
 import { type MetadataLog, StoreFailed } from "../../../ports/store.ts";
 import { type Message, message, string } from "../../../protocol/schema.ts";
-import type { Awaitable, Offset } from "../../../protocol/units.ts";
-import { type FileContext, join } from "../context.ts";
-import { diskFailure, type WriteSteps } from "../disk/mod.ts";
+import type { Offset } from "../../../protocol/units.ts";
+import type { FileContext } from "../context.ts";
+import type { WriteSteps } from "../disk/mod.ts";
 import { MAX_TYPED_PAYLOAD } from "../format/mod.ts";
 import { rewriteMetadata } from "./compaction.ts";
 import { RecordLog } from "./record_log.ts";
@@ -33,17 +33,13 @@ export function replayMetadata(
 }
 
 export class FileMetadataLog extends RecordLog implements MetadataLog {
-  readonly #directory: string;
   #metadata = new Map<string, string>();
   /** The encoded size of the live records. */
   #liveBytes = 0;
   #isMade = false;
-  /** A full disk rolled back writes, so the file lacks changes that are in {@link #metadata}. */
-  #isFileStale = false;
 
   constructor(directory: string, context: FileContext) {
-    super(join(directory, ".notes"), context);
-    this.#directory = directory;
+    super(directory, ".notes", context);
   }
 
   /** Installs the recovered state. `end` is the offset after the last valid record. */
@@ -73,14 +69,7 @@ export class FileMetadataLog extends RecordLog implements MetadataLog {
     this.#add(DELETE, { key, text: "" });
   }
 
-  /** A record that a full disk refuses stays in memory, and the next flush writes it. */
   #add(type: number, entry: MetadataRecord): void {
-    try {
-      this.flushes.check();
-    } catch (error) {
-      this.#isFileStale = true;
-      throw error;
-    }
     this.buffer.add(type, MetadataRecord.size(entry), (into, at) => MetadataRecord.encodeInto(entry, into, at));
     this.added();
   }
@@ -99,65 +88,35 @@ export class FileMetadataLog extends RecordLog implements MetadataLog {
     if (this.#isMade) return yield* super.writeSteps();
     try {
       this.handle.begin();
-      yield* super.writeSteps();
+      this.drain();
+      yield [this.handle];
       this.handle.finish();
       this.#isMade = true;
+      this.renamed();
     } finally {
       if (!this.#isMade) this.handle.discard();
     }
-    yield [this.context.directories.changed(this.#directory)];
-  }
-
-  /** Records rolled back on a full disk are written before any later one: recovery relies on their order. */
-  override flush(): Awaitable<void> {
-    if (this.#isFileStale && !this.flushes.running) {
-      try {
-        this.#catchUp();
-      } catch (error) {
-        throw diskFailure(error);
-      }
-    }
-    return super.flush();
-  }
-
-  override get unsynced(): boolean {
-    return super.unsynced || this.#isFileStale;
-  }
-
-  override rollBack(): boolean {
-    this.#isFileStale = true;
-    return super.rollBack();
+    yield* this.directorySteps();
   }
 
   override cut(): void {
     if (this.#isMade) super.cut();
   }
 
-  /** Rewrites the file if most of it is dead, or if it is stale after a full disk. Called about once per second. */
+  /** Rewrites the file if most of it is dead. Called about once per second. */
   compactIfDue(): void {
-    const isLarge = this.end > COMPACT_SIZE && this.end > COMPACT_RATIO * this.#liveBytes;
-    if (this.flushes.running || !(isLarge || this.#isFileStale)) return;
+    if (this.flushes.running || this.end <= Math.max(COMPACT_SIZE, COMPACT_RATIO * this.#liveBytes)) return;
     try {
-      this.#catchUp();
+      this.rewrite();
     } catch (error) {
       const reason = error instanceof Error ? error.message : error;
       this.context.ports.log.error(`Unable to compact ${this.handle.path}: ${reason}`);
     }
   }
 
-  /** Rewrites the file, or creates it if a full disk refused its first records. Throws the ports' errors. */
-  #catchUp(): void {
-    this.rewrite();
-    this.#isMade = true;
-    this.flushes.recovered();
-  }
-
-  /** Rewrites the file with the live records. Throws the ports' errors, leaving the old file in place. */
+  /** Rewrites the file with the live records. Throws the ports' errors. */
   rewrite(): void {
     const metadata = [...this.#metadata].map(([key, text]) => ({ key, text }));
-    const end = rewriteMetadata(metadata, MetadataRecord, SET, this.handle, this.context);
-    this.buffer.clear();
-    this.setEnd(end);
-    this.#isFileStale = false;
+    this.replaced(rewriteMetadata(metadata, MetadataRecord, SET, this.handle, this.context));
   }
 }

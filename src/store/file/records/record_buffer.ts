@@ -59,6 +59,13 @@ export class RecordBuffer {
     this.#bytes = larger;
   }
 
+  /** Removes the first `length` bytes, which end with a record. */
+  dropFirst(length: number): void {
+    if (length === this.length) return this.clear();
+    this.#bytes.copyWithin(0, length, this.length);
+    this.length -= length;
+  }
+
   clear(): void {
     this.length = 0;
     if (this.#bytes.length > KEPT_SIZE) this.#bytes = new Uint8Array(FIRST_SIZE);

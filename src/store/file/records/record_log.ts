@@ -1,59 +1,75 @@
 /**
- * A channel's append-only file of typed records. Records are buffered until a flush, and a full disk rolls the log back
- * to the last flush.
+ * A channel's append-only file of typed records. Invariant: a record stays in memory until a flush has made it durable,
+ * so the file never has a record without all earlier ones. After a failure the file is cut back to the last flush, and
+ * the next flush writes everything again.
  */
 import type { Awaitable, Offset } from "../../../protocol/units.ts";
-import type { FileContext } from "../context.ts";
+import { type FileContext, join } from "../context.ts";
 import { type FileHandle, type Flushable, FlushQueue, type WriteSteps } from "../disk/mod.ts";
 import { VERSION_SIZE } from "../format/mod.ts";
 import { RecordBuffer } from "./record_buffer.ts";
+import { assert } from "../../../protocol/assert.ts";
 
 export abstract class RecordLog implements Flushable {
   readonly handle: FileHandle;
   protected readonly context: FileContext;
   protected readonly flushes: FlushQueue;
-  #buffer: RecordBuffer;
-  /** The buffer of the flush in flight. */
-  #writing: RecordBuffer;
+  /** The records after `#flushedEnd`. Those up to `#end` are in the file too. */
+  protected readonly buffer: RecordBuffer;
   /** End of the records in the file, and how much of that is flushed. */
   #end: Offset = VERSION_SIZE;
   #flushedEnd: Offset = VERSION_SIZE;
   #dirty = false;
+  /** The file is new under its name, and a flush must fsync its directory. */
+  #isRenamed = false;
+  readonly #directory: string;
 
-  constructor(path: string, context: FileContext) {
+  constructor(directory: string, name: string, context: FileContext) {
     this.context = context;
-    this.handle = context.openFiles.handle(path);
-    this.#buffer = new RecordBuffer(context.checksum);
-    this.#writing = new RecordBuffer(context.checksum);
+    this.#directory = directory;
+    this.handle = context.openFiles.handle(join(directory, name));
+    this.buffer = new RecordBuffer(context.checksum);
     this.flushes = new FlushQueue(context.writer, this, "subscriptions");
-  }
-
-  /** Records that have not been written yet. */
-  protected get buffer(): RecordBuffer {
-    return this.#buffer;
   }
 
   /** Resets the log to a clean state whose valid records end at `end`. */
   protected setEnd(end: Offset): void {
+    this.buffer.clear();
     this.#end = this.#flushedEnd = end;
     this.#setDirty(false);
+  }
+
+  /** A file with all records up to `end` has replaced the old one. Throws FileFailed; the next flush then completes it. */
+  protected replaced(end: Offset): void {
+    this.setEnd(end);
+    this.renamed();
+    this.context.directories.keep(this.#directory);
+    this.#isRenamed = false;
+    this.#setDirty(false);
+  }
+
+  protected renamed(): void {
+    this.#isRenamed = true;
+    this.#setDirty(true);
   }
 
   /** To be called after each record. */
   protected added(): void {
     if (!this.#dirty) this.#setDirty(true);
-    // A full buffer is written without waiting for a flush, to bound memory.
-    if (this.#buffer.length > this.context.options.bufferSize && !this.flushes.running && !this.makesFiles) {
-      this.flushes.writeNow(() => this.write(this.#buffer));
-    }
   }
 
-  protected write(buffer: RecordBuffer): void {
-    if (buffer.length === 0) return;
+  /** The buffered records that the file lacks. */
+  get #unwritten(): Uint8Array {
+    return this.buffer.bytes.subarray(this.#end - this.#flushedEnd);
+  }
+
+  /** Writes the buffered records. No flush may be in flight. */
+  drain(): void {
+    const bytes = this.#unwritten;
+    if (bytes.length === 0) return;
     this.handle.unsynced = true;
-    this.handle.file.writeAt(buffer.bytes, this.#end);
-    this.#end += buffer.length;
-    buffer.clear();
+    this.handle.file.writeAt(bytes, this.#end);
+    this.#end += bytes.length;
   }
 
   flush(): Awaitable<void> {
@@ -74,27 +90,35 @@ export abstract class RecordLog implements Flushable {
   }
 
   *writeSteps(): WriteSteps {
-    if (this.#writing.length === 0) [this.#writing, this.#buffer] = [this.#buffer, this.#writing];
-    this.write(this.#writing);
+    this.drain();
     yield [this.handle];
+    yield* this.directorySteps();
+  }
+
+  protected *directorySteps(): WriteSteps {
+    if (!this.#isRenamed) return;
+    yield [this.context.directories.changed(this.#directory)];
+    this.#isRenamed = false;
   }
 
   flushLogged(isOnlyFlush: boolean): Awaitable<void> | false {
     const { handle, context: { wal } } = this;
-    const { bytes } = this.#buffer;
+    const bytes = this.#unwritten;
     const at = this.#end;
     // A replay recognizes a file by the record before the logged ones.
-    if (at === VERSION_SIZE || this.#writing.length > 0 || !handle.isDurable) return false;
+    if (at === VERSION_SIZE || this.#isRenamed || !handle.isDurable) return false;
     if (wal?.accepts(bytes.length) !== true) return false;
-    this.write(this.#buffer);
+    this.drain();
     wal.add({ handle, bytes, at });
     handle.unsynced = false;
     return wal.commit(isOnlyFlush);
   }
 
   flushed(): void {
+    assert(this.#end - this.#flushedEnd <= this.buffer.length, "a flush has written only buffered records");
+    this.buffer.dropFirst(this.#end - this.#flushedEnd);
     this.#flushedEnd = this.#end;
-    this.#setDirty(this.#buffer.length > 0);
+    this.#setDirty(this.buffer.length > 0);
   }
 
   reclaimSpace(): boolean {
@@ -107,12 +131,8 @@ export abstract class RecordLog implements Flushable {
   }
 
   rollBack(): boolean {
-    const after = this.flushes.running && this.#buffer.length > 0;
-    this.#buffer.clear();
-    this.#writing.clear();
-    this.#setDirty(false);
     this.#end = this.#flushedEnd;
-    return after;
+    return false;
   }
 
   /** Truncates the remains of a failed write. Throws FileFailed. */
@@ -124,11 +144,6 @@ export abstract class RecordLog implements Flushable {
   /** Where the records in the file end. */
   get end(): Offset {
     return this.#end;
-  }
-
-  /** Writes the buffered records. No flush may be in flight. */
-  drain(): void {
-    this.write(this.#buffer);
   }
 
   get unsynced(): boolean {
@@ -146,7 +161,7 @@ export abstract class RecordLog implements Flushable {
 
   /** Closes the file and drops the buffered records. */
   release(): void {
-    this.#buffer.clear();
+    this.buffer.clear();
     this.#setDirty(false);
     this.handle.close();
   }

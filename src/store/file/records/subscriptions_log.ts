@@ -3,7 +3,7 @@ import { StoreFailed, type SubscriptionLog } from "../../../ports/store.ts";
 import type { Awaitable, Millis, Offset, Sequence } from "../../../protocol/units.ts";
 import { SubscriptionState } from "../../../protocol/stored_records.ts";
 import { compactSubscriptions, rewriteSubscriptions } from "./compaction.ts";
-import { type FileContext, join } from "../context.ts";
+import type { FileContext } from "../context.ts";
 import { MAX_TYPED_PAYLOAD, VERSION_SIZE } from "../format/mod.ts";
 import { RecordLog } from "./record_log.ts";
 import { ACK, DELETE, NEW, PENDING, type SubscriptionReplay, UPDATE } from "./subscription_records.ts";
@@ -28,7 +28,7 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
   #sizeBefore = 0;
 
   constructor(readonly channel: string, directory: string, context: FileContext) {
-    super(join(directory, "subs.dat"), context);
+    super(directory, "subs.dat", context);
   }
 
   /** Installs the recovered state. `end` is the offset after the last valid record. */
@@ -40,7 +40,7 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
 
   /** Rewrites the file from the recovered state. Must precede any append. Throws the ports' errors. */
   rewrite(replay: SubscriptionReplay): void {
-    this.setEnd(rewriteSubscriptions(replay, this.handle, this.context));
+    this.replaced(rewriteSubscriptions(replay, this.handle, this.context));
   }
 
   #count(replay: SubscriptionReplay): void {
@@ -71,13 +71,11 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
         `subscription ${state.id} of channel ${this.channel} takes ${size} bytes, more than ${MAX_TYPED_PAYLOAD}`,
       );
     }
-    this.flushes.check();
     this.buffer.add(type, size, (into, at) => SubscriptionState.encodeInto(state, into, at));
     this.added();
   }
 
   delete(id: number): void {
-    this.flushes.check();
     this.buffer.addPair(DELETE, id, 0);
     const pending = this.#pendings.get(id);
     if (pending !== undefined) {
@@ -89,7 +87,6 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
   }
 
   addPending(id: number, sequence: Sequence): void {
-    this.flushes.check();
     this.buffer.addPair(PENDING, id, sequence);
     const pending = this.#pendings.get(id);
     if (pending !== undefined) {
@@ -100,7 +97,6 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
   }
 
   acknowledge(id: number, sequence: Sequence): void {
-    this.flushes.check();
     this.buffer.addPair(ACK, id, sequence);
     const pending = this.#pendings.get(id);
     if (pending !== undefined) {
@@ -114,7 +110,7 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
   /** Rewrites the file once enough of it is dead. Called about once a second. */
   compactIfDue(now: Millis): Awaitable<void> {
     const { compact, compactMinSize, compactFragmentation, compactInterval } = this.context.options;
-    const size = this.end + this.buffer.length - VERSION_SIZE;
+    const size = this.end - VERSION_SIZE;
     const isBusy = size - this.#sizeBefore > BUSY_GROWTH;
     this.#sizeBefore = size;
     if (!compact || this.flushes.running) return;
@@ -131,12 +127,13 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
   /** Rewrites the file with the live records. A failure is logged and leaves the old file in place. */
   async compact(): Promise<void> {
     try {
-      const { replay, end } = await compactSubscriptions(this, this.context);
-      this.setEnd(end);
-      this.#count(replay);
-      this.#records = replay.subscriptions.size;
-      for (const { pending } of replay.subscriptions.values()) this.#records += pending.size;
-      this.#deleted = 0;
+      await compactSubscriptions(this, this.context, (replay, end) => {
+        this.#count(replay);
+        this.#records = replay.subscriptions.size;
+        for (const { pending } of replay.subscriptions.values()) this.#records += pending.size;
+        this.#deleted = 0;
+        this.replaced(end);
+      });
       this.#hasFailed = false;
     } catch (error) {
       this.#hasFailed = true;
