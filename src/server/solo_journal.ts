@@ -149,6 +149,8 @@ export class SoloJournal implements BaseJournal {
     if (error.code !== "io" && error.code !== "corrupt") {
       throw new NotCommitted("store", error.message, { cause: error });
     }
+    // The failed commit may have left the state half changed, so no later one is applied.
+    this.#stopped = true;
     this.#onFatal(error);
     // The disk may have kept any part of what was written since the last fsync.
     throw new NotCommitted("unknown", error.message, { cause: error });

@@ -28,6 +28,7 @@ const CI_SEEDS: Readonly<Record<string, number>> = {
   hosts: 20,
   jetstream: 50,
   streams: 300,
+  storage: 300,
 };
 const CI_MINUTES = 4;
 

@@ -5,6 +5,7 @@ import { raftSimulation } from "./raft_simulation.ts";
 import { serverSimulation } from "./servers/server_simulation.ts";
 import type { Simulation } from "./simulation.ts";
 import { streamSimulation } from "./streams/stream_simulation.ts";
+import { storageSimulation } from "./streams/storage_simulation.ts";
 
 export const SIMULATIONS: readonly Simulation[] = [
   raftSimulation,
@@ -12,4 +13,5 @@ export const SIMULATIONS: readonly Simulation[] = [
   hostSimulation,
   jetStreamSimulation,
   streamSimulation,
+  storageSimulation,
 ];

@@ -19,6 +19,8 @@ const NODES = ["a", "b", "c"];
 /** Short timeouts and frequent snapshots, so that a few simulated seconds hold elections and snapshot transfers. */
 const RAFT = { heartbeatTimeout: 400, electionTimeout: 400, leaseTimeout: 300, snapshotEntries: 150, trailingLogs: 50 };
 
+const DISCOVERY = { peers: [], leastNodes: NODES.length };
+
 /** Counts a process's promotions and stepdowns. */
 class LeadershipLog extends RecordingLog {
   changes = 0;
@@ -33,28 +35,48 @@ class LeadershipLog extends RecordingLog {
   }
 }
 
+export interface SiteOptions {
+  /** Further flags. */
+  readonly flags?: readonly string[];
+  /** The nodes know only how many they are, as with routes and no `-cluster_peers`. */
+  readonly discoversPeers?: boolean;
+  /** Called before a process starts on the disk. */
+  readonly prepareDisk?: (disk: MemoryFiles) => void;
+}
+
 export class ServerProcess {
   readonly log = new LeadershipLog();
   readonly clock: ProcessClock;
   readonly #site: Site;
-  readonly #disk: MemoryFiles;
+  readonly disk: MemoryFiles;
   readonly #buses: MemoryBus[] = [];
   readonly #running: Promise<RunningServer>;
   /** Added to the duration of each asynchronous fsync. */
   syncDelay: Millis = 0;
+  /** A fault has happened after which the process may stop by itself, or fail to start. */
+  mayStop = false;
   /** What the disk holds once the process is gone. */
   diskAfterExit: MemoryFiles | undefined;
 
   constructor(site: Site, readonly node: string, readonly name: string, disk: MemoryFiles) {
-    const { clock, random, fail } = site.environment;
+    const { clock, random } = site.environment;
     this.#site = site;
-    this.#disk = disk;
+    this.disk = disk;
     this.clock = new ProcessClock(clock);
     // A slow fsync lets requests arrive while earlier ones are not durable yet.
     const syncs = random.fork();
     disk.onSync = (done) => void this.clock.wakeAt(this.clock.now() + this.syncDelay + syncs.between(0, 20) / 10, done);
+    site.options.prepareDisk?.(disk);
     this.#running = this.#serve();
-    this.#running.catch((error: Error) => this.isAlive && fail(new Violation("recovery", `${name}: ${error.stack}`)));
+    this.#running.catch((error: Error) => this.#stopped(new Violation("recovery", `${name}: ${error.stack}`)));
+  }
+
+  #stopped(violation: Violation): void {
+    if (!this.isAlive) return;
+    const { fail, note } = this.#site.environment;
+    if (!this.mayStop) return fail(violation);
+    note(violation.message.split("\n")[0]!);
+    this.crash(false);
   }
 
   get isAlive(): boolean {
@@ -65,15 +87,15 @@ export class ServerProcess {
   crash(losesPower: boolean): void {
     if (!this.isAlive) return;
     const { random } = this.#site.environment;
-    this.#disk.onCall = undefined;
-    this.diskAfterExit = losesPower ? this.#disk.afterCrash(randomSurvival(random)) : this.#disk.afterKill();
+    this.disk.onCall = undefined;
+    this.diskAfterExit = losesPower ? this.disk.afterCrash(randomSurvival(random)) : this.disk.afterKill();
     this.clock.kill();
     for (const bus of this.#buses) void bus.close();
   }
 
   /** Crashes in the middle of its work, before its `calls`-th next write, fsync or rename. */
   crashAtDiskCall(calls: number, losesPower: boolean): void {
-    this.#disk.onCall = () => void (--calls === 0 && this.crash(losesPower));
+    this.disk.onCall = () => void (--calls === 0 && this.crash(losesPower));
   }
 
   async stop(): Promise<void> {
@@ -82,7 +104,7 @@ export class ServerProcess {
   }
 
   #serve(): Promise<RunningServer> {
-    const { environment: { net, random, fail }, isClustered } = this.#site;
+    const { environment: { net, random }, isClustered, options: { flags = [], discoversPeers } } = this.#site;
     const cluster = [
       "-clustered",
       "-cluster_node_id",
@@ -91,7 +113,7 @@ export class ServerProcess {
       NODES.join(),
       "-cluster_links=false",
     ];
-    const store = ["-js", "-store", "file", "-dir", "/store", "-file_slice_max_bytes", "2MB"];
+    const store = ["-js", "-store", "file", "-dir", "/store", "-file_slice_max_bytes", "2MB", ...flags];
     const args = isClustered ? [...store, ...cluster, "-cluster_log_path", "/raft"] : store;
     const parsed = parseCommandLine(args, { read: () => "", env: () => undefined });
     if (parsed.kind !== "run") throw new Error(`${args.join(" ")} starts no server`);
@@ -107,18 +129,18 @@ export class ServerProcess {
       ...raftJournal,
       open: (context) => {
         const { system: { files, clock, random, log }, connect: openBus, onFatal } = context;
-        const options = { ...optionsOf(context), ...RAFT, reserveBytes: 0 };
+        const options = { ...optionsOf(context), ...RAFT, reserveBytes: 0, ...(discoversPeers && DISCOVERY) };
         return openRaftJournal(options, { openBus, files, clock, random, log, onFatal });
       },
     });
-    const system = { clock: this.clock, random: random.fork(), files: this.#disk, log: this.log, natsLog: this.log };
+    const system = { clock: this.clock, random: random.fork(), files: this.disk, log: this.log, natsLog: this.log };
     return serve(effectiveOptions(parsed.options, () => undefined), {
       system: system as unknown as System,
       registry,
       runtime: "simulation",
       openFiles: () => ({ open: 0, max: 0 }),
       monitor: () => Promise.resolve(undefined),
-      onFatal: (reason) => this.isAlive && fail(new Violation("no false alarm", `${this.name} stopped: ${reason}`)),
+      onFatal: (reason) => this.#stopped(new Violation("no false alarm", `${this.name} stopped: ${reason}`)),
     });
   }
 }
@@ -132,6 +154,7 @@ export class Site {
     readonly environment: Environment,
     readonly name: string,
     readonly isClustered: boolean,
+    readonly options: SiteOptions = {},
   ) {
     for (const node of isClustered ? NODES : ["solo"]) this.#boot(node, new MemoryFiles());
   }

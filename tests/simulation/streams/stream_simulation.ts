@@ -14,7 +14,7 @@ import { RemovalWorkload } from "./removal_workload.ts";
 import { ResetWorkload } from "./reset_workload.ts";
 import { RestartWorkload } from "./restart_workload.ts";
 import { ScheduleWorkload } from "./schedule_workload.ts";
-import { Site } from "./site.ts";
+import { Site, type SiteOptions } from "./site.ts";
 import { processOf, SiteNet, siteOf } from "./site_net.ts";
 import type { Environment, Workload } from "./workload.ts";
 
@@ -30,7 +30,7 @@ const BY_TENS_DIGIT: Readonly<Record<number, new (environment: Environment) => W
 const FAULTS = 5;
 const TIME_LIMIT: Millis = 600_000;
 
-class StreamSimulation {
+export class StreamSimulation {
   readonly trace: string[] = [];
   events = 0;
   digest = 0;
@@ -71,8 +71,8 @@ class StreamSimulation {
     const isClustered = seed % (2 * WORKLOADS.length) >= WORKLOADS.length;
     const hasHub = workload instanceof MirrorWorkload;
     const isHubClustered = hasHub && isClustered && random.chance(0.5);
-    const edge = this.#addSite("edge", isClustered && !isHubClustered);
-    const hub = hasHub ? this.#addSite("hub", isHubClustered) : undefined;
+    const edge = this.addSite("edge", isClustered && !isHubClustered);
+    const hub = hasHub ? this.addSite("hub", isHubClustered) : undefined;
     note(`${workload.constructor.name}, ${isClustered ? "clustered" : "standalone"}`);
     await this.#leaders();
     await workload.start();
@@ -86,8 +86,12 @@ class StreamSimulation {
       await afterFault?.();
     }
     await sleep(random.between(100, 1_000));
-    this.#isFaulty = false;
+    this.endFaults();
     await workload.verify();
+  }
+
+  endFaults(): void {
+    this.#isFaulty = false;
   }
 
   stop(): void {
@@ -101,8 +105,8 @@ class StreamSimulation {
     );
   }
 
-  #addSite(name: string, isClustered: boolean): Site {
-    const site = new Site(this.environment, name, isClustered);
+  addSite(name: string, isClustered: boolean, options?: SiteOptions): Site {
+    const site = new Site(this.environment, name, isClustered, options);
     this.#sites.set(name, site);
     return site;
   }
@@ -113,8 +117,11 @@ class StreamSimulation {
 }
 
 /** Runs one seed. */
-export async function simulateStreams(seed: number, trace = false): Promise<SimulationResult> {
-  const simulation = new StreamSimulation(seed, trace);
+export function simulateStreams(seed: number, trace = false): Promise<SimulationResult> {
+  return simulate(new StreamSimulation(seed, trace), trace);
+}
+
+export async function simulate(simulation: StreamSimulation, trace: boolean): Promise<SimulationResult> {
   const { clock, spawn, fail } = simulation.environment;
   await inMacrotask(() => {
     let isOver = false;
@@ -127,7 +134,7 @@ export async function simulateStreams(seed: number, trace = false): Promise<Simu
   }).catch(fail);
   simulation.stop();
   if (trace) simulation.trace.push(...simulation.warnings());
-  const { events, digest, failure } = simulation;
+  const { seed, events, digest, failure } = simulation;
   const error = failure === undefined || failure instanceof Error ? failure : new Error(String(failure));
   return { seed, events, digest, failure: error, trace: simulation.trace };
 }

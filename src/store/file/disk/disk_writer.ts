@@ -107,7 +107,7 @@ export class DiskWriter {
    * because it also covers earlier writes.
    */
   runBeside(steps: WriteSteps): Promise<void> {
-    return this.#perform(steps, (error) => this.syncFailed(error));
+    return this.#perform(steps, (error) => isOpenFailure(error) ? diskFailure(error) : this.syncFailed(error));
   }
 
   async #perform(steps: WriteSteps, syncFailed: (error: unknown) => unknown): Promise<void> {
@@ -181,8 +181,7 @@ export class DiskWriter {
 
   #fileFailed(error: unknown): unknown {
     if (!(error instanceof FileFailed) || this.failure !== undefined) return this.failure ?? error;
-    // The file could not even be opened.
-    if (error.code !== "full" && error.code !== "other") return diskFailure(error);
+    if (isOpenFailure(error)) return diskFailure(error);
     return this.#isDiskAlive() ? new FileLost(error) : this.#end(error);
   }
 
@@ -205,6 +204,11 @@ export class DiskWriter {
   #end(error: FileFailed): StoreFailed {
     return this.failure ??= new StoreFailed("io", error.message, { cause: error });
   }
+}
+
+/** Whether the file could not even be opened, so that no fsync has failed. */
+function isOpenFailure(error: unknown): boolean {
+  return error instanceof FileFailed && error.code !== "full" && error.code !== "other";
 }
 
 /** Waits for all fsyncs, then rejects if any failed. */

@@ -6,6 +6,7 @@ import { SIZE } from "../format/mod.ts";
 import type { KnownSlice } from "../inventory.ts";
 import type { EntryFinder } from "./entry_finder.ts";
 import { OVERHEAD, type Slice } from "./slice.ts";
+import { FileFailed } from "../../../ports/files.ts";
 
 /** Reading this many index entries takes a fraction of a millisecond. */
 const MANY_ENTRIES = 1_024;
@@ -120,6 +121,21 @@ export class HeldMessages {
 
   /** Evicts the messages of the first slice up to `sequence`; others remain in it. */
   #evictUpTo(slice: Slice, sequence: Sequence): void {
+    try {
+      this.#evictEntries(slice, sequence);
+    } catch (error) {
+      if (!(error instanceof FileFailed) || !slice.contiguous) throw error;
+      // The index only tells the sizes, so an eviction need not fail with it.
+      for (; this.first <= sequence; this.first++) {
+        const size = Math.floor(slice.liveBytes / slice.liveCount) - OVERHEAD;
+        slice.evict(size);
+        this.count--;
+        this.bytes -= size + OVERHEAD;
+      }
+    }
+  }
+
+  #evictEntries(slice: Slice, sequence: Sequence): void {
     let at = this.first;
     const entries = this.#entries;
     while (at <= sequence && entries.find(slice, at)) {
@@ -129,7 +145,7 @@ export class HeldMessages {
       slice.evict(size);
       this.count--;
       this.bytes -= size + OVERHEAD;
-      at = found + 1;
+      this.first = at = found + 1;
     }
     if (!slice.contiguous && entries.find(slice, at)) at = entries.sequence;
     this.first = at;
