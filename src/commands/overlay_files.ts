@@ -72,6 +72,10 @@ export class OverlayFiles implements Files {
     return !this.#isGone(path) && this.#below.exists(path);
   }
 
+  acceptsName(name: string): boolean {
+    return this.#below.acceptsName?.(name) ?? true;
+  }
+
   isWritable(): boolean {
     return true;
   }

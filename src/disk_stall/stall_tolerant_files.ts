@@ -131,6 +131,10 @@ export class StallTolerantFiles implements Files {
     return this.#directories.lock(path);
   }
 
+  acceptsName(name: string): boolean {
+    return this.#inner.acceptsName?.(name) ?? true;
+  }
+
   space(path: string): DiskSpace | undefined {
     return this.#inner.space?.(path);
   }

@@ -106,6 +106,11 @@ export interface Files {
    * Takes an exclusive lock on the file, which is created if missing. Returns `undefined` if another process holds it.
    */
   lock(path: string): FileLock | undefined;
+  /**
+   * Whether the platform takes `name` for the name of one directory entry, and not for a path, a device or another name.
+   * An absent method means that only `/` and NUL are special. A file system may refuse further names.
+   */
+  acceptsName?(name: string): boolean;
   /** Returns `undefined` if the system does not report disk space. An absent method means the same. */
   space?(path: string): DiskSpace | undefined;
 }

@@ -32,6 +32,7 @@ export function guardedFiles(files: Files, log: WriteAheadLog): Files {
     syncDirectory: (path) => files.syncDirectory(path),
     syncDirectoryBeside: (path) => files.syncDirectoryBeside(path),
     lock: (path) => files.lock(path),
+    acceptsName: (name) => files.acceptsName?.(name) ?? true,
     space: (path) => files.space?.(path),
   };
 }
