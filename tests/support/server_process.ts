@@ -2,10 +2,11 @@
  * Real server processes for scenarios. Tests wait for their log lines, never for a fixed delay, and they stop with the
  * scenario. The variable STREAMING_SERVER names a substitute program with the same command line.
  */
+import { fileURLToPath } from "node:url";
 import { ENGINE_FLAGS } from "../../scripts/engine_flags.ts";
 import { deadline } from "./deadline.ts";
 
-const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("../..", import.meta.url));
 const substitute = Deno.env.get("STREAMING_SERVER");
 
 /** Whether the scenarios run this repository's server, from its sources or its binary, and not another one. */
