@@ -12,6 +12,7 @@ import {
 } from "../config/mod.ts";
 import { openServerLog } from "./logging.ts";
 import { hostOf } from "./host.ts";
+import { missingProtections } from "./missing_protections.ts";
 import { ProcessFiles } from "./process_files.ts";
 import { Reloader } from "./reload.ts";
 import { FileFailed } from "../ports/files.ts";
@@ -29,6 +30,7 @@ import {
   nameProcess,
   onSignals,
   onUncaught,
+  platformProtections,
   printError,
   promoteStartupObjects,
   raiseFileLimit,
@@ -62,6 +64,7 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
   const refusal = checkStart(options, STORES) ?? checkFiles(options, readText);
   if (refusal !== undefined) return await refuse(refusal, options, log);
   warnOfFewFiles(raiseFileLimit(), log.streaming);
+  for (const line of missingProtections(options, platformProtections())) log.streaming.warn(line);
   const ended = Promise.withResolvers<number>();
   const files = new ProcessFiles(options, log.nats);
   const reloader = new Reloader(options, reread, { log, files });

@@ -3,6 +3,7 @@
  * on threads of the C library (aio(7)), so the caller chooses how long to wait.
  */
 import type { Millis } from "../protocol/units.ts";
+import { type Functions, systemFunctions } from "./c_library.ts";
 
 /** The offsets of the fields of `struct aiocb` that are set here. They are the same in glibc and musl on 64 bits. */
 const Field = { descriptor: 0, notify: 44, end: 168 } as const;
@@ -17,7 +18,7 @@ const SYMBOLS = {
   aio_return: { parameters: ["buffer"], result: "isize" },
 } as const;
 
-type Library = Deno.DynamicLibrary<typeof SYMBOLS>["symbols"];
+type Library = Functions<typeof SYMBOLS>;
 
 /** The limit of one wait. A longer wait takes several. */
 const LONGEST_WAIT: Millis = 60_000;
@@ -81,18 +82,8 @@ class DiskCalls {
   #spare: DiskCall | undefined;
   readonly #inFlight = new Set<DiskCall>();
 
-  private constructor(library: Library) {
+  constructor(library: Library) {
     this.#library = library;
-  }
-
-  static open(): DiskCalls | undefined {
-    if (Deno.build.os !== "linux" || Deno.permissions.querySync({ name: "ffi" }).state !== "granted") return undefined;
-    try {
-      return new DiskCalls(Deno.dlopen("libc.so.6", SYMBOLS).symbols);
-    } catch {
-      // The C library lacks these functions.
-      return undefined;
-    }
   }
 
   /** Starts a call and waits up to `limit`. A finished call stays valid until the next one. */
@@ -112,10 +103,12 @@ class DiskCalls {
   }
 }
 
+const loadLibrary = systemFunctions(["linux"], SYMBOLS);
 /** Created on first use. */
-let calls: DiskCalls | undefined | "untried" = "untried";
+let calls: DiskCalls | undefined;
 
 /** Returns `undefined` if the system or the process's permissions do not allow these calls. */
 export function diskCalls(): DiskCalls | undefined {
-  return calls = calls === "untried" ? DiskCalls.open() : calls;
+  const library = loadLibrary();
+  return calls ??= library && new DiskCalls(library);
 }

@@ -1,14 +1,20 @@
 /**
  * An exclusive file lock by flock(2), which is released however the process ends. The Go server locks by fcntl(2),
- * which flock does not exclude.
+ * which flock does not exclude. For Windows, see `windows_lock.ts`.
  */
 import type { FileLock } from "../ports/files.ts";
+import { hasWindowsLocks, lockOnWindows } from "./windows_lock.ts";
 
 /**
  * Takes the lock, creating the file if necessary. Returns `undefined` if any process holds it. Throws Deno's errors.
  */
 export function lockFile(path: string): FileLock | undefined {
-  const file = Deno.openSync(path, { read: true, write: true, create: true });
+  const file = openForLocking(path);
+  if (file === undefined) return undefined;
+  if (hasWindowsLocks()) {
+    file.close();
+    return lockOnWindows(path);
+  }
   try {
     const taken = typeof file.tryLockSync === "function" ? file.tryLockSync(true) : tryLockWithoutHelp(file);
     if (!taken) {
@@ -29,6 +35,16 @@ export function lockFile(path: string): FileLock | undefined {
       file.close();
     },
   };
+}
+
+/** Returns `undefined` if another process has opened the file exclusively, as the Go server does on Windows. */
+function openForLocking(path: string): Deno.FsFile | undefined {
+  try {
+    return Deno.openSync(path, { read: true, write: true, create: true });
+  } catch (error) {
+    if (Deno.build.os === "windows" && (error as { code?: unknown }).code === "EBUSY") return undefined;
+    throw error;
+  }
 }
 
 /**

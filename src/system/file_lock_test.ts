@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { denoCommand } from "../../tests/support/own_process.ts";
 import { listedAsLocked } from "./file_lock.ts";
 import { systemFiles } from "./files.ts";
 
@@ -25,7 +26,7 @@ Deno.test("lock() is held against other processes and freed when the holder is k
     const lock = systemFiles().lock(${JSON.stringify(path)});
     console.log(lock ? "held" : "refused");
     setInterval(() => {}, 60_000);`;
-  const holder = new Deno.Command(Deno.execPath(), {
+  const holder = new Deno.Command(denoCommand, {
     args: ["eval", "--no-check", program],
     stdin: "null",
     stdout: "piped",

@@ -12,9 +12,10 @@ import {
 } from "../ports/files.ts";
 import type { Millis, Offset } from "../protocol/units.ts";
 import { type DiskCall, diskCalls } from "./disk_calls.ts";
+import { isEntryName } from "./entry_names.ts";
+import { openFileLimits } from "./file_limit.ts";
 import { lockFile } from "./file_lock.ts";
 import { nodeFs } from "./node_modules.ts";
-import { openFileLimits } from "./process.ts";
 import { SystemDescriptor } from "./system_descriptor.ts";
 
 /** Returns the `node:fs` flags for a mode. */
@@ -47,6 +48,9 @@ const failures = new Map<string, FileFailure>([
   ["ENFILE", "too-many-open"],
 ]);
 
+/** The size of the descriptor table of the C runtime. Connections do not count against it. */
+const WINDOWS_OPEN_FILES = 8192;
+
 /** Receives the duration of each successful fsync. */
 type SyncListener = (took: Millis) => void;
 
@@ -63,7 +67,7 @@ class SystemFiles implements Files {
   }
 
   get openLimit(): number {
-    return openFileLimits().soft;
+    return Deno.build.os === "windows" ? WINDOWS_OPEN_FILES : openFileLimits().soft;
   }
 
   open(path: string, options: OpenOptions): OpenFile {
@@ -153,32 +157,41 @@ class SystemFiles implements Files {
   }
 
   syncDirectory(path: string): void {
-    if (Deno.build.os === "windows") return;
-    attempt("sync directory", path, () => {
-      const descriptor = nodeFs().openSync(path, nodeFs().constants.O_RDONLY);
+    const fs = nodeFs();
+    try {
+      const descriptor = openDirectory(path);
       try {
-        nodeFs().fsyncSync(descriptor);
+        fs.fsyncSync(descriptor);
       } finally {
-        nodeFs().closeSync(descriptor);
+        fs.closeSync(descriptor);
       }
-    });
+    } catch (cause) {
+      if (!lacksDirectorySync(path, cause)) throw failed("sync directory", path, cause);
+    }
   }
 
   async syncDirectoryBeside(path: string): Promise<void> {
-    if (Deno.build.os === "windows") return;
     const fs = nodeFs();
-    const descriptor = attempt("sync directory", path, () => fs.openSync(path, fs.constants.O_RDONLY));
     try {
-      await new Promise<void>((resolve, reject) => {
-        fs.fsync(descriptor, (cause) => cause ? reject(failed("sync directory", path, cause)) : resolve());
-      });
-    } finally {
-      fs.closeSync(descriptor);
+      const descriptor = openDirectory(path);
+      try {
+        await new Promise<void>((resolve, reject) =>
+          fs.fsync(descriptor, (cause) => cause ? reject(cause) : resolve())
+        );
+      } finally {
+        fs.closeSync(descriptor);
+      }
+    } catch (cause) {
+      if (!lacksDirectorySync(path, cause)) throw failed("sync directory", path, cause);
     }
   }
 
   lock(path: string): FileLock | undefined {
     return attempt("lock", path, () => lockFile(path));
+  }
+
+  acceptsName(name: string): boolean {
+    return isEntryName(name);
   }
 
   space(path: string): DiskSpace | undefined {
@@ -301,6 +314,20 @@ class SystemFile implements OpenFile {
     if (this.#descriptor < 0) throw new FileFailed("other", this.path, `${this.path} is closed`);
     return this.#descriptor;
   }
+}
+
+/** Windows flushes only a handle that may write. */
+function openDirectory(path: string): number {
+  return nodeFs().openSync(path, openFlags(Deno.build.os === "windows" ? "existing" : "read"));
+}
+
+/** On Windows only some file systems flush a directory, and only for a user who may write to it. */
+function lacksDirectorySync(path: string, cause: unknown): boolean {
+  if (Deno.build.os !== "windows") return false;
+  const { code } = cause as { code?: unknown };
+  // The parent of a share, such as `//host`, is no directory.
+  if (code === "ENOENT") return /^[\\/]{1,2}[^\\/]*$/.test(path);
+  return !["EIO", "ENOSPC", "EMFILE"].includes(String(code));
 }
 
 /** `onDone` is called once, when the call has finished. */

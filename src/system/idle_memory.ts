@@ -3,6 +3,7 @@
  * and the C library keeps freed memory, so the process would stay at its peak size. An idle server also creates a
  * little garbage, which would touch every page of the young generation within minutes.
  */
+import { systemFunctions } from "./c_library.ts";
 import { ownMemory } from "./process.ts";
 
 /** How often the CPU time is sampled. */
@@ -146,14 +147,9 @@ async function exposedCollector(): Promise<Collector> {
   }
 }
 
-/** Makes the C library release its free memory. */
-function trim(): void {
-  if (Deno.build.os !== "linux" || Deno.permissions.querySync({ name: "ffi" }).state !== "granted") return;
-  try {
-    const library = Deno.dlopen("libc.so.6", { malloc_trim: { parameters: ["usize"], result: "i32" } });
-    library.symbols.malloc_trim(0n);
-    library.close();
-  } catch {
-    // The C library lacks this function.
-  }
+const allocator = systemFunctions(["linux"], { malloc_trim: { parameters: ["usize"], result: "i32" } });
+
+/** Makes the C library release its free memory. Returns whether it could be asked to. Exported for tests. */
+export function trim(): boolean {
+  return allocator()?.malloc_trim(0n) !== undefined;
 }

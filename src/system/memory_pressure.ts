@@ -2,6 +2,7 @@
  * Keeps a server within a small memory limit. V8 lets tens of megabytes of buffers wait for collection, and the C
  * library keeps freed memory, which is fine only if there is plenty.
  */
+import { systemFunctions } from "./c_library.ts";
 import { returnMemory } from "./idle_memory.ts";
 import { ownMemory } from "./process.ts";
 
@@ -54,13 +55,9 @@ export class PressurePlan {
   }
 }
 
-function mapBuffers(): void {
-  if (Deno.permissions.querySync({ name: "ffi" }).state !== "granted") return;
-  try {
-    const library = Deno.dlopen("libc.so.6", { mallopt: { parameters: ["i32", "i32"], result: "i32" } });
-    library.symbols.mallopt(MAPPED_OPTION, MAPPED_BYTES);
-    library.close();
-  } catch {
-    // The C library lacks this function.
-  }
+const allocator = systemFunctions(["linux"], { mallopt: { parameters: ["i32", "i32"], result: "i32" } });
+
+/** Returns whether the C library has accepted the threshold. Exported for tests. */
+export function mapBuffers(): boolean {
+  return allocator()?.mallopt(MAPPED_OPTION, MAPPED_BYTES) === 1;
 }

@@ -1,8 +1,11 @@
 /** This process: its arguments, environment, standard streams and exit. */
 import { savedText } from "../protocol/saved_text.ts";
+import { openFileLimits } from "./file_limit.ts";
 import { memoryLimit } from "./memory_limit.ts";
 import { nodeFs } from "./node_modules.ts";
 import { obstacleToSending } from "./signals.ts";
+
+export { openFileLimits };
 
 /** The arguments after the program's name. */
 export const processArguments: readonly string[] = Deno.args;
@@ -133,19 +136,17 @@ export function exit(code: number): never {
 /** Returns the number of open descriptors and their limit; zeros if unknown. */
 export function openFiles(): { open: number; max: number } {
   const { soft: max } = openFileLimits();
-  if (max === 0) return { open: 0, max };
-  // Since Linux 6.2 the directory's size is that number. Reading the directory is slow, and opens one more descriptor.
-  return { open: Deno.statSync("/proc/self/fd").size || [...Deno.readDirSync("/proc/self/fd")].length - 1, max };
+  return { open: max === 0 ? 0 : descriptorCount(), max };
 }
 
-/** Returns the soft and the hard limit on open files; zeros if unknown. */
-export function openFileLimits(): { soft: number; hard: number } {
+function descriptorCount(): number {
+  const isLinux = Deno.build.os === "linux";
+  const folder = isLinux ? "/proc/self/fd" : "/dev/fd";
   try {
-    const limits = Deno.readTextFileSync("/proc/self/limits");
-    const [, soft = 0, hard = 0] = /^Max open files\s+(\d+)\s+(\d+)/m.exec(limits) ?? [];
-    return { soft: Number(soft), hard: Number(hard) };
+    // Since Linux 6.2 the directory's size is that number. Reading the directory is slow, and opens one more descriptor.
+    return (isLinux ? Deno.statSync(folder).size : 0) || nodeFs().readdirSync(folder).length - 1;
   } catch {
-    return { soft: 0, hard: 0 };
+    return 0;
   }
 }
 

@@ -1,4 +1,5 @@
 /** The runtime reads its scheduler's settings from the environment, before any code of a binary runs. */
+import { systemFunctions } from "./c_library.ts";
 
 /** Tokio's defaults assume short tasks, but one turn of a busy server's event loop takes milliseconds. */
 export const RUNTIME_ENVIRONMENT = {
@@ -11,7 +12,7 @@ export const RUNTIME_ENVIRONMENT = {
   DENO_TOKIO_MAX_IO_EVENTS_PER_TICK: "64",
 } as const;
 
-const SYMBOLS = { execv: { parameters: ["buffer", "buffer"], result: "i32" } } as const;
+const library = systemFunctions(["linux"], { execv: { parameters: ["buffer", "buffer"], result: "i32" } });
 
 /**
  * On Linux, a binary that lacks a variable of {@link RUNTIME_ENVIRONMENT} sets it and executes itself again, with the
@@ -30,14 +31,12 @@ export function applyRuntimeEnvironment(): void {
   for (const [name] of missing) Deno.env.delete(name);
 }
 
-/** `commandLine` holds the arguments, each terminated by a zero byte. Returns only on failure. */
-function execute(path: string, commandLine: Uint8Array<ArrayBuffer>): void {
+/** `commandLine` holds the arguments, each terminated by a zero byte. Returns only on failure. Exported for tests. */
+export function execute(path: string, commandLine: Uint8Array<ArrayBuffer>): void {
   const base = BigInt(Deno.UnsafePointer.value(Deno.UnsafePointer.of(commandLine)));
   const pointers: bigint[] = [];
   for (let at = 0, end; (end = commandLine.indexOf(0, at)) >= 0; at = end + 1) pointers.push(base + BigInt(at));
-  const library = Deno.dlopen("libc.so.6", SYMBOLS);
-  library.symbols.execv(new TextEncoder().encode(`${path}\0`), BigUint64Array.from([...pointers, 0n]));
-  library.close();
+  library()?.execv(new TextEncoder().encode(`${path}\0`), BigUint64Array.from([...pointers, 0n]));
   // The pointers do not keep the bytes alive during the call, so this use does.
   commandLine.fill(0);
 }

@@ -3,17 +3,16 @@
  * have, number open files themselves, so their numbers mean something else to the system. There the file is opened
  * again.
  */
+import { systemFunctions } from "./c_library.ts";
 import { nodeFs } from "./node_modules.ts";
 
-const SYMBOLS = {
+const library = systemFunctions(["linux"], {
   open: { parameters: ["buffer", "i32"], result: "i32" },
   close: { parameters: ["i32"], result: "i32" },
-} as const;
+});
 /** Values of <fcntl.h> on Linux. */
 const O_WRONLY = 1, O_CLOEXEC = 0o2000000;
 const NONE = -1;
-
-let library: Deno.DynamicLibrary<typeof SYMBOLS>["symbols"] | undefined;
 
 export class SystemDescriptor {
   readonly #path: string;
@@ -37,18 +36,17 @@ export class SystemDescriptor {
 
   /** The file that the runtime has opened is left open. */
   close(): void {
-    if (this.#isOpenedAgain) library!.close(this.#number!);
+    if (this.#isOpenedAgain) library()?.close(this.number);
     this.#isOpenedAgain = false;
     this.#number = NONE;
   }
 
   #openAgain(): number {
-    library ??= Deno.dlopen("libc.so.6", SYMBOLS).symbols;
-    const second = library.open(new TextEncoder().encode(`${this.#path}\0`), O_WRONLY | O_CLOEXEC);
+    const second = library()?.open(new TextEncoder().encode(`${this.#path}\0`), O_WRONLY | O_CLOEXEC) ?? NONE;
     if (second < 0) return NONE;
     this.#isOpenedAgain = this.#isSame(second);
     if (this.#isOpenedAgain) return second;
-    library.close(second);
+    library()?.close(second);
     return NONE;
   }
 

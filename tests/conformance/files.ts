@@ -115,6 +115,19 @@ function opening(scenario: Scenario): void {
     assert.ok(next);
     next.release();
   });
+
+  scenario("a locked file can be read, written, renamed and removed", (files, folder) => {
+    write(files, `${folder}/a`, "before");
+    const lock = files.lock(`${folder}/a`);
+    assert.ok(lock);
+    assert.equal(contents(files, `${folder}/a`), "before");
+    write(files, `${folder}/a`, "after");
+    files.rename(`${folder}/a`, `${folder}/b`);
+    assert.equal(contents(files, `${folder}/b`), "after");
+    files.remove(`${folder}/b`);
+    lock.release();
+    assert.deepEqual(files.list(folder), []);
+  });
 }
 
 function directories(scenario: Scenario): void {
