@@ -3,24 +3,26 @@
  * be present (in a home directory, at the root of a volume, next to a channel's messages) and are never removed.
  */
 import { type DirectoryEntry, FileFailed, type Files } from "../../ports/files.ts";
+import { replaceFile } from "../../ports/whole_file.ts";
 import { type FileContext, join } from "./context.ts";
 import type { FileHandle, WriteSteps } from "./disk/mod.ts";
+import { escapedFolder, isHashedFolder } from "./folder_names.ts";
 
 /** The subdirectory of a channel that corrupt files are moved to. Recovery does not read it. */
 export const QUARANTINE_FOLDER = "damaged";
 
 const SUBSCRIPTIONS = "subs.dat";
+/** Holds the channel's name if the name of its directory is a hash. */
+const NAME_FILE = ".name";
 const MESSAGES = /^msgs\..+\.dat$/;
 /** Suffixes: `.new` is a temporary file, `.bak` awaits the archive script, `.damaged` is a replaced corrupt file. */
 const OWN_FILE = /^(subs\.dat|\.notes|\.first|\.gap|\.sparse|msgs\..+\.(dat|idx))(\.(new|bak|damaged))?$/;
 
-/** The file name limit of common file systems. */
-const MAX_NAME_BYTES = 255;
 /** A log line names at most this many leftover files. */
 const MAX_NAMED = 3;
 
 /**
- * Returns the names of all channels, sorted. Skips directories without store files, and directories that cannot be read
+ * Returns the names of all channel directories, sorted. Skips directories without store files, and directories that cannot be read
  * (such as a volume's `lost+found`), which are reported to `unreadable`.
  */
 export function listChannelFolders(
@@ -46,25 +48,33 @@ function mayBeChannel({ name, isDirectory }: DirectoryEntry): boolean {
 }
 
 /** Whether the directory contains a subscription or message file. Throws FileFailed. */
-function holdsChannel(files: Files, directory: string): boolean {
+export function holdsChannel(files: Files, directory: string): boolean {
   return files.exists(join(directory, SUBSCRIPTIONS)) ||
     files.list(directory).some(({ name, isFile }) => isFile && MESSAGES.test(name));
 }
 
-/** Returns why the channel's directory cannot be created (the text after "cannot be stored: "), or `undefined`. */
-export function folderObstacle(files: Files, root: string, name: string): string | undefined {
-  const problem = nameProblem(name);
-  if (problem !== undefined) return problem;
-  const path = join(root, name);
-  if (!files.exists(path)) return undefined;
+/** Durably records the channel's name in its directory, if the directory's escaped name is a hash. Throws FileFailed. */
+export function writeNameFile(files: Files, directory: string, channel: string): void {
+  if (!isHashedFolder(escapedFolder(channel))) return;
+  const text = new TextEncoder().encode(`${JSON.stringify(channel)}\n`);
+  replaceFile(files, join(directory, NAME_FILE), (file) => file.writeAt(text, 0));
+}
+
+/** `channel` is `undefined` if the file is missing or holds no JSON string. Throws FileFailed. */
+export function readNameFile(files: Files, directory: string): { path: string; channel: string | undefined } {
+  const path = join(directory, NAME_FILE);
+  if (!files.exists(path)) return { path, channel: undefined };
+  const file = files.open(path, { mode: "read" });
   try {
-    const entry = files.list(root).find((each) => each.name === name);
-    if (entry?.isDirectory !== true) return "something else than a folder has its name in the store's folder";
-    if (!holdsChannel(files, path)) return undefined;
-    return "its folder holds messages that were not there, or could not be read, when the server started";
+    const bytes = new Uint8Array(file.size());
+    file.readAt(bytes, 0);
+    const channel: unknown = JSON.parse(new TextDecoder().decode(bytes));
+    return { path, channel: typeof channel === "string" ? channel : undefined };
   } catch (error) {
-    if (error instanceof FileFailed) return error.message;
+    if (error instanceof SyntaxError) return { path, channel: undefined };
     throw error;
+  } finally {
+    file.close();
   }
 }
 
@@ -73,7 +83,7 @@ export function folderObstacle(files: Files, root: string, name: string): string
  * fsyncs are deferred until the store's next `settle`.
  */
 export function* makeChannelFolder(
-  directory: string,
+  { name, directory }: { readonly name: string; readonly directory: string },
   subscriptions: FileHandle,
   { ports: { files }, options, directories }: FileContext,
 ): WriteSteps {
@@ -81,6 +91,7 @@ export function* makeChannelFolder(
   let isMade = false;
   try {
     files.makeDirectory(directory);
+    if (hasNameFile(directory)) writeNameFile(files, directory, name);
     subscriptions.begin();
     if (!isLagging) yield [subscriptions];
     subscriptions.finish();
@@ -88,6 +99,7 @@ export function* makeChannelFolder(
   } finally {
     if (!isMade) {
       subscriptions.discard();
+      removeNameFile(files, directory);
       files.removeEmptyDirectory(directory);
     }
   }
@@ -127,21 +139,24 @@ function ownFiles(files: Files, directory: string): string[] {
 function removeEmptyFolders(files: Files, directory: string): string[] {
   const quarantine = join(directory, QUARANTINE_FOLDER);
   if (files.exists(quarantine)) files.removeEmptyDirectory(quarantine);
+  removeNameFile(files, directory);
   return files.removeEmptyDirectory(directory) ? [] : files.list(directory).map(({ name }) => name);
+}
+
+function hasNameFile(directory: string): boolean {
+  return isHashedFolder(directory.slice(directory.lastIndexOf("/") + 1));
+}
+
+/** The other removals are made durable first, because a channel's files must not outlast its name. */
+function removeNameFile(files: Files, directory: string): void {
+  if (!hasNameFile(directory) || !files.exists(directory)) return;
+  files.syncDirectory(directory);
+  for (const name of [NAME_FILE, `${NAME_FILE}.new`]) files.remove(join(directory, name));
 }
 
 /** Returns 0 for a file that belongs to no slice. */
 function sliceNumber(name: string): number {
   return Number(/^msgs\.(\d+)\./.exec(name)?.[1] ?? 0);
-}
-
-/** Returns why `name` is not a valid directory name, or `undefined`. */
-function nameProblem(name: string): string | undefined {
-  if (name === "" || name === "." || name === ".." || name.includes("/") || name.includes("\0")) {
-    return "no folder can have that name";
-  }
-  const { length } = new TextEncoder().encode(name);
-  return length > MAX_NAME_BYTES ? `its name has ${length} bytes, a folder's at most ${MAX_NAME_BYTES}` : undefined;
 }
 
 /** The startup error for a read-only channel directory. Starting anyway would only make publishes fail later. */

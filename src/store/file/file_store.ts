@@ -15,12 +15,14 @@ import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
 import type { ClientInfo, ServerInfo } from "../../protocol/stored_records.ts";
 import { defaultLimits, type ResolvedLimits, resolveLimits, type StoreLimits } from "../limits.ts";
 import { ClientsLog, FileMetadataLog, FileSubscriptionsLog } from "./records/mod.ts";
-import { folderObstacle, listChannelFolders, makeChannelFolder, unreadable } from "./channel_folder.ts";
+import { ChannelDirectories } from "./channel_directories.ts";
+import { makeChannelFolder, unreadable } from "./channel_folder.ts";
 import { type FileContext, type FileStorePorts, join } from "./context.ts";
 import { Inventory } from "./inventory.ts";
 import { FileMessageLog } from "./messages/mod.ts";
 import { diskFailure, type WriteSteps } from "./disk/mod.ts";
 import { checkFileStoreOptions, defaultFileStoreOptions, type FileStoreOptions } from "./file_store_options.ts";
+import { moveNestedChannels } from "./nested_channels.ts";
 import { readOwnerFile, writeOwnerFile } from "./owner_file.ts";
 import { type ChannelFiles, openClients, recoverChannel, recoverClients, recoverTolerantly } from "./recovery/mod.ts";
 import { ServerRecord } from "./server_record.ts";
@@ -69,6 +71,7 @@ class FileStore implements Store {
   readonly #clients: ClientsLog;
   readonly #record: ServerRecord;
   readonly #inventory: Inventory;
+  readonly #directories: ChannelDirectories;
   #channels = new Map<string, ChannelFiles>();
   #lock: FileLock | undefined;
   #marked = false;
@@ -91,6 +94,7 @@ class FileStore implements Store {
     this.reserve = context.options.reserveBytes === 0 ? undefined : new FileReserve(context, () => {
       for (const { messages } of this.#channels.values()) while (messages.removeEvicted());
     });
+    this.#directories = new ChannelDirectories(context.ports.files, context.options.directory);
   }
 
   #path(name: string): string {
@@ -126,13 +130,14 @@ class FileStore implements Store {
     const { ports: { files, log }, options } = this.#context;
     if (!this.#marked) {
       await this.#replayLog();
+      this.#guard(() => moveNestedChannels(files, options.directory, log));
       this.#context.unclean = files.exists(this.#path(OPEN_MARK));
       this.#guard(() => this.#inventory.read());
     }
-    const names = this.#guard(() => listChannelFolders(files, options.directory, (path) => log.warn(unreadable(path))));
+    const found = this.#guard(() => this.#directories.list((path) => log.warn(unreadable(path))));
     const damages = this.#damages = [] as Corruption[];
     const losses = this.#losses = [] as Loss[];
-    const record = this.#guard(() => this.#record.read(() => names.length > 0));
+    const record = this.#guard(() => this.#record.read(() => found.size > 0));
     const tolerate = <T>(recover: () => T) =>
       this.#guard(() => recoverTolerantly(damages, this.#clients.handle, this.#context, recover));
     tolerate(() => openClients(this.#clients, this.#context));
@@ -140,8 +145,8 @@ class FileStore implements Store {
     this.#guard(() => removeRewritten(files, options.directory));
     const isRead = damages.length === 0;
     const clients = isRead ? tolerate(() => recoverClients(this.#clients, this.#context, losses).clients) : undefined;
-    const channels = await this.#recoverChannels(names);
-    losses.push(...this.#guard(() => this.#inventory.findLosses()));
+    const channels = await this.#recoverChannels([...found]);
+    losses.push(...this.#guard(() => this.#inventory.findLosses(found)));
     this.#context.openFiles.closeAll();
     this.#mark();
     const { info, corruption } = record;
@@ -161,7 +166,7 @@ class FileStore implements Store {
   }
 
   /** Recovers channels concurrently. Throws the first error after the recoveries in flight have finished. */
-  async #recoverChannels(names: readonly string[]): Promise<Map<string, RecoveredChannel>> {
+  async #recoverChannels(names: readonly [name: string, directory: string][]): Promise<Map<string, RecoveredChannel>> {
     const { ports: { clock, log }, options } = this.#context;
     const recovered = new Map<string, RecoveredChannel>();
     const failures: unknown[] = [];
@@ -170,9 +175,9 @@ class FileStore implements Store {
     let told = clock.now();
     const work = async () => {
       while (next < names.length && failures.length === 0) {
-        const name = names[next++]!;
+        const [name, directory] = names[next++]!;
         try {
-          recovered.set(name, this.#recoverOne(name));
+          recovered.set(name, this.#recoverOne(name, directory));
         } catch (error) {
           failures.push(error);
         }
@@ -191,9 +196,9 @@ class FileStore implements Store {
     throw failures[0];
   }
 
-  #recoverOne(name: string): RecoveredChannel {
+  #recoverOne(name: string, directory: string): RecoveredChannel {
     const { replay, texts, damages, losses, ...channel } = this.#guard(() =>
-      recoverChannel(name, (metadata) => this.#limits.of(name, metadata), this.#context)
+      recoverChannel(name, directory, (metadata) => this.#limits.of(name, metadata), this.#context)
     );
     this.#channels.set(name, channel);
     this.#damages.push(...damages);
@@ -228,20 +233,18 @@ class FileStore implements Store {
   }
 
   obstacleTo(channel: string): string | undefined {
-    return this.#channels.has(channel) || this.#removal.hasLeft(channel) ? undefined : this.#obstacleTo(channel);
-  }
-
-  #obstacleTo(channel: string): string | undefined {
-    const { ports: { files }, options } = this.#context;
-    const problem = folderObstacle(files, options.directory, channel);
-    return problem === undefined ? undefined : `channel ${JSON.stringify(channel)} cannot be stored: ${problem}`;
+    const isKnown = this.#channels.has(channel) || this.#removal.hasLeft(channel);
+    return isKnown ? undefined : this.#directories.obstacle(channel);
   }
 
   createChannel(name: string): Awaitable<ChannelStore> {
     if (this.#channels.has(name)) throw new StoreFailed("refused", "already exists");
     const { maxChannels } = this.#limits;
     if (maxChannels > 0 && this.#channels.size >= maxChannels) throw new StoreFailed("refused", "too many channels");
-    const directory = this.#path(name);
+    // A cluster node must store every channel that its leader has admitted.
+    const obstacle = this.#context.options.replicated ? undefined : this.obstacleTo(name);
+    if (obstacle !== undefined) throw new StoreFailed("refused", obstacle);
+    const directory = this.#directories.choose(name);
     const messages = new FileMessageLog(name, directory, this.limitsOf(name), this.#context);
     const subscriptions = new FileSubscriptionsLog(name, directory, this.#context);
     const metadata = new FileMetadataLog(directory, this.#context);
@@ -262,9 +265,9 @@ class FileStore implements Store {
 
   *#make({ name, directory, subscriptions }: ChannelFiles): WriteSteps {
     this.#removal.finish({ name, directory });
-    const obstacle = this.#obstacleTo(name);
+    const obstacle = this.#directories.obstacleAt(name, directory);
     if (obstacle !== undefined) throw new StoreFailed("refused", obstacle);
-    yield* makeChannelFolder(directory, subscriptions.handle, this.#context);
+    yield* makeChannelFolder({ name, directory }, subscriptions.handle, this.#context);
   }
 
   async deleteChannel(name: string): Promise<void> {

@@ -27,7 +27,7 @@ export interface Inspection {
   readonly onCorruption: (corruption: Corruption) => void;
 }
 
-/** The names of the channels. */
+/** The names of the channels' directories. */
 export function listChannels({ files, directory, onCorruption }: Inspection): string[] {
   return listChannelFolders(
     files,

@@ -25,12 +25,15 @@ export interface KnownSlice {
 
 export interface KnownChannel {
   readonly name: string;
+  /** The name of its directory, if that is not the channel's. */
+  readonly folder?: string;
   readonly slices: readonly KnownSlice[];
   readonly subscriptions: number;
 }
 
 interface StoredChannel {
   readonly name: string;
+  readonly directory: string;
   readonly messages: { readonly contents: readonly KnownSlice[] };
   readonly subscriptions: { readonly count: number };
 }
@@ -97,8 +100,8 @@ export class Inventory {
     }
   }
 
-  /** Reports a missing `clients.dat` and entirely missing channels. Throws FileFailed. */
-  findLosses(): Loss[] {
+  /** Reports a missing `clients.dat` and entirely missing channels. `found` has the recovered ones. Throws FileFailed. */
+  findLosses(found: ReadonlyMap<string, unknown>): Loss[] {
     const { ports: { files }, options: { directory } } = this.#context;
     const losses: Loss[] = [];
     if (this.#lacksClients && this.#known?.clients !== 0) {
@@ -107,9 +110,9 @@ export class Inventory {
         problem: `there is no file "${path}" any more: clients that were connected have to connect again`,
       });
     }
-    for (const { name, slices, subscriptions } of this.#known?.channels ?? []) {
-      const folder = join(directory, name);
-      if (files.exists(folder) || (slices.length === 0 && subscriptions === 0)) continue;
+    for (const { name, folder: folderName = name, slices, subscriptions } of this.#known?.channels ?? []) {
+      const folder = join(directory, folderName);
+      if (found.has(name) || files.exists(folder) || (slices.length === 0 && subscriptions === 0)) continue;
       const [first] = slices;
       const messages = first === undefined ? "no messages" : `messages ${first.first} to ${slices.at(-1)!.last}`;
       const problem =
@@ -125,8 +128,14 @@ export class Inventory {
     const { options: { directory, sync }, checksum, openFiles } = this.#context;
     const clientBytes = this.#clientBytes();
     if (clientBytes === undefined) return;
-    const channels = Array.from(all, ({ name, messages, subscriptions }) => {
-      return { name, slices: messages.contents, subscriptions: subscriptions.count };
+    const channels = Array.from(all, ({ name, directory: path, messages, subscriptions }) => {
+      const folder = path.slice(path.lastIndexOf("/") + 1);
+      return {
+        name,
+        ...folder === name ? {} : { folder },
+        slices: messages.contents,
+        subscriptions: subscriptions.count,
+      };
     });
     const contents: Contents = { clientBytes, clients, channels };
     const record = encodeRecord(0, new TextEncoder().encode(JSON.stringify(contents)), checksum);

@@ -118,10 +118,10 @@ interface RecoveredContent {
 /** Reads a channel's directory. Throws StoreFailed; then everything of this channel is closed. */
 export function recoverChannel(
   name: string,
+  directory: string,
   limitsWith: (metadata: ReadonlyMap<string, string>) => ChannelLimits,
   context: FileContext,
 ): ChannelFiles & RecoveredContent {
-  const directory = join(context.options.directory, name);
   if (!context.ports.files.isWritable(directory)) throw new StoreFailed("io", unwritable(directory));
   const subscriptions = new FileSubscriptionsLog(name, directory, context);
   const metadata = new FileMetadataLog(directory, context);
@@ -193,9 +193,10 @@ function recoverMessages(
   const { files, clock } = context.ports;
   const { replicated } = context.options;
   const bad: BadSlice[] = [];
+  const folder = messages.directory.slice(messages.directory.lastIndexOf("/") + 1);
   const refused = (error: unknown) =>
     recoveryFailure(
-      `unable to recover message store for [${messages.channel}](file: "${join(messages.channel, current)}")`,
+      `unable to recover message store for [${messages.channel}](file: "${join(folder, current)}")`,
       error,
       MESSAGES_REMEDY,
     );
