@@ -30,6 +30,11 @@ export class NoReply extends Error {
   readonly code = "NO_ANSWER";
 }
 
+/** The server takes no writes, and the data source asks for one that does. */
+export class ReadOnlyServer extends Error {
+  readonly code = "READ_ONLY";
+}
+
 /** Reasons by the operating system's error code. */
 const REASONS = new Map<string, string>([
   ["ECONNREFUSED", "connection refused"],
@@ -40,6 +45,7 @@ const REASONS = new Map<string, string>([
   ["ETIMEDOUT", "no reply"],
   ["EPIPE", "connection lost"],
   ["PROTOCOL_CONNECTION_LOST", "connection lost"],
+  ["READ_ONLY", "it is read-only, which target_session_attrs excludes"],
   ["NO_ANSWER", "no reply in time"],
 ]);
 
@@ -52,8 +58,15 @@ const HINTS = new Map<string, string>([
   ["Server does not support secure connection", "it has no TLS; without the parameter tls it is not asked for"],
 ]);
 
+/** Where a database server listens. */
+export interface Place {
+  readonly host?: string | undefined;
+  readonly port?: number | undefined;
+  readonly socket?: string | undefined;
+}
+
 /** Describes a failure of the connection, as opposed to an error from the database. */
-export function linkFailure({ host, port, socket }: DatabaseSource, error: Error): string {
+export function linkFailure({ host, port, socket }: Place, error: Error): string {
   const { code } = error as { code?: unknown };
   const reason = REASONS.get(String(code)) ?? HINTS.get(error.message);
   if (reason === undefined) return error.message;

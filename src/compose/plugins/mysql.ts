@@ -14,6 +14,8 @@ import { type ConnectionPool, PooledDatabase } from "./pooled_database.ts";
 
 /** The part of the package's interface that is used. */
 interface Connection {
+  /** The same object for every use of a pooled connection. */
+  readonly connection: object;
   query(question: Question): Promise<[unknown, unknown]>;
   execute(question: Question): Promise<[unknown, unknown]>;
   /** Evicts a prepared statement from the driver's cache. */
@@ -25,7 +27,6 @@ interface Connection {
 /** A connection as the package exposes it before its first use. */
 interface NewConnection {
   on(event: "error", heard: () => void): void;
-  query(text: string, done: () => void): void;
 }
 
 interface Question {
@@ -59,6 +60,10 @@ const FAILURES: Readonly<Record<number, DatabaseFailure>> = {
   1836: "away",
 };
 
+const WANTS_CLEARTEXT =
+  "the database wants the password in clear text: add allowCleartextPasswords=true to sql_source, " +
+  "and tls=true unless the network is private";
+
 /** A literal specifier in the import would make every server download the package. */
 const DRIVER = "./mysql_driver.ts";
 
@@ -69,7 +74,7 @@ export async function connectMysql(
   clock: Clock,
 ): Promise<Database> {
   const { createPool }: typeof import("./mysql_driver.ts") = await import(DRIVER);
-  const { host, port, socket, user, password, database, connectTimeout, settings, tls } = source;
+  const { host, port, socket, user, password, database, connectTimeout, tls } = source;
   const open = (encryption: object) => {
     const pool = createPool({
       ...(socket === undefined ? { host: host!, port: port! } : { socketPath: socket }),
@@ -80,6 +85,7 @@ export async function connectMysql(
       ...(connectTimeout > 0 ? { connectTimeout } : {}),
       // This matches Go's driver. Authenticating the server requires TLS.
       allowPublicKeyRetrieval: true,
+      enableCleartextPlugin: source.allowsCleartext === true,
       connectionLimit: connections,
       charset: "utf8mb4",
       rowsAsArray: true,
@@ -87,11 +93,8 @@ export async function connectMysql(
       bigNumberStrings: true,
       maxPreparedStatements: 100,
     });
-    pool.pool.on("connection", (connection: NewConnection) => {
-      // Without a listener, an error on an idle connection would end the process.
-      connection.on("error", () => {});
-      for (const text of firstStatements(settings)) connection.query(text, () => {});
-    });
+    // Without a listener, an error on an idle connection would end the process.
+    pool.pool.on("connection", (connection: NewConnection) => connection.on("error", () => {}));
     return pool as unknown as Pool;
   };
   const ssl = { ...files, rejectUnauthorized: tls?.verify !== "nothing", verifyIdentity: tls?.verify === "host" };
@@ -100,36 +103,32 @@ export async function connectMysql(
     await pool.end();
     pool = open({});
   }
-  const opened = new PooledDatabase(new Mysql(pool, source), source.readTimeout, clock);
-  await trySettings(opened, settings);
-  return opened;
+  return new PooledDatabase(new Mysql(pool, source), source.readTimeout, clock);
 }
 
-/** Checks the session settings once, because errors are not reported when each connection applies them. */
-async function trySettings(database: Database, settings: DatabaseSource["settings"]): Promise<void> {
-  for (const [key, value] of Object.entries(settings)) {
-    try {
-      await database.query({ text: settingOf(key, value) });
-    } catch (error) {
-      await database.close();
-      if (!(error instanceof DatabaseFailed) || error.code === "away") throw error;
-      const text = `sql_source: the database rejects the parameter ${key}=${value}: ${error.message}`;
-      throw new DatabaseFailed(error.code, text, { cause: error });
-    }
-  }
+interface SessionStatement {
+  readonly text: string;
+  /** Begins the error if the database rejects the statement. Without it, the session goes on. */
+  readonly refusal?: string;
 }
 
-function settingOf(key: string, value: string): string {
-  return `SET ${key}=${value}`;
-}
-
-/** Without the first statement the database silently truncates long values; without the second, concatenations. */
-function firstStatements(settings: DatabaseSource["settings"]): string[] {
-  const strict = "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')";
-  const long = "SET SESSION group_concat_max_len = 4194304";
-  // Only MariaDB has this setting.
-  const idle = `SET SESSION idle_transaction_timeout = ${IDLE_TRANSACTION}`;
-  return [strict, long, idle, ...Object.entries(settings).map(([key, value]) => settingOf(key, value))];
+/** Returns the statements that precede all others on a connection. */
+function sessionStatements(settings: DatabaseSource["settings"]): SessionStatement[] {
+  return [
+    // The database would silently truncate long values, and concatenations.
+    { text: "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')" },
+    { text: "SET SESSION group_concat_max_len = 4194304" },
+    // Only MariaDB has this setting.
+    { text: `SET SESSION idle_transaction_timeout = ${IDLE_TRANSACTION}` },
+    ...Object.entries(settings).map(([key, value]) => ({
+      text: `SET ${key}=${value}`,
+      refusal: `sql_source: the database rejects the parameter ${key}=${value}`,
+    })),
+    // A single statement counts as committed when it returns, so no transaction may begin implicitly, whatever the
+    // database's defaults and the settings above say.
+    { text: "SET SESSION completion_type = 'NO_CHAIN'" },
+    { text: "SET SESSION autocommit = 1", refusal: "the database rejects autocommit=1, which the store needs" },
+  ];
 }
 
 /** Ignores other failures, which the next user of the pool will see. */
@@ -146,6 +145,8 @@ class Mysql implements ConnectionPool<Connection> {
   readonly #pool: Pool;
   readonly #source: DatabaseSource;
   readonly #hide: (text: string) => string;
+  /** The connections whose session has been set up. */
+  readonly #prepared = new WeakSet<object>();
 
   constructor(pool: Pool, source: DatabaseSource) {
     this.#pool = pool;
@@ -166,6 +167,7 @@ class Mysql implements ConnectionPool<Connection> {
     connection: Connection,
     { text, values = [], once = false }: Statement,
   ): Promise<readonly DatabaseRow[]> {
+    if (!this.#prepared.has(connection.connection)) await this.#prepare(connection);
     try {
       const [rows] = values.length === 0
         ? await connection.query({ sql: text })
@@ -176,13 +178,34 @@ class Mysql implements ConnectionPool<Connection> {
     }
   }
 
+  async #prepare(connection: Connection): Promise<void> {
+    for (const { text, refusal } of sessionStatements(this.#source.settings)) {
+      try {
+        await connection.query({ sql: text });
+      } catch (error) {
+        const failure = this.failure(error);
+        if (!(failure instanceof DatabaseFailed) || failure.code === "away") throw failure;
+        if (refusal !== undefined) {
+          throw new DatabaseFailed(failure.code, `${refusal}: ${failure.message}`, { cause: error });
+        }
+      }
+    }
+    this.#prepared.add(connection.connection);
+  }
+
   joined(statements: readonly Statement[]): Statement | undefined {
     return statements.length === 1 ? statements[0] : undefined;
   }
 
   failure(error: unknown): unknown {
     if (error instanceof DatabaseFailed || !(error instanceof Error)) return error;
-    const { errno, sqlState, sqlMessage } = error as { errno?: number; sqlState?: string; sqlMessage?: string };
+    const { code, errno, sqlState, sqlMessage } = error as {
+      code?: unknown;
+      errno?: number;
+      sqlState?: string;
+      sqlMessage?: string;
+    };
+    if (code === "MYSQL_CLEAR_PASSWORD_NOT_ENABLED") return new DatabaseFailed("denied", WANTS_CLEARTEXT);
     // An error without an SQL state does not come from the database.
     if (sqlState === undefined || errno === undefined) {
       return new DatabaseFailed("away", this.#hide(linkFailure(this.#source, error)));

@@ -10,8 +10,9 @@ import {
 } from "../../ports/database.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { DatabaseSource } from "../../store/sql/mod.ts";
-import { hiding, IDLE_TRANSACTION, linkFailure, type TlsFiles } from "./database_errors.ts";
+import { hiding, IDLE_TRANSACTION, linkFailure, type Place, ReadOnlyServer, type TlsFiles } from "./database_errors.ts";
 import { type ConnectionPool, PooledDatabase } from "./pooled_database.ts";
+import { requiringChannelBinding } from "./postgres_channel_binding.ts";
 
 /** The part of the package's interface that is used. The package has no types. */
 interface Client {
@@ -97,23 +98,37 @@ export async function connectPostgres(
   connections: number,
   clock: Clock,
 ): Promise<Database> {
-  const { default: { Pool } }: typeof import("./postgres_driver.ts") = await import(DRIVER);
-  const { host, port, user, password, database, connectTimeout, settings } = source;
+  const { default: { Client, Pool } }: typeof import("./postgres_driver.ts") = await import(DRIVER);
+  const { user, password, database, connectTimeout, settings, tls, channelBinding, fallbacks = [] } = source;
   const { application_name: name = "nats-streaming-server", ...others } = settings;
-  const pool = new Pool({
-    ...{ host, port, user, password, database },
-    ssl: source.tls === undefined ? false : tlsOptions(source.tls.verify, files),
-    application_name: name,
-    options: argumentsOf(source.options, others),
-    connectionTimeoutMillis: connectTimeout > 0 ? connectTimeout : CONNECT_TIMEOUT,
-    max: connections,
-    keepAlive: true,
-    ...(TRANSACTION_LIMIT in settings ? {} : { onConnect: limitTransactions }),
+  const servers = [source, ...fallbacks].map(({ host, port }): Server => {
+    const pool = new Pool({
+      ...{ host, port, user, password, database },
+      ssl: tls === undefined ? false : tlsOptions(tls.verify, files),
+      enableChannelBinding: channelBinding !== undefined,
+      ...(channelBinding === "require" ? { Client: requiringChannelBinding(Client) } : {}),
+      application_name: name,
+      options: argumentsOf(source.options, others),
+      connectionTimeoutMillis: connectTimeout > 0 ? connectTimeout : CONNECT_TIMEOUT,
+      max: connections,
+      keepAlive: true,
+      async onConnect(client: Client) {
+        if (source.needsPrimary === true) await refuseStandby(client);
+        if (!(TRANSACTION_LIMIT in settings)) await limitTransactions(client);
+      },
+    });
+    // The pool replaces a broken connection. Without a listener, an error on an idle one would end the process.
+    pool.on("error", () => {});
+    pool.on("connect", (client: { on(event: "error", heard: () => void): void }) => client.on("error", () => {}));
+    return { pool, address: { host, port } };
   });
-  // The pool replaces a broken connection. Without a listener, an error on an idle one would end the process.
-  pool.on("error", () => {});
-  pool.on("connect", (client: { on(event: "error", heard: () => void): void }) => client.on("error", () => {}));
-  return new PooledDatabase(new Postgres(pool, source), source.readTimeout, clock);
+  return new PooledDatabase(new Postgres(servers, source), source.readTimeout, clock);
+}
+
+async function refuseStandby(client: Client): Promise<void> {
+  const text = "SHOW transaction_read_only";
+  const { rows = [] } = await client.query({ text, rowMode: "array", query_timeout: CONNECT_TIMEOUT });
+  if (rows[0]?.[0] !== "off") throw new ReadOnlyServer();
 }
 
 function argumentsOf(given: string | undefined, settings: DatabaseSource["settings"]): string {
@@ -142,19 +157,37 @@ interface Pool {
   end(): Promise<void>;
 }
 
+interface Server {
+  readonly pool: Pool;
+  readonly address: Place;
+}
+
 class Postgres implements ConnectionPool<Client> {
-  readonly #pool: Pool;
+  /** The server that replied last comes first. */
+  #servers: readonly Server[];
   readonly #source: DatabaseSource;
   readonly #hide: (text: string) => string;
 
-  constructor(pool: Pool, source: DatabaseSource) {
-    this.#pool = pool;
+  constructor(servers: readonly Server[], source: DatabaseSource) {
+    this.#servers = servers;
     this.#source = source;
     this.#hide = hiding(source);
   }
 
-  take(): Promise<Client> {
-    return this.#pool.connect();
+  async take(): Promise<Client> {
+    const reasons: string[] = [];
+    for (const server of this.#servers) {
+      try {
+        const client = await server.pool.connect();
+        if (server !== this.#servers[0]) this.#servers = [server, ...this.#servers.filter((each) => each !== server)];
+        return client;
+      } catch (error) {
+        const failure = this.failure(error, server.address);
+        if (!(failure instanceof DatabaseFailed) || failure.code !== "away") throw failure;
+        reasons.push(failure.message);
+      }
+    }
+    throw new DatabaseFailed("away", reasons.join("; "));
   }
 
   release(client: Client, isBroken: boolean): void {
@@ -178,18 +211,18 @@ class Postgres implements ConnectionPool<Client> {
     return statements.length === 1 ? statements[0] : undefined;
   }
 
-  failure(error: unknown): unknown {
+  failure(error: unknown, place: Place = this.#servers[0]?.address ?? this.#source): unknown {
     if (error instanceof DatabaseFailed || !(error instanceof Error)) return error;
     const { code = "" } = error as { code?: unknown };
     const isResponse = /^[0-9A-Z]{5}$/.test(String(code)) && "severity" in error;
     if (/client password must be a/.test(error.message)) return new DatabaseFailed("denied", NO_PASSWORD);
-    if (!isResponse) return new DatabaseFailed("away", this.#hide(linkFailure(this.#source, error)));
+    if (!isResponse) return new DatabaseFailed("away", this.#hide(linkFailure(place, error)));
     const failure = FAILURES.find(([start]) => String(code).startsWith(start))?.[1] ?? "refused";
     const hint = error.message.startsWith("unsupported startup parameter") ? `; ${NO_SETTINGS}` : "";
     return new DatabaseFailed(failure, this.#hide(`pq: ${error.message}${hint}`));
   }
 
-  close(): Promise<void> {
-    return this.#pool.end();
+  async close(): Promise<void> {
+    await Promise.all(this.#servers.map(({ pool }) => pool.end()));
   }
 }

@@ -52,6 +52,7 @@ export function parseMysqlSource(text: string): DatabaseSource {
     ...(colon < 0 ? {} : { password: login.slice(colon + 1) }),
     ...(database === "" ? {} : { database: decoded(database) }),
     ...(tls === undefined ? {} : { tls }),
+    ...(isTrue(parameters, "allowCleartextPasswords") ? { allowsCleartext: true } : {}),
     connectTimeout: timeout("timeout"),
     readTimeout: Math.max(timeout("readTimeout"), timeout("writeTimeout")),
     settings: Object.fromEntries([...parameters].filter(([key]) => !OWN_KEYS.includes(key))),
@@ -90,6 +91,12 @@ function parametersOf(text: string): Map<string, string> {
     if (equals > 0) parameters.set(each.slice(0, equals), decoded(each.slice(equals + 1)));
   }
   return parameters;
+}
+
+function isTrue(parameters: ReadonlyMap<string, string>, key: string): boolean {
+  const value = parameters.get(key) ?? "false";
+  if (/^(1|true|0|false)$/i.test(value)) return /^(1|true)$/i.test(value);
+  throw new StartFailed(`invalid bool value: ${value} (${key} is true or false)`);
 }
 
 function decoded(text: string): string {

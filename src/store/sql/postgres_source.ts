@@ -1,6 +1,6 @@
 /** Parses a connection string of Go's Postgres driver: `key=value key='other value'`, or a URL. */
 import { StartFailed } from "../../protocol/errors.ts";
-import { type DatabaseSource, durationOf, portOf, type TlsSource } from "./source.ts";
+import { type DatabaseAddress, type DatabaseSource, durationOf, portOf, type TlsSource } from "./source.ts";
 
 /** The driver's own parameters. All others are session settings. */
 const OWN_KEYS = [
@@ -14,6 +14,8 @@ const OWN_KEYS = [
   "sslrootcert",
   "sslcert",
   "sslkey",
+  "channel_binding",
+  "target_session_attrs",
   "connect_timeout",
   "readtimeout",
   "writetimeout",
@@ -27,25 +29,27 @@ const OWN_KEYS = [
 ];
 
 /** `mode` is the default `sslmode`. Throws StartFailed, with the Go driver's text if it has one. */
-export function parsePostgresSource(text: string, mode = "require"): DatabaseSource {
+export function parsePostgresSource(text: string, mode?: string): DatabaseSource {
   const isUrl = /^postgres(ql)?:\/\//.test(text);
   const values = isUrl ? urlValues(text) : keyValues(text);
   const timeout = (key: string) => values.has(key) ? durationOf(key, values.get(key)!) : 0;
-  const host = values.get("host") ?? "";
-  const port = values.get("port") ?? "";
+  const [first = {}, ...fallbacks] = addressesOf(values);
   const seconds = values.get("connect_timeout") ?? "0";
   if (!/^\d+$/.test(seconds)) {
     throw new StartFailed(`sql_source: connect_timeout is a number of seconds, not ${JSON.stringify(seconds)}`);
   }
-  const tls = tlsOf(values, mode);
+  const wanted = tlsOf(values, mode);
+  // Unix sockets do not use TLS.
+  const tls = [first, ...fallbacks].every(({ host }) => host?.startsWith("/")) ? undefined : wanted;
   return {
-    ...(host === "" ? {} : { host }),
-    ...(port === "" ? {} : { port: portOf(port) }),
+    ...first,
+    ...(fallbacks.length === 0 ? {} : { fallbacks }),
+    ...(needsPrimary(values) ? { needsPrimary: true } : {}),
     ...named("user", values.get("user")),
     ...named("password", values.get("password")),
     ...named("database", values.get("dbname")),
-    // Unix sockets do not use TLS.
-    ...(tls === undefined || host.startsWith("/") ? {} : { tls }),
+    ...(tls === undefined ? {} : { tls }),
+    ...channelBindingOf(values, tls !== undefined),
     connectTimeout: Number(seconds) * 1000,
     readTimeout: Math.max(timeout("readtimeout"), timeout("writetimeout")),
     ...named("options", values.get("options")),
@@ -57,10 +61,52 @@ function named<K extends string>(key: K, value: string | undefined): Partial<Rec
   return value === undefined || value === "" ? {} : { [key]: value } as Record<K, string>;
 }
 
-function tlsOf(values: ReadonlyMap<string, string>, otherwise: string): TlsSource | undefined {
-  const mode = values.get("sslmode") ?? otherwise;
+/** `host` may be a list. `port` then has one entry for all hosts, or one for each. */
+function addressesOf(values: ReadonlyMap<string, string>): DatabaseAddress[] {
+  const hosts = (values.get("host") ?? "").split(",");
+  const ports = (values.get("port") ?? "").split(",");
+  if (ports.length > 1 && ports.length !== hosts.length) {
+    throw new StartFailed(`sql_source: ${ports.length} ports for ${hosts.length} hosts: give one, or one for each`);
+  }
+  return hosts.map((host, i) => {
+    const port = ports[ports.length > 1 ? i : 0] ?? "";
+    return { ...named("host", host), ...(port === "" ? {} : { port: portOf(port) }) };
+  });
+}
+
+function needsPrimary(values: ReadonlyMap<string, string>): boolean {
+  const wanted = values.get("target_session_attrs") ?? "any";
+  if (["any", "read-write", "primary"].includes(wanted)) return wanted !== "any";
+  throw new StartFailed(
+    `sql_source: target_session_attrs must be "read-write", "primary" or "any", because a store writes, not ${
+      JSON.stringify(wanted)
+    }`,
+  );
+}
+
+function channelBindingOf(
+  values: ReadonlyMap<string, string>,
+  hasTls: boolean,
+): Pick<DatabaseSource, "channelBinding"> {
+  const wanted = values.get("channel_binding") ?? "disable";
+  if (wanted === "disable" || (wanted === "prefer" && !hasTls)) return {};
+  if (wanted !== "prefer" && wanted !== "require") {
+    const given = JSON.stringify(wanted);
+    throw new StartFailed(`sql_source: channel_binding must be "require", "prefer" or "disable", not ${given}`);
+  }
+  if (hasTls) return { channelBinding: wanted };
+  throw new StartFailed("sql_source: channel_binding=require needs TLS, so neither sslmode=disable nor a unix socket");
+}
+
+function tlsOf(values: ReadonlyMap<string, string>, otherwise: string | undefined): TlsSource | undefined {
+  const trustsSystem = values.get("sslrootcert") === "system";
+  const mode = values.get("sslmode") ?? otherwise ?? (trustsSystem ? "verify-full" : "require");
+  // Anybody can get a certificate from a public authority, so only the host name proves anything.
+  if (trustsSystem && mode !== "verify-full") {
+    throw new StartFailed(`sql_source: sslrootcert=system needs sslmode=verify-full, not ${JSON.stringify(mode)}`);
+  }
   const files = {
-    ...named("authorities", values.get("sslrootcert")),
+    ...named("authorities", trustsSystem ? undefined : values.get("sslrootcert")),
     ...named("certificate", values.get("sslcert")),
     ...named("key", values.get("sslkey")),
   };
@@ -83,10 +129,11 @@ function tlsOf(values: ReadonlyMap<string, string>, otherwise: string): TlsSourc
 }
 
 function urlValues(text: string): Map<string, string> {
-  let url: URL;
-  try {
-    url = new URL(text.replace(/^postgres(ql)?:/, "http:"));
-  } catch {
+  // The URL parser takes only one host, and drops port 80.
+  const [, login = "", places = "", rest = ""] = /^\w+:\/\/([^/?#]*@)?([^/?#]*)(.*)$/s.exec(text) ?? [];
+  const addresses = places.split(",").map((place) => /^(?:\[([^\]]*)\]|([^:]*))(?::(\d*))?$/.exec(place));
+  const url = URL.parse(`http://${login}host${rest}`);
+  if (url === null || addresses.includes(null)) {
     // The error omits the URL, which contains the password.
     throw new StartFailed(
       'sql_source is no URL: write postgres://user:password@host:port/database, with "%40" for "@"',
@@ -94,9 +141,8 @@ function urlValues(text: string): Map<string, string> {
   }
   const values = new Map<string, string>();
   const put = (key: string, value: string) => value === "" ? undefined : values.set(key, decode(value));
-  put("host", url.hostname.replace(/^\[(.*)\]$/, "$1"));
-  // The URL parser drops port 80, the default of http.
-  put("port", url.port === "" && /^[^/]*\/\/[^/?]*:80(?=[/?]|$)/.test(text) ? "80" : url.port);
+  put("host", addresses.map((parts) => parts?.[1] ?? parts?.[2]).join());
+  put("port", addresses.map((parts) => parts?.[3]).join());
   put("user", url.username);
   put("password", url.password);
   put("dbname", url.pathname.slice(1));

@@ -6,12 +6,20 @@ export interface DatabaseSource {
   /** A name or address; `undefined`: the driver's default. */
   readonly host?: string;
   readonly port?: number;
+  /** Further servers, which are tried in order. */
+  readonly fallbacks?: readonly DatabaseAddress[];
+  /** Whether a server that takes no writes is passed over. */
+  readonly needsPrimary?: boolean;
   /** A unix socket, instead of host and port. */
   readonly socket?: string;
   readonly user?: string;
   readonly password?: string;
   readonly database?: string;
   readonly tls?: TlsSource;
+  /** Whether the login proves that the TLS connection ends at the database (SCRAM-SHA-256-PLUS). */
+  readonly channelBinding?: "prefer" | "require";
+  /** Whether the password is sent unhashed if the database asks for that. */
+  readonly allowsCleartext?: boolean;
   /** 0: the driver's default. */
   readonly connectTimeout: Millis;
   /** The timeout for one response; 0: none. */
@@ -21,6 +29,8 @@ export interface DatabaseSource {
   /** Settings of the session. */
   readonly settings: Readonly<Record<string, string>>;
 }
+
+export type DatabaseAddress = Pick<DatabaseSource, "host" | "port">;
 
 export interface TlsSource {
   /**

@@ -46,6 +46,23 @@ Deno.test("Postgres: options, as hosting services print them, are no setting of 
   assert.equal(parsePostgresSource("options='-c search_path=nss'").options, "-c search_path=nss");
 });
 
+Deno.test("Postgres: the keys of hosting services are no settings of the session", () => {
+  const keys = "sslrootcert=system&channel_binding=require&target_session_attrs=read-write";
+  assert.deepEqual(parsePostgresSource(`postgres://nss:a,b@one:80,[::1],three:6432/data?${keys}`), {
+    ...plain,
+    ...{ host: "one", port: 80, fallbacks: [{ host: "::1" }, { host: "three", port: 6432 }], needsPrimary: true },
+    ...{ user: "nss", password: "a,b", database: "data", tls: { verify: "host" }, channelBinding: "require" },
+  });
+  assert.deepEqual(
+    parsePostgresSource("host=a,b port=1 sslmode=disable channel_binding=prefer target_session_attrs=any"),
+    {
+      ...plain,
+      ...{ host: "a", port: 1, fallbacks: [{ host: "b", port: 1 }] },
+    },
+  );
+  assert.equal(parsePostgresSource("postgres://%2Frun%2Fpostgresql/data").host, "/run/postgresql");
+});
+
 Deno.test("MySQL: as the Go driver takes it", () => {
   assert.deepEqual(parseMysqlSource("nss:p@ss:w/rd@tcp(db.example:3307)/data"), {
     ...plain,
@@ -98,6 +115,12 @@ Deno.test("an invalid connection string is refused with the remedy, and without 
   refused(parsePostgresSource, "port=0", /port must be 1 to 65535, not "0"/);
   refused(parsePostgresSource, "readTimeout=5", /readtimeout is no duration such as 5s: "5"/);
   refused(parsePostgresSource, "postgres://nss:secret@db:port/data", /is no URL: write postgres:/);
+  refused(parsePostgresSource, "host=a,b,c port=1,2", /2 ports for 3 hosts/);
+  refused(parsePostgresSource, "sslrootcert=system sslmode=require", /sslrootcert=system needs sslmode=verify-full/);
+  refused(parsePostgresSource, "channel_binding=require sslmode=disable", /channel_binding=require needs TLS/);
+  refused(parsePostgresSource, "channel_binding=yes", /channel_binding must be .*not "yes"/);
+  refused(parsePostgresSource, "target_session_attrs=standby", /target_session_attrs must be .*not "standby"/);
+  refused(parseMysqlSource, "/data?allowCleartextPasswords=yes", /^invalid bool value: yes/);
   refused(parseMysqlSource, "nss:secret", /^invalid DSN: missing the slash/);
   refused(parseMysqlSource, "nss:secret/data", /write user:password@tcp\(host:port\)/);
   refused(parseMysqlSource, "nss:secret@db:3306/data", /write user:password@tcp\(host:port\)/);

@@ -1,9 +1,17 @@
 /** Checks the store's tables at startup, and creates them in an empty database. */
-import { sleep } from "../../ports/clock.ts";
+import { type Clock, sleep } from "../../ports/clock.ts";
 import { type Database, DatabaseFailed } from "../../ports/database.ts";
+import type { Log } from "../../ports/log.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { SqlStorePorts } from "./sql_store.ts";
+import type { Dialect } from "./dialect.ts";
+
+interface TablePorts {
+  readonly database: Database;
+  readonly dialect: Dialect;
+  readonly clock: Clock;
+  readonly log: Log;
+}
 
 /** By table, the columns that are read or written. */
 const COLUMNS: Readonly<Record<string, string>> = {
@@ -23,7 +31,7 @@ const MAKING_TIME: Millis = 2000;
  * Creates the tables if there are none. Throws StoreFailed `refused` if the user lacks the privilege, after logging the
  * statements for an administrator, or if some tables are missing while others hold data.
  */
-export async function prepareTables({ database, dialect, clock, log }: SqlStorePorts): Promise<void> {
+export async function prepareTables({ database, dialect, clock, log }: TablePorts): Promise<void> {
   const isPart = ({ size }: ReadonlyMap<string, unknown>) => size > 0 && size < Object.keys(COLUMNS).length;
   let missing = await missingTables(database);
   if (isPart(missing)) {
@@ -37,14 +45,15 @@ export async function prepareTables({ database, dialect, clock, log }: SqlStoreP
     const names = [...missing.keys()].join(", ");
     throw new StoreFailed("refused", `sql: tables are missing or have other columns: ${names} (${first.message})`);
   }
+  const statements = [...dialect.tables, dialect.metadataTable];
   try {
-    await database.apply(dialect.tables.map((text) => ({ text })));
+    await database.apply(statements.map((text) => ({ text })));
   } catch (error) {
     if (!(error instanceof DatabaseFailed) || error.code === "away") throw error;
     // Another server may have created them concurrently.
     if ((await missingTables(database)).size === 0) return;
     // One log line per statement, so that they can be copied.
-    for (const text of dialect.tables) log.notice(`${text};`);
+    for (const text of statements) log.notice(`${text};`);
     throw new StoreFailed(
       "refused",
       `sql: the database has no tables, and this user may not make them (${error.message}): run the statements above ` +
@@ -56,6 +65,34 @@ export async function prepareTables({ database, dialect, clock, log }: SqlStoreP
     throw new StoreFailed("refused", `sql: table ${left[0]} has other columns: drop it (${left[1].message})`);
   }
   log.notice("The database was empty: its tables are made");
+}
+
+/**
+ * Creates the table of stream metadata, which the Go server's databases lack. Rejects with DatabaseFailed, which has the
+ * statement for an administrator if the user lacks the privilege.
+ */
+export async function prepareMetadataTable(
+  { database, dialect }: Pick<TablePorts, "database" | "dialect">,
+  timeout: Millis,
+): Promise<void> {
+  try {
+    // Even with IF NOT EXISTS, the statement needs the privilege.
+    return void await database.query({ text: "SELECT id FROM ChannelNotes WHERE 1 = 0" }, timeout);
+  } catch (error) {
+    if (!(error instanceof DatabaseFailed) || error.code !== "missing") throw error;
+  }
+  try {
+    await database.query({ text: dialect.metadataTable }, timeout);
+  } catch (error) {
+    if (!(error instanceof DatabaseFailed) || error.code !== "denied") throw error;
+    const remedy =
+      `run "${dialect.metadataTable}" as somebody who may, and let this user select, insert, update and delete there`;
+    throw new DatabaseFailed(
+      "denied",
+      `streams need a table that this user may not make (${error.message}): ${remedy}`,
+      { cause: error },
+    );
+  }
 }
 
 /** Whether all existing tables are empty. */
