@@ -3,6 +3,7 @@ import { bytesOf, DatabaseFailed, type Statement } from "../../ports/database.ts
 import type { MetadataLog } from "../../ports/store.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { REPLY_TIMEOUT, type SqlContext, storeFailure } from "./context.ts";
+import { prepareMetadataTable } from "./tables.ts";
 
 /** Records by key. `place` is the record's row number within its channel. */
 export type Metadata = ReadonlyMap<string, { readonly place: number; readonly text: string }>;
@@ -43,9 +44,9 @@ export class MetadataTable {
 
   /** Applies the statements atomically. Rejects with StoreFailed. */
   async apply(statements: readonly Statement[]): Promise<void> {
-    const { database, dialect } = this.#context;
+    const { database } = this.#context;
     try {
-      if (!this.#isMade) await database.query({ text: dialect.metadataTable }, REPLY_TIMEOUT);
+      if (!this.#isMade) await prepareMetadataTable(this.#context, REPLY_TIMEOUT);
       this.#isMade = true;
       await database.apply(statements, REPLY_TIMEOUT);
     } catch (error) {
