@@ -16,6 +16,7 @@ import {
   processArguments,
   readInput,
   readText,
+  silenceDeprecations,
   sourceCommit,
   systemFiles,
   writeBytes,
@@ -24,6 +25,7 @@ import {
 const io = { read: readText, env: environment, keyPairFault, stores: STORES, sourceCommit };
 
 async function main(): Promise<number> {
+  silenceDeprecations();
   const commandIo = {
     print,
     printError,

@@ -49,6 +49,14 @@ export function nameProcess(): void {
   }
 }
 
+/**
+ * Silences the runtime's deprecation warnings, on which a user cannot act. Some runtimes cause them on their own, for
+ * example about `punycode` when they resolve a host name.
+ */
+export function silenceDeprecations(): void {
+  Object.assign(process, { noDeprecation: true });
+}
+
 /** Writes text to standard output. */
 export function print(text: string): void {
   writeAll(Deno.stdout, text);
