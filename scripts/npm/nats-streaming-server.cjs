@@ -7,7 +7,7 @@
 "use strict";
 const { spawn } = require("node:child_process");
 const { constants } = require("node:os");
-const { join } = require("node:path");
+const { dirname, join } = require("node:path");
 const { pathToFileURL } = require("node:url");
 const { dependencies } = require("../../package.json");
 
@@ -54,8 +54,14 @@ process.env.DENO_TOKIO_MAX_IO_EVENTS_PER_TICK ??= "64";
 if (process.execve !== undefined && process.platform !== "win32") process.execve(deno(), [name, ...args]);
 
 const server = spawn(deno(), args, { stdio: "inherit", argv0: name });
-const signals = ["SIGINT", "SIGTERM", "SIGHUP", ...(process.platform === "win32" ? [] : ["SIGUSR1", "SIGUSR2"])];
-for (const signal of signals) process.on(signal, () => server.kill(signal));
+if (process.platform === "win32") {
+  // The console sends these to the server too. Forwarding one would kill it before it has flushed its store.
+  for (const signal of ["SIGINT", "SIGHUP"]) process.on(signal, () => {});
+} else {
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1", "SIGUSR2"]) {
+    process.on(signal, () => server.kill(signal));
+  }
+}
 server.on("error", ({ message }) => {
   console.error(`${name}: cannot run Deno: ${message}; install the package again`);
   process.exit(1);
@@ -78,5 +84,7 @@ function specifierOf(path) {
 }
 
 function urlOf(path) {
-  return pathToFileURL(require.resolve(path)).href;
+  // `require` finds the CommonJS entry of `ws`, whose exports an `import` cannot name.
+  const file = path === "ws" ? join(dirname(require.resolve(path)), "wrapper.mjs") : require.resolve(path);
+  return pathToFileURL(file).href;
 }
