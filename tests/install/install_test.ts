@@ -52,6 +52,16 @@ class Newcomer {
     return await this.type("node", "-p", "process.execve !== undefined") === "true";
   }
 
+  /** The test kills servers, so it needs a command that becomes the server. */
+  async passesSmokeTest(command: string): Promise<void> {
+    if (!await this.#canNodeBecomeOthers()) {
+      return console.warn("SKIPPED: the npm command's smoke test needs Node 22.15");
+    }
+    const smoke = new Deno.Command(Deno.execPath(), { args: ["task", "smoke", command], cwd: root, stdin: "null" });
+    const { success, stdout, stderr } = await deadline(smoke.output(), () => new Error("the smoke test does not end"));
+    assert.ok(success, [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join(""));
+  }
+
   /** Starts what was installed, publishes and reads, and stops it by a signal. */
   async serves(...command: string[]): Promise<void> {
     Deno.writeTextFileSync(`${this.folder}/server.conf`, configuration);
@@ -108,6 +118,7 @@ scenario("npm install -g of a package made here", async (fixture) => {
   const version = await user.type("nats-streaming-server", "-v");
   assert.equal(version.split("\n")[1], `nats-streaming-deno ${RELEASE}, git commit: ${commit.slice(0, 10)}`);
   await user.serves("nats-streaming-server");
+  await user.passesSmokeTest(`${user.home}/npm/bin/nats-streaming-server`);
 }, { ignore: !isRepository });
 
 scenario("npm install -g of the git repository", async (fixture) => {

@@ -1,29 +1,18 @@
 /**
- * The smoke test of a binary: `deno task smoke <binary> [--no-client-certificates]`. It runs on every release platform,
- * so it uses no shell, no signal but SIGKILL and only relative paths in configuration files.
- *
- * `--no-client-certificates` is for a binary whose runtime cannot verify them, which TLS routes require. The binary must
- * then refuse TLS routes, and the cluster runs without TLS.
+ * The smoke test of the server's core; see `subject.ts` for its command line. It runs on every release platform, so it
+ * uses no shell, no signal but SIGKILL and only relative paths in configuration files.
  */
 import assert from "node:assert/strict";
-import { parseArgs } from "node:util";
-import { jetstream, jetstreamManager } from "@nats-io/jetstream";
-import { connect, type NatsConnection, wsconnect } from "@nats-io/transport-node";
+import { wsconnect } from "@nats-io/transport-node";
+import { AWKWARD_NAMES } from "../support/awkward_names.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePorts } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import type { ServerProcess } from "../support/server_process.ts";
+import { consume, copyCertificates, createStream, messageCount, open, publish, TIMEOUT } from "./clients.ts";
+import { launch, verifiesClients } from "./subject.ts";
 
-const { values, positionals } = parseArgs({
-  args: Deno.args,
-  allowPositionals: true,
-  options: { "no-client-certificates": { type: "boolean" } },
-});
-if (positionals.length !== 1) throw new Error("usage: deno task smoke <binary> [--no-client-certificates]");
-const launch = { command: [Deno.realPathSync(positionals[0]!)] };
-const verifiesClients = values["no-client-certificates"] !== true;
-
-const TIMEOUT = 60_000;
+/** The STAN client cannot send a subject outside ASCII. */
+const CHANNELS = AWKWARD_NAMES.filter((name) => /^\p{ASCII}+$/u.test(name));
 const NODES = ["a", "b", "c"];
 const ROUTE_TLS = 'tls { cert_file: "server.pem", key_file: "server.key", ca_file: "authority.pem", timeout: 30 }';
 
@@ -38,6 +27,7 @@ scenario("a standalone server keeps STAN and JetStream messages across a kill an
   const first = await test.server(args, launch);
   const publisher = await test.client(first.url, "publisher");
   await publisher.publishMany("foo", 3);
+  for (const name of CHANNELS) await publisher.publish(name, name);
   publisher.abandon();
   const before = await open(test, first.url);
   await createStream(before, 1);
@@ -45,11 +35,15 @@ scenario("a standalone server keeps STAN and JetStream messages across a kill an
   await first.server.kill();
 
   const second = await test.server(args, launch);
-  const subscription = await (await test.client(second.url, "reader")).subscribe("foo", { start: "first" });
+  const reader = await test.client(second.url, "reader");
+  const subscription = await reader.subscribe("foo", { start: "first" });
   assert.deepEqual((await subscription.take(3)).map(({ text }) => text), ["1", "2", "3"]);
+  for (const name of CHANNELS) {
+    assert.equal((await (await reader.subscribe(name, { start: "first" })).next()).text, name);
+  }
   assert.deepEqual(await consume(await open(test, second.url), 2), ["one", "two"]);
   const page = await (await fetch(`${await second.server.monitorUrl()}/streaming/serverz`)).json();
-  assert.equal(page.total_msgs, 5);
+  assert.equal(page.total_msgs, 5 + CHANNELS.length);
 });
 
 scenario("a WebSocket client publishes and consumes", async (test) => {
@@ -91,15 +85,13 @@ if (!verifiesClients) {
   });
 }
 
-function configureCluster({ folder }: Scenario, tls: string): void {
-  for (const file of ["server.pem", "server.key", "authority.pem"]) {
-    Deno.copyFileSync(new URL(`../support/certificates/${file}`, import.meta.url), `${folder}/${file}`);
-  }
+function configureCluster(test: Scenario, tls: string): void {
+  copyCertificates(test);
   const ports = freePorts(NODES.length);
   const routes = ports.map((port) => `nats://127.0.0.1:${port}`);
   for (const [i, name] of NODES.entries()) {
     Deno.writeTextFileSync(
-      `${folder}/${name}.conf`,
+      `${test.folder}/${name}.conf`,
       `listen: "127.0.0.1:-1"
       http: "127.0.0.1:${freePorts(1)[0]}"
       cluster {
@@ -112,40 +104,4 @@ function configureCluster({ folder }: Scenario, tls: string): void {
       }`,
     );
   }
-}
-
-async function open(test: Scenario, url: string): Promise<NatsConnection> {
-  const connection = await connect({ servers: url, reconnect: false, timeout: TIMEOUT });
-  test.finally(() => connection.close());
-  return connection;
-}
-
-async function createStream(connection: NatsConnection, replicas: number): Promise<void> {
-  const manager = await jetstreamManager(connection, { timeout: TIMEOUT });
-  await manager.streams.add({ name: "SMOKE", subjects: ["smoke.*"], num_replicas: replicas });
-  await manager.consumers.add("SMOKE", { durable_name: "reader", ack_policy: "explicit" });
-}
-
-/** Retries with a message ID, as an application does during a fail-over. */
-async function publish(connection: NatsConnection, texts: readonly string[]): Promise<void> {
-  for (const text of texts) {
-    const options = { msgID: crypto.randomUUID() };
-    await eventually(() => jetstream(connection).publish("smoke.x", text, options).catch(() => undefined), "a publish");
-  }
-}
-
-async function consume(connection: NatsConnection, count: number): Promise<string[]> {
-  const consumer = await jetstream(connection, { timeout: TIMEOUT }).consumers.get("SMOKE", "reader");
-  const texts: string[] = [];
-  for await (const message of await consumer.fetch({ max_messages: count, expires: TIMEOUT })) {
-    texts.push(message.string());
-    assert.ok(await message.ackAck({ timeout: TIMEOUT }));
-  }
-  return texts;
-}
-
-async function messageCount(node: ServerProcess): Promise<number | undefined> {
-  const response = await fetch(`${await node.monitorUrl()}/streaming/serverz`);
-  const text = await response.text();
-  return response.ok ? JSON.parse(text).total_msgs : undefined;
 }
