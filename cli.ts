@@ -6,6 +6,7 @@ import { type Options, parseCommandLine, reloadOptions } from "./src/config/mod.
 import {
   applyRuntimeEnvironment,
   confirm,
+  endWithWrapper,
   environment,
   exit,
   inputPieces,
@@ -26,6 +27,7 @@ const io = { read: readText, env: environment, keyPairFault, stores: STORES, sou
 
 async function main(): Promise<number> {
   silenceDeprecations();
+  endWithWrapper();
   const commandIo = {
     print,
     printError,

@@ -53,6 +53,8 @@ process.env.DENO_TOKIO_MAX_IO_EVENTS_PER_TICK ??= "64";
 // With execve the server replaces this process, so it keeps the process ID and receives every signal.
 if (process.execve !== undefined && process.platform !== "win32") process.execve(deno(), [name, ...args]);
 
+// The server ends if this process is killed (src/system/wrapper_process.ts). On Windows, Node sees to that.
+if (process.platform !== "win32") process.env.NATS_STREAMING_WRAPPER_PID = String(process.pid);
 const server = spawn(deno(), args, { stdio: "inherit", argv0: name });
 if (process.platform === "win32") {
   // The console sends these to the server too. Forwarding one would kill it before it has flushed its store.

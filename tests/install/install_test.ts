@@ -52,11 +52,8 @@ class Newcomer {
     return await this.type("node", "-p", "process.execve !== undefined") === "true";
   }
 
-  /** The test kills servers, so it needs a command that becomes the server. */
+  /** The test kills servers, which hangs unless a kill of the command ends the server too. */
   async passesSmokeTest(command: string): Promise<void> {
-    if (!await this.#canNodeBecomeOthers()) {
-      return console.warn("SKIPPED: the npm command's smoke test needs Node 22.15");
-    }
     const smoke = new Deno.Command(Deno.execPath(), { args: ["task", "smoke", command], cwd: root, stdin: "null" });
     const { success, stdout, stderr } = await deadline(smoke.output(), () => new Error("the smoke test does not end"));
     assert.ok(success, [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join(""));
