@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { closeSync, openSync } from "node:fs";
 import type { Files, OpenFile } from "../ports/files.ts";
-import { testInOwnProcess } from "../../tests/support/own_process.ts";
+import { denoCommand, testInOwnProcess } from "../../tests/support/own_process.ts";
 import { systemFunctions } from "./c_library.ts";
 import { diskCalls } from "./disk_calls.ts";
 import { isEntryName } from "./entry_names.ts";
@@ -133,6 +133,13 @@ Deno.test(
     assert.equal(systemFunctions(["darwin"], symbols, ["libm.so.6"])(), undefined);
   },
 );
+
+Deno.test("platform: the process can execute another program", { ignore: Deno.build.os !== "linux" }, async () => {
+  const program = `import { execute } from ${JSON.stringify(import.meta.resolve("./runtime_environment.ts"))};
+    execute("/bin/sh", new TextEncoder().encode(["sh", "-c", "echo $$ $1", "", "two words", ""].join("\\0")));`;
+  const child = new Deno.Command(denoCommand, { args: ["eval", program], stdin: "null", stdout: "piped" }).spawn();
+  assert.equal(new TextDecoder().decode((await child.output()).stdout), `${child.pid} two words\n`);
+});
 
 Deno.test("platform: signals", () => {
   assert.equal(obstacleToSending("SIGTERM") === undefined, here.sendsSignals);
