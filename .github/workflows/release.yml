@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - name: Check that the tag matches the version
@@ -35,7 +35,7 @@ jobs:
           deno-version: ${{ env.DENO_VERSION }}
       - name: Compile all platforms
         run: SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) deno task release
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: release
           path: dist/release
@@ -61,13 +61,13 @@ jobs:
       ARCHIVE: nats-streaming-server-${{ matrix.platform }}
       SUFFIX: ${{ matrix.suffix }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - uses: denoland/setup-deno@v2
         with:
           deno-version: ${{ env.DENO_VERSION }}
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           name: release
           path: dist/release
@@ -86,7 +86,7 @@ jobs:
     env:
       IMAGE: nats-streaming:${{ matrix.architecture }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - run: docker build -t "$IMAGE" -f scripts/deploy/container/Dockerfile .
@@ -95,7 +95,7 @@ jobs:
           docker run -d --name server "$IMAGE"
           timeout 120 bash -c 'until docker exec server healthcheck.sh; do sleep 1; done' || { docker logs server; exit 1; }
       - run: docker save -o image.tar "$IMAGE"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: image-${{ matrix.architecture }}
           path: image.tar
@@ -112,7 +112,7 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
       - name: Verify the checksums
         working-directory: release
         run: sha256sum -c SHA256SUMS
