@@ -37,6 +37,7 @@ export const skippedCommands: Readonly<Record<string, string>> = {
   "nats-streaming-server jetstream bridge": "it needs nats-server 2.10; tests/interop/migration_test.ts covers it",
   "install -m": "deployment_test.ts checks these files",
   "systemctl enable": "deployment_test.ts checks the unit",
+  "launchctl bootstrap": "scripts/launchd_test.ts checks the job",
   "docker build": "tests/install follows the Dockerfile without an engine",
   "docker run": "tests/install follows the Dockerfile without an engine",
   "docker compose": "deployment_test.ts checks the file",
