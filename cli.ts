@@ -6,6 +6,7 @@ import { type Options, parseCommandLine, reloadOptions } from "./src/config/mod.
 import {
   applyRuntimeEnvironment,
   confirm,
+  endWithWrapper,
   environment,
   exit,
   inputPieces,
@@ -16,6 +17,7 @@ import {
   processArguments,
   readInput,
   readText,
+  silenceDeprecations,
   sourceCommit,
   systemFiles,
   writeBytes,
@@ -24,6 +26,8 @@ import {
 const io = { read: readText, env: environment, keyPairFault, stores: STORES, sourceCommit };
 
 async function main(): Promise<number> {
+  silenceDeprecations();
+  endWithWrapper();
   const commandIo = {
     print,
     printError,
