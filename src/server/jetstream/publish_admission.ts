@@ -44,9 +44,7 @@ export function admitPublish(
     scheduleProblem(config, block, () => transformedSubject(config, buffer.subarray(subjectStart, subjectEnd)));
   if (problem !== undefined) return problem;
   const text = byteDecoder.decode(block);
-  const keywords = config.sources === undefined
-    ? keywordRanges(text)
-    : [...keywordRanges(text), ...sourceHeaderRanges(text)];
+  const keywords = [...keywordRanges(text), ...sourceHeaderRanges(text)];
   if (keywords.length === 0) return message;
   // Other subscribers share the buffer.
   const copy = copyOf(message);

@@ -8,6 +8,8 @@ virtualTest("a client's source header moves no position and hides no message id"
   await client.createStream({ name: "merged", subjects: ["merged"], sources: [{ name: "origin" }] });
   const lines = ["Nats-Stream-Source: origin 100", "Nats-Msg-Id: own"];
   for (const subject of ["merged", "origin"]) await client.json(subject, "", lines);
+  const { message } = await client.json("$JS.API.STREAM.MSG.GET.origin", '{"seq":1}');
+  assert.match(atob(message.hdrs), /\r\nnats-stream-source: origin 100\r\n/, "also in a stream without sources");
   await clock.advance(500);
   await servers.restart();
   await client.json("origin", "after the crash");
