@@ -48,6 +48,11 @@ export interface NatsOptions {
   systemAccount: string;
   noSystemAccount: boolean;
   maxConnections: number;
+  /**
+   * Set if the file has `max_connections: 0`. At a start that means the default, as in the Go server. A reload that
+   * changes the limit to 0 refuses all clients, as in nats-server 2.14.
+   */
+  zeroConnections?: "default" | "refuse";
   /** Per connection; 0 unlimited. */
   maxSubscriptions: number;
   maxSubTokens: number;

@@ -104,10 +104,13 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
   if (before.nats.tls?.timeout !== after.nats.tls?.timeout) {
     lines.push(`Reloaded: tls timeout = ${after.nats.tls?.timeout ?? 2}`);
   }
+  const nats = { ...after.nats };
+  if (nats.zeroConnections !== undefined) nats.zeroConnections = before.nats.zeroConnections ?? "refuse";
+  if (nats.zeroConnections === "refuse") lines.push("Reloaded: max_connections = 0, which refuses all clients");
   const changed = new Set<ReloadGroup>(["users", ...changes.map(({ group }) => group)]);
   return {
     kind: "applied",
-    options: { ...after, streaming: { ...before.streaming, ...credentials(after) } },
+    options: { ...after, nats, streaming: { ...before.streaming, ...credentials(after) } },
     changed: [...changed],
     lines,
     warnings: [...streamingWarnings(before, after), ...jetStreamWarnings(before.nats, after.nats)],

@@ -169,3 +169,13 @@ Deno.test("new users are in the options to use", () => {
   assert.deepEqual(result.options.nats.users, [{ user: "a", password: "b" }]);
   assert.ok(result.changed.includes("users"));
 });
+
+Deno.test("max_connections: 0 refuses clients if a reload sets it, but not if the server started with it", () => {
+  const zero = "max_connections: 0\n";
+  const closed = applied("", zero).options;
+  assert.equal(closed.nats.zeroConnections, "refuse");
+  assert.equal(applied(zero, zero).options.nats.zeroConnections, "default");
+  const next = (text: string) => (reloadOptions(["-c", "r.conf"], closed, ioOf(BASE + text)) as ReloadApplied).options;
+  assert.equal(next(zero).nats.zeroConnections, "refuse");
+  assert.equal(next("").nats.zeroConnections, undefined);
+});

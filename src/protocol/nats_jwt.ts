@@ -66,6 +66,17 @@ export function parseJwt(text: string): Jwt {
   return { text: text.trim(), claims, signed: alg === "ed25519" ? body : `${head}.${body}`, signature };
 }
 
+/** Returns the unverified claims of a text that may not be a JWT. */
+export function claimsIn(text: string): Claims | undefined {
+  if (text === "") return undefined;
+  try {
+    return parseJwt(text).claims;
+  } catch (cause) {
+    if (cause instanceof BadJwt) return undefined;
+    throw cause;
+  }
+}
+
 /** Returns the JWT in a file, which may have decorations such as `-----BEGIN NATS OPERATOR JWT-----`. */
 export function jwtIn(file: string): string {
   return /-{3,}[^\n]*BEGIN[^\n]*JWT[^\n]*-{3,}\s*\n\s*(\S+)/i.exec(file)?.[1] ?? file.trim();

@@ -33,6 +33,7 @@ export function embeddedOptions({ nats }: Options, system: System): EmbeddedNats
       serverName: serverName || undefined,
       clientAdvertise: clientAdvertise || undefined,
       systemAccount: systemAccount || undefined,
+      refusesClients: nats.zeroConnections === "refuse" || undefined,
       usage: system.usage,
     }),
     maxUnconfirmed: bufferSizes(system.usage?.().memoryLimit).unconfirmed,

@@ -24,6 +24,11 @@ export function ineffectiveNats(nats: NatsOptions): string[] {
   const unused = new Set([leafNodes, ...leafNodes.remotes].flatMap((block) => block.unused));
   warnings.push(...[...unused].map((key) => `"${key}" of "leafnodes" has no effect`));
   warnings.push(...cluster.unused.map((key) => `"${key}" of "cluster" has no effect`));
+  if (nats.zeroConnections === "default") {
+    warnings.push(
+      `"max_connections: 0" refuses clients only when a reload sets it; the limit is ${nats.maxConnections}`,
+    );
+  }
   if (profPort !== 0) warnings.push('"prof_port" has no effect: this server has no profiling port');
   warnings.push(...jetstreamUnused.map((key) => `"${key}" of "jetstream" has no effect`));
   for (const { name, jetstreamUnused: keys = [] } of nats.accounts) {

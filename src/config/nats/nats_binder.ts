@@ -58,6 +58,7 @@ function readPlain(row: OptionRow, entry: Entry, options: Options, problems: Nat
     ? problems.string(entry)
     : problems.integer(entry);
   if (value !== undefined) setField(options, row.field, value);
+  if (row.field === "nats.maxConnections" && value === 0) options.nats.zeroConnections = "default";
 }
 
 /** An unsupported feature is refused rather than ignored, unless it is switched off. */

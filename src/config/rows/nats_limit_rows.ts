@@ -10,6 +10,7 @@ const limitRows: readonly OptionRow[] = [
     kind: "int",
     keys: ["max_connections", "max_conn"],
     help: "Maximum number of client connections",
+    more: "A reload that changes it to 0 closes and refuses all clients. At a start, 0 means the default.",
   },
   {
     ...KEY,

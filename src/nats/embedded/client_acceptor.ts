@@ -10,7 +10,7 @@ import { type Client, type ClientHost, ClientSession } from "./clients/mod.ts";
 import { ConnectionRate } from "./connection_rate.ts";
 import { acceptHandshake } from "./tls_handshake.ts";
 import { newNonce } from "./identity.ts";
-import type { EmbeddedNatsOptions } from "./embedded_nats_options.ts";
+import { clientLimitOf, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 
 /** How long to wait before accepting again after a failure. */
 const ACCEPT_PAUSE: Millis = 100;
@@ -116,9 +116,8 @@ export class ClientAcceptor {
     const id = this.#server.nextConnectionId();
     const nonce = this.#server.clientPorts.challenges ? newNonce(this.#server.random) : "";
     this.#server.totals.connections++;
-    const { maxConnections } = this.#server.limits;
     const tls = connection.isWebSocket === true ? undefined : this.#server.options.tls;
-    if (maxConnections > 0 && this.#server.sessions.size + this.#arriving.size >= maxConnections) {
+    if (this.#server.sessions.size + this.#arriving.size >= clientLimitOf(this.#server.options)) {
       const session = new ClientSession(id, connection, this.#server, nonce);
       this.#refuse(session, "maximum connections exceeded");
     } else if (tls === undefined) {

@@ -103,6 +103,10 @@ export class ClientPorts implements ClientLogin {
     return this.#authenticatorFor(client).knows(name);
   }
 
+  hasUsers(client: Client): boolean {
+    return this.#authenticatorFor(client).configured;
+  }
+
   anonymous(client: Client): Admission | undefined {
     return this.#authenticatorFor(client).anonymous();
   }

@@ -9,6 +9,8 @@ import type { LeafNodeOptions } from "./leaf_options.ts";
 
 export type * from "./leaf_options.ts";
 
+const MAX_CONNECTIONS = 65_536;
+
 /** Which subjects a user may publish or subscribe to. Entries for subscribing may be `subject queue`. */
 export interface SubjectRules {
   /** Absent or empty: everything that is not denied. */
@@ -231,6 +233,8 @@ export interface EmbeddedNatsOptions {
   readonly maxPending?: number;
   /** 65536 by default; 0 or less: no limit. */
   readonly maxConnections?: number;
+  /** Refuses all clients, whatever `maxConnections` is. */
+  readonly refusesClients?: boolean;
   /** Per connection; 0 (the default): no limit. */
   readonly maxSubscriptions?: number;
   /** Tokens in a subscription's subject; 0 (the default): no limit. */
@@ -302,6 +306,11 @@ export function demandsCertificates(tls: ClientTlsOptions | undefined): boolean 
   return tls?.verify === true || tls?.verifyAndMap === true;
 }
 
+/** Returns how many clients may be connected. */
+export function clientLimitOf({ refusesClients, maxConnections = MAX_CONNECTIONS }: EmbeddedNatsOptions): number {
+  return refusesClients === true ? 0 : maxConnections > 0 ? maxConnections : Infinity;
+}
+
 /** Returns the limits, with defaults for those that the options omit. */
 export function limitsOf(options: EmbeddedNatsOptions): Limits {
   const tlsTimeout = options.tls?.timeout ?? 2_000;
@@ -309,7 +318,7 @@ export function limitsOf(options: EmbeddedNatsOptions): Limits {
     maxPayload: options.maxPayload ?? 1_048_576,
     maxControlLine: options.maxControlLine ?? 4_096,
     maxPending: options.maxPending ?? 67_108_864,
-    maxConnections: options.maxConnections ?? 65_536,
+    maxConnections: options.maxConnections ?? MAX_CONNECTIONS,
     maxSubscriptions: options.maxSubscriptions ?? 0,
     maxSubTokens: options.maxSubTokens ?? 0,
     pingInterval: options.pingInterval ?? 120_000,

@@ -1,4 +1,5 @@
 /** A published message as offsets into buffers. The publisher fills it, and the recipients read it. */
+import { sameBytes } from "../../protocol/bytes.ts";
 import { textOf } from "../wire/frames.ts";
 
 const none = new Uint8Array(0);
@@ -61,6 +62,16 @@ export class Message {
   /** The subject with one character per byte, for the rare paths that need a string. */
   get subjectText(): string {
     return textOf(this.buffer, this.subjectStart, this.subjectEnd);
+  }
+  /** Whether recipients see another subject than the destination, as with a consumer's deliveries. */
+  get isRenamed(): boolean {
+    const { buffer, shownStart, shownEnd } = this;
+    return shownEnd > shownStart &&
+      !sameBytes(buffer, shownStart, shownEnd, buffer, this.subjectStart, this.subjectEnd);
+  }
+  /** As {@link subjectText}, for the subject that recipients see of a message that {@link isRenamed}. */
+  get shownText(): string {
+    return textOf(this.buffer, this.shownStart, this.shownEnd);
   }
   /** As {@link subjectText}; empty without a reply subject. */
   get replyText(): string {

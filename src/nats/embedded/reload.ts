@@ -1,8 +1,7 @@
 /** Which options can change at run time, and how a change affects connected clients. */
 import type { Client, ClientHost } from "./clients/mod.ts";
-import type { ClientTlsOptions, EmbeddedNatsOptions } from "./embedded_nats_options.ts";
+import { clientLimitOf, type ClientTlsOptions, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 import { isLater } from "../../protocol/units.ts";
-import { quoted } from "../wire/frames.ts";
 import { effectiveCluster, fixedInCluster } from "./routes/mod.ts";
 import { ACCOUNT_EXPIRED, tlsFault } from "./security/mod.ts";
 
@@ -64,9 +63,7 @@ export function reloadSessions(
     } else if (asBefore) session.applyLimits();
     else void reauthorize(session, host);
   }
-  const { maxConnections } = host.limits;
-  if (maxConnections <= 0) return;
-  for (const session of sessions.filter(({ closed }) => !closed).slice(maxConnections)) {
+  for (const session of sessions.filter(({ closed }) => !closed).slice(clientLimitOf(after))) {
     session.fail("maximum connections exceeded", "Maximum Connections Exceeded");
   }
 }
@@ -104,6 +101,8 @@ function tlsFaultNow({ connection }: Client, tls: ClientTlsOptions | undefined):
  * account gets no `-ERR`, so that it reconnects.
  */
 async function reauthorize(session: Client, host: ClientHost): Promise<void> {
+  if (session.login !== "none") session.login = "outdated";
+  if (session.login !== "none" || !session.isAdmitted) return;
   const { request } = session;
   const name = request.nkey || request.user || session.user;
   const part = (why: string) => {
@@ -119,13 +118,4 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
   if (admission === undefined) return session.refuse();
   if (admission.account !== session.account) return part("its user belongs to another account now");
   session.admit(admission);
-  if (session.subscriptions.size > session.claimedSubscriptionLimit) {
-    return session.fail("maximum subscriptions exceeded", "Maximum Subscriptions Exceeded");
-  }
-  for (const subscription of [...session.subscriptions.values()]) {
-    if (session.permissions?.maySubscribe(subscription.subject, subscription.queue) ?? true) continue;
-    session.endSubscription(subscription);
-    const subject = quoted(subscription.subject);
-    session.sendError(`Permissions Violation for Subscription to ${subject} (sid ${quoted(subscription.sid)})`);
-  }
 }

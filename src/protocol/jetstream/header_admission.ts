@@ -45,11 +45,11 @@ function incrementProblem(values: ReadonlyMap<string, string>, context: HeaderCo
 }
 
 /**
- * Finds the names of a client's own source headers. Recovery takes a source's position from that header, so in a stream
- * with sources the leader converts the name to lower case.
+ * Finds the names of a client's own source headers. Restores and readers take a source's position from that header, so
+ * the leader converts the name to lower case.
  */
 export function sourceHeaderRanges(headers: string): [start: number, end: number][] {
-  const found = headers.matchAll(new RegExp(`(?<=^|\\r\\n)${SOURCE_HEADER}:`, "g"));
+  const found = headers.matchAll(new RegExp(`(?<=^|[\\r\\n])${SOURCE_HEADER}:`, "g"));
   return [...found].map(({ index }) => [index, index + SOURCE_HEADER.length]);
 }
 

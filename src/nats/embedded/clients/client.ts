@@ -5,7 +5,7 @@ import type { Connection } from "../../../ports/network.ts";
 import type { Random } from "../../../ports/random.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis, Nanos } from "../../../protocol/units.ts";
-import { infoFrame, PONG } from "../../wire/frames.ts";
+import { infoFrame, PONG, quoted } from "../../wire/frames.ts";
 import { parseFault } from "../../wire/parse_fault.ts";
 import { Failure } from "../../wire/parser.ts";
 import { clientVerbs } from "../../wire/verbs.ts";
@@ -34,6 +34,8 @@ export interface ClientLogin {
   readonly challenges: boolean;
   /** Whether a user or key of this name is configured for the client's port. */
   knowsUser(name: string, client: Client): boolean;
+  /** Whether the client's port has any credentials configured, even if `no_auth_user` makes them optional. */
+  hasUsers(client: Client): boolean;
   /** Returns the rights that apply before CONNECT, or `undefined` if credentials are required. */
   anonymous(client: Client): Admission | undefined;
   /** How long the client may take to send CONNECT. */
@@ -86,6 +88,8 @@ export abstract class Client extends Session<ClientHost> implements Target {
   readonly nonce: string;
   /** What the log adds if the login is refused. */
   refusalReason = "";
+  /** Whether a login is being checked. It becomes `outdated` if the users change meanwhile, and is then repeated. */
+  login: "none" | "pending" | "outdated" = "none";
   /** Whether this connection's protocol lines are logged. */
   protected readonly traced: boolean;
   #account: Account;
@@ -120,10 +124,29 @@ export abstract class Client extends Session<ClientHost> implements Target {
     const { log } = this.server;
     if (log.debugging) log.debug(`${this} - Client connection created`);
     if (!hasSentInfo) this.sendInfo();
-    const anonymous = this.server.clientPorts.anonymous(this);
-    if (anonymous !== undefined) this.admit(anonymous);
-    else this.expectIdentity(this.server.clientPorts.authTimeoutOf(this));
+    const { clientPorts } = this.server;
+    if (clientPorts.hasUsers(this)) this.expectIdentity(clientPorts.authTimeoutOf(this));
+    else this.skippedLogin();
     await this.serve();
+  }
+
+  /** A guest may act before CONNECT, within its account's limits. The authentication timeout still applies. */
+  protected override skippedLogin(): void {
+    const anonymous = this.server.clientPorts.anonymous(this);
+    if (anonymous === undefined) this.refuse();
+    else this.enter(anonymous);
+  }
+
+  /** Admits the client, or closes it if its account is full. */
+  protected enter(admission: Admission): void {
+    this.admit(admission);
+    if (!this.account.exceedsConnectionLimit) return;
+    this.fail("maximum account active connections exceeded", "Maximum Account Connections Exceeded");
+  }
+
+  /** Whether the client has rights, from a login or as a guest. */
+  get isAdmitted(): boolean {
+    return this.#admitted;
   }
 
   get account(): Account {
@@ -192,19 +215,29 @@ export abstract class Client extends Session<ClientHost> implements Target {
   /** Called when CONNECT has been parsed into `request`. */
   protected introduced(): void {
     this.#connected = true;
+    this.identified();
     this.acted();
     this.#headers = this.parser.headers = this.request.headers && this.server.headers;
   }
 
+  /** Applies new rights, also to the subscriptions that exist. */
   admit(admission: Admission): void {
-    this.#enter(admission.account);
+    this.#moveTo(admission.account);
     this.#ownLimits = admission.limits;
     this.#expectEnd(admission.until);
     this.applyLimits();
     this.#permissions = admission.permissions;
     this.#user = admission.user;
     this.#admitted = true;
-    this.identified();
+    if (this.subscriptions.size > this.claimedSubscriptionLimit) {
+      return this.fail("maximum subscriptions exceeded", "Maximum Subscriptions Exceeded");
+    }
+    for (const subscription of [...this.subscriptions.values()]) {
+      const { subject, queue, sid } = subscription;
+      if (this.#permissions?.maySubscribe(subject, queue) ?? true) continue;
+      this.endSubscription(subscription);
+      this.sendError(`Permissions Violation for Subscription to ${quoted(subject)} (sid ${quoted(sid)})`);
+    }
   }
 
   /** Applies the current limits of the account and the server. */
@@ -230,14 +263,14 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.#end = until === undefined ? undefined : this.server.clock.wakeAt(until, () => this.fail(...USER_EXPIRED));
   }
 
-  /** Moves the client to another account, together with its subscriptions. */
-  #enter(account: Account): void {
+  /** Moves the client to another account. Its subscriptions end. */
+  #moveTo(account: Account): void {
     if (account === this.#account) return;
     this.#account.removeAll(this.subscriptions.values());
+    this.subscriptions.clear();
     this.#account.count(-1);
     account.count(1);
     this.#account = account;
-    for (const subscription of this.subscriptions.values()) account.add(subscription);
   }
 
   /** Queues a message for this client. Returns `false` if the client does not get it. */

@@ -4,11 +4,13 @@
  */
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Connection } from "../../../ports/network.ts";
+import { isReservedDestination } from "../../../protocol/reserved_subjects.ts";
 import { isLater } from "../../../protocol/units.ts";
 import { latin1Bytes, NO_RESPONDERS, OK, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { Failure, type FrameParser } from "../../wire/parser.ts";
 import { Verb } from "../../wire/verbs.ts";
 import { type Interested, RecentSubject } from "../delivery/mod.ts";
+import { withoutRequestInfo } from "../imports/mod.ts";
 import { Message } from "../message.ts";
 import { mapped } from "../readdressed.ts";
 import type { Admission } from "../security/mod.ts";
@@ -97,10 +99,23 @@ export class ClientSession extends Client {
     if (fault !== undefined) return this.closeForViolation(fault);
     this.introduced();
     const admission = this.server.clientPorts.authenticate(this);
-    if (isLater(admission)) {
-      this.identified();
-      this.waitFor(admission.then((response) => this.#connected(response)));
-    } else this.#connected(admission);
+    if (isLater(admission)) this.waitFor(this.#awaitLogin(admission));
+    else this.#connected(admission);
+  }
+
+  async #awaitLogin(first: PromiseLike<Admission | undefined>): Promise<void> {
+    this.login = "pending";
+    let admission = await first;
+    while (this.#isLoginOutdated && !this.closed) {
+      this.login = "pending";
+      admission = await this.server.clientPorts.authenticate(this);
+    }
+    this.login = "none";
+    this.#connected(admission);
+  }
+
+  get #isLoginOutdated(): boolean {
+    return this.login === "outdated";
   }
 
   #connected(admission: Admission | undefined): void {
@@ -109,10 +124,8 @@ export class ClientSession extends Client {
     if (admission === undefined || request.account !== "" || request.newAccount) {
       return this.refuse();
     }
-    this.admit(admission);
-    if (this.account.exceedsConnectionLimit) {
-      return this.fail("maximum account active connections exceeded", "Maximum Account Connections Exceeded");
-    }
+    this.enter(admission);
+    if (this.closed) return;
     if (request.protocol !== 0 && request.protocol !== 1) {
       return this.fail("invalid client protocol", "Bad Client Protocol Version");
     }
@@ -175,6 +188,7 @@ export class ClientSession extends Client {
     if (this.request.pedantic && !publishable(message.subjectText)) this.sendError("Invalid Publish Subject");
     if (map !== undefined || domainPrefix !== "") message = mapped(message, account);
     if (!this.#allowed(message)) return;
+    if (message.headerSize > 0) message = withoutRequestInfo(message);
     if (this.request.verbose) this.write(OK);
     const { buffer, subjectStart, subjectEnd } = message;
     const line = message === this.#message ? parser.line : 0;
@@ -185,7 +199,10 @@ export class ClientSession extends Client {
       : this.server.delivery.fromClient(account.name, interested, message);
     if (!message.isClaimed) this.#unclaimedRead = this.reads;
     message.claim = "closed";
-    if (!delivered && message.hasReply) this.#unheard(message, interested);
+    if (!message.hasReply) return;
+    if (subjectEnd - subjectStart === USER_INFO.length && message.subjectText === USER_INFO) {
+      this.#tell(textMessage(message.replyText, utf8(this.server.userInfoOf(this))));
+    } else if (!delivered) this.#unheard(message, interested);
   }
 
   #deliverWithHeaders(interested: Interested, message: Message): boolean {
@@ -207,8 +224,9 @@ export class ClientSession extends Client {
     return delivered;
   }
 
-  /** Publishes a message from the server in the client's account. */
+  /** Publishes a message from the server in the client's account, on a subject that the client has chosen. */
   #tell(message: Message): void {
+    if (isReservedDestination(message.subjectText)) return;
     const { name, cache } = this.account;
     this.server.delivery.fromClient(name, cache.find(message.buffer, 0, message.subjectEnd), message);
   }
@@ -216,9 +234,7 @@ export class ClientSession extends Client {
   /** Handles a request without responders. The server itself replies to some, without a subscription. */
   #unheard(message: Message, { locals, remotes }: Interested): void {
     const subject = message.subjectText;
-    if (subject === USER_INFO) {
-      this.#tell(textMessage(message.replyText, utf8(this.server.userInfoOf(this))));
-    } else if (
+    if (
       // An account that imports the API has interest in it, and must see "no responders" during an election.
       subject.startsWith(JETSTREAM_API) && locals.length + remotes.length === 0 &&
       this.server.lacksJetStream(this.account) && !this.#importsJetStream

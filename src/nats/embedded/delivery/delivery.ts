@@ -109,11 +109,11 @@ export class Delivery {
     const total = local + (from === undefined || from.relation === "leaf" ? group.remoteWeight : 0);
     const start = total <= 1 ? 0 : this.#below(total);
     const isNear = start < local
-      ? this.#toMember(group.locals, start, message) || this.#toServer(group, remotes, 0, from)
-      : this.#toServer(group, remotes, start - local, from) || this.#toMember(group.locals, 0, message);
+      ? this.#toMember(group.locals, start, message) || this.#toServer(group, remotes, 0, message, from)
+      : this.#toServer(group, remotes, start - local, message, from) || this.#toMember(group.locals, 0, message);
     if (isNear || far === undefined) return isNear;
     const weight = far.reduce((sum, remote) => sum + remote.weight, 0);
-    return this.#toServer(group, far, this.#below(weight), from);
+    return this.#toServer(group, far, this.#below(weight), message, from);
   }
 
   #toMember(members: readonly NatsSubscription[], start: number, message: Message): boolean {
@@ -125,7 +125,7 @@ export class Delivery {
     return false;
   }
 
-  #toServer({ name }: Group, remotes: Group["remotes"], start: number, from: Origin | undefined): boolean {
+  #toServer({ name }: Group, remotes: Group["remotes"], start: number, message: Message, from?: Origin): boolean {
     let at = 0;
     for (let passed = 0; at < remotes.length; at++) {
       passed += remotes[at]!.weight;
@@ -134,6 +134,7 @@ export class Delivery {
     for (let i = 0; i < remotes.length; i++) {
       const remote = remotes[(at + i) % remotes.length]!;
       if (!remote.active || remote.route.closed || (from !== undefined && !passes(from, remote))) continue;
+      if (!remote.route.permits(message)) continue;
       this.#queues[this.#link(remote.route)]!.push(name);
       return true;
     }

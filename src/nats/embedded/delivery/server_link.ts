@@ -16,6 +16,8 @@ export interface Origin {
 export interface ServerLink extends Origin {
   /** Whether the connection has closed. Its interest may not be fully removed yet. */
   readonly closed: boolean;
+  /** Whether the connection's permissions let the message through. */
+  permits(message: Message): boolean;
   /**
    * Sends a message once, for the plain subscriptions there and for one member of each of `queues`. The message and the
    * list are valid only during the call. Returns `false` if the message is not allowed there.

@@ -13,6 +13,10 @@ class Link implements ServerLink {
 
   constructor(readonly relation: Relation, readonly leafCluster = "") {}
 
+  permits(): boolean {
+    return true;
+  }
+
   send(_account: string, _message: Message, queues: readonly string[]): boolean {
     this.got.push(queues.join("+"));
     return true;

@@ -6,3 +6,4 @@
  */
 export { RemoteLatency } from "./remote_latency.ts";
 export { AccountImports, type ImportHost } from "./account_imports.ts";
+export { withoutRequestInfo } from "./request_info.ts";

@@ -1,35 +1,40 @@
-/** The header that describes the requester to a service in another account. */
-import { parseClientJson } from "../../../protocol/client_json.ts";
-import { isObject } from "../../../protocol/unchecked_fields.ts";
-import { latin1Bytes, readable, textOf, utf8 } from "../../wire/frames.ts";
+/** The header that describes the requester to a service in another account. Only a server may set it. */
+import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Message } from "../message.ts";
+import { readdressed } from "../readdressed.ts";
 
 const NAME = "Nats-Request-Info";
-/** A header of this name from a client is not trusted, and is removed. */
-const EARLIER = new RegExp(`^${NAME}:.*\r\n`, "gim");
+/** Client libraries differ in what ends a line, and in whether case and white space around a name count. */
+const LINE_END = /[\r\n]+/;
+const CLAIM = new RegExp(`(?:^|[\r\n])[^\\S\r\n]*${NAME}[^\\S\r\n]*:`, "i");
 
-const HEADER = new RegExp(`^${NAME}: (.*)\r\n`, "im");
-
-/** Returns the requester that the sending server has put into the header, if any. */
-export function requestInfoIn({ payload, payloadStart, headerSize }: Message): object | undefined {
-  const line = headerSize === 0
-    ? undefined
-    : HEADER.exec(readable(textOf(payload, payloadStart, payloadStart + headerSize)));
-  try {
-    const info = line && parseClientJson(line[1]!);
-    return isObject(info) ? info : undefined;
-  } catch {
-    return undefined;
-  }
+/** Returns the message without the header, which is the message itself if it has none. */
+export function withoutRequestInfo(message: Message): Message {
+  const block = headerText(message);
+  if (!CLAIM.test(block)) return message;
+  const copy = readdressed(message, message.buffer.subarray(message.subjectStart, message.subjectEnd));
+  setHeaders(copy, otherLines(block));
+  return copy;
 }
 
-/** Adds the header. The message must not be shared. */
-export function addRequestInfo(message: Message, requester: object): void {
+/** Replaces the header. The message must not be shared. */
+export function setRequestInfo(message: Message, requester: object): void {
+  setHeaders(message, [...otherLines(headerText(message)), `${NAME}: ${utf8(JSON.stringify(requester))}`]);
+}
+
+function headerText({ payload, payloadStart, headerSize }: Message): string {
+  return textOf(payload, payloadStart, payloadStart + headerSize);
+}
+
+/** Empty lines are dropped, because they would end the block early. */
+function otherLines(block: string): string[] {
+  const lines = block.split(LINE_END).filter((line) => line !== "" && !CLAIM.test(line));
+  return lines[0]?.startsWith("NATS/") === true ? lines : ["NATS/1.0", ...lines];
+}
+
+function setHeaders(message: Message, lines: readonly string[]): void {
   const { buffer, payload, payloadStart, payloadEnd, headerSize } = message;
-  const before = headerSize === 0
-    ? "NATS/1.0\r\n"
-    : textOf(payload, payloadStart, payloadStart + headerSize - 2).replace(EARLIER, "");
-  const header = latin1Bytes(`${before}${NAME}: ${utf8(JSON.stringify(requester))}\r\n\r\n`);
+  const header = latin1Bytes(`${lines.join("\r\n")}\r\n\r\n`);
   const body = payload.subarray(payloadStart + headerSize, payloadEnd);
   const size = header.length + body.length;
   const sizes = latin1Bytes(`${header.length}${size}`);

@@ -9,7 +9,7 @@ import { readdressed } from "../readdressed.ts";
 import type { NatsSubscription, Target } from "../subjects/mod.ts";
 import { ReplyRouter } from "./reply_router.ts";
 import type { RemoteLatency } from "./remote_latency.ts";
-import { addRequestInfo, requestInfoIn } from "./request_info.ts";
+import { setRequestInfo } from "./request_info.ts";
 import { ImportSubscription } from "./import_subscription.ts";
 
 export interface ServiceHost {
@@ -57,7 +57,7 @@ export class ServiceImport implements Target {
     // A message from a route has already been forwarded by its server.
     if (message.origin === undefined || this.#busy) return false;
     const requester = message.requester === undefined
-      ? this.#askerOf(message, message.origin)
+      ? this.#host.requesterOf(message.origin, this.#isShared) ?? { acc: this.#importer.name }
       : { ...message.requester, svc: this.#importer.name };
     const reply = message.hasReply && !message.replyText.startsWith(ACK_PREFIX)
       ? this.#replies.open(message, requester)
@@ -67,7 +67,7 @@ export class ServiceImport implements Target {
     const request = readdressed(message, latin1Bytes(this.#exporter.map?.(subject) ?? subject), reply);
     request.crossed = true;
     request.requester = requester;
-    if (requester !== undefined) addRequestInfo(request, requester);
+    setRequestInfo(request, requester);
     const { name, cache } = this.#exporter;
     this.#busy = true;
     const interested = cache.find(request.buffer, 0, request.subjectEnd);
@@ -75,12 +75,6 @@ export class ServiceImport implements Target {
     this.#busy = false;
     if (!delivered && reply !== undefined) this.#replies.forget(request.replyText);
     return delivered;
-  }
-
-  /** A leaf node may have described the requester already, for an import between its own accounts. */
-  #askerOf(message: Message, origin: object): object | undefined {
-    const told = "relation" in origin ? requestInfoIn(message) : undefined;
-    return told ?? this.#host.requesterOf(origin, this.#isShared);
   }
 
   close(): void {

@@ -14,6 +14,7 @@ import { Leaf, type LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { type LeafConnect, readHubInfo, readLeafConnect, type Welcome } from "./leaf_info.ts";
 import type { LeafLink } from "./leaf_link.ts";
+import { LeafRights } from "./leaf_rights.ts";
 import { deniedInDomain, ownSubjects, SubjectFilter } from "./subject_filter.ts";
 
 /** The first letter of INFO, in lower case. */
@@ -78,7 +79,8 @@ export class AcceptedLeaf extends Leaf {
 
   /** Handles the INFO that may precede CONNECT. Later ones carry nothing that this side uses. */
   #negotiate(json: Uint8Array): void {
-    if (this.#isKnown || this.#hasNegotiated) return;
+    if (this.#isKnown) return;
+    if (this.#hasNegotiated) return this.refuse();
     this.#hasNegotiated = true;
     const info = readHubInfo(json);
     if (info === undefined) return this.closeForViolation("invalid INFO");
@@ -175,6 +177,7 @@ export class AcceptedLeaf extends Leaf {
       headers: this.server.headers && connect.headers,
       maxPayload: Infinity,
       userLimits: limits,
+      rights: new LeafRights(rules),
       incoming: new SubjectFilter(rules?.publish ?? {}, {
         deny: [...own, ...deniedInDomain(rules?.publish, account.domainPrefix)],
       }),
@@ -190,9 +193,7 @@ export class AcceptedLeaf extends Leaf {
 
   /** A response permission may allow a reply that the publish rules do not. */
   protected override mayHear(message: Message): boolean {
-    return super.mayHear(message) ||
-      (this.#permissions?.rules.responses !== undefined &&
-        this.#permissions.mayPublish(message, this.account?.domainPrefix));
+    return super.mayHear(message) || this.#permissions?.mayReply(message.subjectText) === true;
   }
 
   protected override errorReceived(text: string): void {

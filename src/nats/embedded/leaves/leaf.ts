@@ -19,6 +19,7 @@ import { compressesAt } from "./compression.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { LeafKeepalive } from "./leaf_keepalive.ts";
 import type { LeafLink } from "./leaf_link.ts";
+import { LeafRights } from "./leaf_rights.ts";
 import type { LeafView } from "./leaf_table.ts";
 import { SubjectFilter } from "./subject_filter.ts";
 import { AnnouncedInterest } from "./announced_interest.ts";
@@ -37,6 +38,7 @@ const QUICK_WRITE: Millis = 50;
 const LINE_SIZE = 64;
 const VERBS: MessageVerbs = { plain: latin1Bytes("LMSG "), withHeader: latin1Bytes("HMSG ") };
 const NO_FILTER = new SubjectFilter();
+const ALL_RIGHTS = new LeafRights();
 
 /** What a leaf connection needs from the collection of all. */
 export interface LeafRegistry {
@@ -59,6 +61,7 @@ export interface LeafSettings {
   readonly maxPayload: number;
   /** The limits of the user that the other side has logged in as. */
   readonly userLimits?: Admission["limits"];
+  readonly rights?: LeafRights;
   readonly incoming: SubjectFilter;
   readonly outgoing: SubjectFilter;
 }
@@ -80,6 +83,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   #settings: LeafSettings | undefined;
   #incoming = NO_FILTER;
   #outgoing = NO_FILTER;
+  #rights = ALL_RIGHTS;
   /** The messages dropped since the line last kept up. */
   #leftOut = 0;
 
@@ -168,6 +172,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.#settings = settings;
     this.#incoming = incoming;
     this.#outgoing = outgoing;
+    this.#rights = settings.rights ?? ALL_RIGHTS;
     this.relation = relation;
     this.leafCluster = this.#message.leafCluster = relation === "leaf" ? cluster : "";
     // A leaf node accepts every message that its hub has accepted.
@@ -194,9 +199,17 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     return subject.startsWith("$LDS.") || this.#incoming.admitsSome(subject);
   }
 
+  permits(message: Message): boolean {
+    if (!this.#outgoing.admits(message)) return false;
+    if (this.#rights.mayReceive(message)) return true;
+    // A mirror or source beyond the connection stops at this message, so the log must give the reason.
+    this.server.violations.error(() => `${this} - Subscription Violation - Subject ${quoted(message.shownText)}`);
+    return false;
+  }
+
   send(_account: string, message: Message, queues: readonly string[]): boolean {
     const { headers, maxPayload } = this.#settings!;
-    if (this.closed || !this.#outgoing.admits(message)) return false;
+    if (this.closed || !this.permits(message)) return false;
     if (message.size > maxPayload) {
       this.server.violations.error(() =>
         `${this} - A message of ${message.size} bytes on ${quoted(message.subjectText)} is left out: ` +
@@ -277,14 +290,18 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
       return this.closeForViolation(argumentsFault(parser, "Bad or Missing Reply Indicator"));
     }
     this.published(message.payloadEnd - message.payloadStart);
-    if (!this.mayHear(message)) {
-      this.server.violations.error(() => `${this} - Publish Violation - Subject ${quoted(message.subjectText)}`);
-      return;
+    if (!this.mayHear(message)) return this.#violated(message.subjectText);
+    const sent = mapped(message, account);
+    if (!this.#rights.maySend(sent, sent !== message)) {
+      return this.#violated(sent.isRenamed ? sent.shownText : sent.subjectText);
     }
     if (message.isMeasured) this.server.measures.expect(account, message);
-    const sent = mapped(message, account);
     const interested = account.cache.find(sent.buffer, sent.subjectStart, sent.subjectEnd);
     this.server.delivery.fromServer(this, account.name, interested, sent, message.queues);
+  }
+
+  #violated(subject: string): void {
+    this.server.violations.error(() => `${this} - Publish Violation - Subject ${quoted(subject)}`);
   }
 
   /** Whether the peer may send this message. */

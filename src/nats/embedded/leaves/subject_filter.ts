@@ -4,7 +4,8 @@ import { sameBytes } from "../../../protocol/bytes.ts";
 import type { SubjectRules } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
 import type { ClusterView } from "../cluster_view.ts";
-import { covers, JETSTREAM_API, splitEntry, wireEntries } from "../subjects/mod.ts";
+import { DenyList } from "../security/mod.ts";
+import { JETSTREAM_API, splitEntry, wireEntries } from "../subjects/mod.ts";
 
 /** The number of cached results. */
 const MAX_REMEMBERED = 256;
@@ -13,7 +14,7 @@ const UNDERSCORE = 0x5f;
 const LETTER_S = 0x53;
 
 /** Each side uses these subjects for its own JetStream, and addresses the other's by its domain. */
-const OWN_JETSTREAM: readonly string[] = ["$JS.API.>", "$KV.>", "$OBJ.>"];
+export const OWN_JETSTREAM: readonly string[] = ["$JS.API.>", "$KV.>", "$OBJ.>"];
 /** The Raft subjects of a streaming cluster. The members of a NATS cluster exchange them over routes. */
 const OWN_NODES: readonly string[] = ["n.>", "who", "join", "bootstrap"].map((each) => `_STAN.raft.*.${each}`);
 
@@ -38,7 +39,7 @@ export function deniedInDomain(rules: SubjectRules | undefined, domainPrefix: st
 
 export class SubjectFilter {
   readonly #allow: readonly string[];
-  readonly #deny: readonly string[];
+  readonly #deny: DenyList;
   /**
    * True if there is no allow list and every denied entry begins with `$` or `_S`, so most subjects need no matching.
    */
@@ -54,9 +55,9 @@ export class SubjectFilter {
   constructor(...rules: readonly SubjectRules[]) {
     const allow = rules.flatMap((each) => wireEntries(each.allow)).map(splitEntry);
     this.#allow = allow.filter(({ queue }) => queue === undefined).map(({ subject }) => subject);
-    this.#deny = rules.flatMap((each) => wireEntries(each.deny)).map((entry) => splitEntry(entry).subject);
-    if (allow.length > 0 && this.#allow.length === 0) this.#deny = [">"];
-    this.#isOpen = allow.length === 0 && this.#deny.every((entry) => /^(\$|_S)/.test(entry));
+    const deny = rules.flatMap((each) => each.deny ?? []);
+    this.#deny = DenyList.forEveryGroup(allow.length > 0 && this.#allow.length === 0 ? [">"] : deny);
+    this.#isOpen = allow.length === 0 && deny.every((entry) => /^(\$|_S)/.test(entry));
   }
 
   /** Whether the message's subject is allowed. */
@@ -80,14 +81,14 @@ export class SubjectFilter {
   admitsSome(pattern: string): boolean {
     if (!hasWildcard(pattern)) return this.#admitsSubject(pattern);
     return (this.#allow.length === 0 || this.#allow.some((entry) => overlap(entry, pattern))) &&
-      !this.#deny.some((entry) => covers(entry, pattern));
+      !this.#deny.covers(pattern);
   }
 
   #admitsSubject(subject: string): boolean {
     const known = this.#verdicts.get(subject);
     if (known !== undefined) return known;
     const isAdmitted = (this.#allow.length === 0 || this.#allow.some((entry) => matches(entry, subject))) &&
-      !this.#deny.some((entry) => matches(entry, subject));
+      !this.#deny.denies(subject);
     if (this.#verdicts.size >= MAX_REMEMBERED) this.#verdicts.clear();
     this.#verdicts.set(subject, isAdmitted);
     return isAdmitted;

@@ -1,6 +1,6 @@
 /** An account's exports, imports, mappings and JWT, in the form of nats-server's `/accountz`. */
 import { type AccountExport, type AccountImport, exportFor } from "../../../protocol/imports_exports.ts";
-import { parseJwt } from "../../../protocol/nats_jwt.ts";
+import { claimsIn, parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { SubjectMapping } from "../../../protocol/subject_mappings.ts";
 import type { AccountOptions } from "../embedded_nats_options.ts";
@@ -56,8 +56,9 @@ export function tokenView(jwt: string) {
  * Returns the user's name, issuer and tags from its JWT. The JWT itself is omitted, because it may be a bearer token.
  */
 export function userTokenView(jwt: string) {
-  if (jwt === "") return {};
-  const { issuer, name, nats } = parseJwt(jwt).claims;
+  const claims = claimsIn(jwt);
+  if (claims === undefined) return {};
+  const { issuer, name, nats } = claims;
   const tags = new Fields(nats).texts("tags");
   return { issuer_key: issuer, ...(name === "" ? {} : { name_tag: name }), ...(tags.length === 0 ? {} : { tags }) };
 }

@@ -1,5 +1,5 @@
 /** Writes a message to another server. */
-import { copyBytes, sameBytes } from "../../../protocol/bytes.ts";
+import { copyBytes } from "../../../protocol/bytes.ts";
 import type { Message } from "../message.ts";
 import { writeSizeAndPayload } from "../message_output.ts";
 import type { Outbox } from "../output/mod.ts";
@@ -30,10 +30,8 @@ export function writePeerMessage(
 ): void {
   const withHeader = message.headerSize > 0 && headers;
   const replySize = message.replyEnd - message.replyStart;
-  const { buffer, shownStart, shownEnd, subjectStart, subjectEnd } = message;
   // Receivers split `reply@subject` only for ack subjects, so a status with another reply subject must not get the suffix.
-  const isRenamed = shownEnd > shownStart && !sameBytes(buffer, shownStart, shownEnd, buffer, subjectStart, subjectEnd);
-  const shownSize = isRenamed ? shownEnd - shownStart : 0;
+  const shownSize = message.isRenamed ? message.shownEnd - message.shownStart : 0;
   const verb = withHeader ? verbs.withHeader : verbs.plain;
   let names = verb.length + message.subjectEnd - message.subjectStart + replySize + shownSize;
   for (let i = 0; i < queues.length; i++) names += queues[i]!.length + 1;

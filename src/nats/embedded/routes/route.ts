@@ -207,8 +207,12 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     if (line !== "") this.write(latin1Bytes(line));
   }
 
+  permits(message: Message): boolean {
+    return this.mesh.permissions.mayExport(message);
+  }
+
   send(account: string, message: Message, queues: readonly string[]): boolean {
-    if (this.closed) return false;
+    if (this.closed || !this.permits(message)) return false;
     if (this.outbox.pending > MAX_PENDING) {
       this.server.log.warn(`${this} - Slow Consumer Detected: MaxPending of ${MAX_PENDING} Exceeded`);
       this.close("Slow Consumer (Pending Bytes)");

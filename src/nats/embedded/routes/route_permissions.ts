@@ -1,32 +1,42 @@
-/** Route permissions: which interest a server announces, and which it accepts. */
+/** Route permissions: which interest a server announces and accepts, and which messages cross. */
 import { matches } from "../../../protocol/subjects.ts";
+import type { ClusterOptions } from "../embedded_nats_options.ts";
+import type { Message } from "../message.ts";
+import { DenyList } from "../security/mod.ts";
 import { covers, wireEntries } from "../subjects/mod.ts";
-import type { ClusterOptions, SubjectRules } from "../embedded_nats_options.ts";
 
 export class RoutePermissions {
-  readonly #import: SubjectRules;
-  readonly #export: SubjectRules;
+  readonly #importAllow: readonly string[];
+  readonly #importDeny: DenyList;
+  readonly #exportAllow: readonly string[];
+  readonly #exportDeny: DenyList;
 
   constructor(permissions: ClusterOptions["permissions"]) {
-    this.#import = wireRules(permissions?.import);
-    this.#export = wireRules(permissions?.export);
+    this.#importAllow = wireEntries(permissions?.import?.allow);
+    this.#importDeny = new DenyList(permissions?.import?.deny);
+    this.#exportAllow = wireEntries(permissions?.export?.allow);
+    this.#exportDeny = new DenyList(permissions?.export?.deny);
   }
 
   /** Whether local interest may be announced. The pattern is matched as if it were a published subject. */
   mayTell(subject: string): boolean {
-    const { allow = [], deny = [] } = this.#import;
-    return (allow.length === 0 || allow.some((rule) => matches(rule, subject))) &&
-      !deny.some((rule) => matches(rule, subject));
+    const allow = this.#importAllow;
+    return (allow.length === 0 || allow.some((rule) => matches(rule, subject))) && !this.#importDeny.denies(subject);
   }
 
   /** Whether remote interest is accepted. An allowed pattern must cover it. */
   mayHonour(subject: string): boolean {
-    const { allow = [], deny = [] } = this.#export;
-    return (allow.length === 0 || allow.some((rule) => covers(rule, subject))) &&
-      !deny.some((rule) => covers(rule, subject));
+    const allow = this.#exportAllow;
+    return (allow.length === 0 || allow.some((rule) => covers(rule, subject))) && !this.#exportDeny.covers(subject);
   }
-}
 
-function wireRules(rules: SubjectRules | undefined): SubjectRules {
-  return { allow: wireEntries(rules?.allow), deny: wireEntries(rules?.deny) };
+  /** Interest with wildcards may include denied subjects, so each message is checked too. */
+  mayImport(message: Message): boolean {
+    return this.#importDeny.isEmpty || !this.#importDeny.denies(message.subjectText);
+  }
+
+  /** See {@link mayImport}. */
+  mayExport(message: Message): boolean {
+    return this.#exportDeny.isEmpty || !this.#exportDeny.denies(message.subjectText);
+  }
 }

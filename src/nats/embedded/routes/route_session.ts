@@ -159,7 +159,7 @@ export class RouteSession extends Route {
       return this.closeForViolation(argumentsFault(parser, "Bad or Missing Reply Indicator"));
     }
     const account = this.#account(parser, first);
-    if (account === undefined) return;
+    if (account === undefined || !this.mesh.permissions.mayImport(message)) return;
     this.#origin.leafCluster = leafCluster;
     this.published(message.payloadEnd - message.payloadStart);
     if (message.isMeasured) this.server.measures.expect(account, message);

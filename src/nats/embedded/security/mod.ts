@@ -7,6 +7,7 @@ export { ACCOUNT_EXPIRED, USER_EXPIRED } from "./admission.ts";
 export type { Admission, Authenticator, ConnectionType, Credentials, LoginAttempt, OwnLogin } from "./admission.ts";
 export { Authorization, hasNoCredentials, withoutReserved } from "./authorization.ts";
 export { cookieCredentials } from "./cookies.ts";
+export { DenyList } from "./deny_list.ts";
 export { sameName } from "./distinguished_names.ts";
 export { isHash, samePassword } from "./passwords.ts";
 export { originFault } from "./origins.ts";

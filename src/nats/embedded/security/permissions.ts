@@ -2,6 +2,7 @@
 import { matches } from "../../../protocol/subjects.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { covers, JETSTREAM_API, type NatsSubscription, splitEntry, wireEntries } from "../subjects/mod.ts";
+import { DenyList } from "./deny_list.ts";
 import type { Message } from "../message.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
@@ -29,9 +30,9 @@ export class Permissions {
   readonly rules: PermissionRules;
   readonly #clock: Clock;
   readonly #publishAllow: readonly string[] | undefined;
-  readonly #publishDeny: readonly string[];
+  readonly #publishDeny: DenyList;
   readonly #subscribeAllow: readonly SubscribeEntry[] | undefined;
-  readonly #subscribeDeny: readonly SubscribeEntry[];
+  readonly #subscribeDeny: DenyList;
   readonly #maxReplies: number;
   readonly #expiry: Millis;
   /** The reply subjects that may be published to; `undefined` without a response permission. */
@@ -47,10 +48,10 @@ export class Permissions {
     const allow = wireEntries(rules.publish?.allow);
     const repliesOnly = rules.responses !== undefined && allow.length === 0;
     this.#publishAllow = allow.length > 0 || repliesOnly ? allow : undefined;
-    this.#publishDeny = wireEntries(rules.publish?.deny);
+    this.#publishDeny = DenyList.forEveryGroup(rules.publish?.deny);
     const subscribe = wireEntries(rules.subscribe?.allow).map(splitEntry);
     this.#subscribeAllow = subscribe.length > 0 ? subscribe : undefined;
-    this.#subscribeDeny = wireEntries(rules.subscribe?.deny).map(splitEntry);
+    this.#subscribeDeny = new DenyList(rules.subscribe?.deny);
     this.#replies = rules.responses === undefined ? undefined : new Map();
     this.#maxReplies = rules.responses?.max ?? 1;
     this.#expiry = rules.responses?.expires ?? REPLY_EXPIRY;
@@ -67,7 +68,7 @@ export class Permissions {
       this.#rememberLast(message, subjectEnd - subjectStart, true);
       return true;
     }
-    return this.#replies !== undefined && this.#mayReply(subject);
+    return this.mayReply(subject);
   }
 
   /**
@@ -80,7 +81,8 @@ export class Permissions {
     const hasAlias = domainPrefix !== "" && subject.startsWith(domainPrefix);
     const alias = hasAlias ? JETSTREAM_API + subject.slice(domainPrefix.length) : undefined;
     const applies = (entry: string) => matches(entry, subject) || (alias !== undefined && matches(entry, alias));
-    const allowed = (this.#publishAllow?.some(applies) ?? true) && !this.#publishDeny.some(applies);
+    const isDenied = this.#publishDeny.denies(subject) || (alias !== undefined && this.#publishDeny.denies(alias));
+    const allowed = (this.#publishAllow?.some(applies) ?? true) && !isDenied;
     if (this.#published.size >= MAX_REMEMBERED) this.#published.clear();
     this.#published.set(subject, allowed);
     return allowed;
@@ -88,15 +90,14 @@ export class Permissions {
 
   /** Whether a subscription may be made; `queue` is its group. */
   maySubscribe(subject: string, queue: string | undefined): boolean {
-    return this.#subscriptionAllowed(subject, queue) && !this.#subscriptionDenied(subject, queue);
+    return this.#subscriptionAllowed(subject, queue) && !this.#subscribeDeny.covers(subject, queue);
   }
 
-  /** Whether a message that matches a wildcard subscription may be delivered. */
+  /** Whether a message that matches a subscription may be delivered. */
   mayReceive(subscription: NatsSubscription, message: Message): boolean {
     // A literal subscription on a denied subject was refused in the first place.
-    if (subscription.literal || this.#subscribeDeny.length === 0) return true;
-    const subject = message.subjectText;
-    return !this.#subscribeDeny.some((entry) => entry.queue === undefined && matches(entry.subject, subject));
+    if (subscription.literal && !message.isRenamed) return true;
+    return !this.#subscribeDeny.withholds(message, subscription.queue);
   }
 
   /** Records a delivered message, whose reply subject may now be published to. */
@@ -113,8 +114,9 @@ export class Permissions {
     this.#lastVerdict = isAllowed;
   }
 
-  #mayReply(subject: string): boolean {
-    const reply = this.#replies!.get(subject);
+  /** Whether the response permission allows a message to this subject. The message counts against it. */
+  mayReply(subject: string): boolean {
+    const reply = this.#replies?.get(subject);
     if (reply === undefined) return false;
     reply.sent++;
     const spent = this.#maxReplies > 0 && reply.sent > this.#maxReplies;
@@ -144,12 +146,5 @@ export class Permissions {
     const groups = covering.filter((entry) => entry.queue !== undefined);
     if (queue !== undefined && groups.length > 0) return groups.some((entry) => covers(entry.queue!, queue));
     return covering.length > groups.length;
-  }
-
-  #subscriptionDenied(subject: string, queue: string | undefined): boolean {
-    return this.#subscribeDeny.some((entry) =>
-      covers(entry.subject, subject) &&
-      (entry.queue === undefined || (queue !== undefined && covers(entry.queue, queue)))
-    );
   }
 }

@@ -120,6 +120,11 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     return letter === LETTER_C;
   }
 
+  /** Called when an unauthenticated peer sends any other line. Either admits the peer or closes the session. */
+  protected skippedLogin(): void {
+    this.refuse();
+  }
+
   /** The time from which the write deadline counts; 0 while no write is in flight. */
   get stalledSince(): Millis {
     return this.outbox.writingSince;
@@ -335,8 +340,8 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
    */
   #push({ bytes, filled }: ReadBuffer, from: number, isCutOff = false): number {
     if (from < filled && this.isUnauthenticated && !this.mayPrecedeLogin(bytes[from]! | 32)) {
-      this.refuse();
-      return filled;
+      this.skippedLogin();
+      if (this.#closed) return filled;
     }
     const { turn } = this.server;
     turn.begin(this);

@@ -1,4 +1,5 @@
 /** Servers and clients, as system events and replies describe them. */
+import { claimsIn } from "../../../protocol/nats_jwt.ts";
 import { nanosFromMillis } from "../../../protocol/units.ts";
 import type { Client } from "../clients/mod.ts";
 import type { LeafView } from "../leaves/mod.ts";
@@ -64,7 +65,7 @@ export function clientView(client: Client) {
 }
 
 /** Returns a client's user, account and permissions. */
-export function userView({ user, account, permissions, until }: Client, { clock }: ShownServer) {
+export function userView({ user, account, permissions, until, request }: Client, { clock }: ShownServer) {
   const { publish, subscribe, responses } = permissions?.rules ?? {};
   const rights = {
     ...(publish === undefined ? {} : { publish }),
@@ -75,6 +76,8 @@ export function userView({ user, account, permissions, until }: Client, { clock 
   };
   return {
     ...{ user, account: account.name },
+    ...given({ account_name: claimsIn(account.said?.options.jwt ?? "")?.name || account.name }),
+    ...given({ user_name: account.said?.options.jwt === undefined ? "" : claimsIn(request.jwt)?.name ?? "" }),
     ...(Object.keys(rights).length === 0 ? {} : { permissions: rights }),
     ...(until === undefined ? {} : { expires: Number(nanosFromMillis(until - clock.now())) }),
   };

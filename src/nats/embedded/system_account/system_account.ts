@@ -241,8 +241,7 @@ export class SystemAccount {
   }
 
   #tellOf(client: Client, what: string, type: string, more: () => object): void {
-    // As in the Go server, the global account has no connection events.
-    if (client.account.name !== GLOBAL_ACCOUNT) this.#tell(`$SYS.ACCOUNT.${client.account.name}.${what}`, type, more);
+    this.#tell(`$SYS.ACCOUNT.${client.account.name}.${what}`, type, more);
   }
 
   #tell(subject: string, type: string, more: () => object): void {

@@ -1,0 +1,209 @@
+/** What a connection may claim, receive and do before and between its logins. */
+import assert from "node:assert/strict";
+import { optionsFrom, withConfigured } from "../../../tests/support/configured_nats.ts";
+import { eventually } from "../../../tests/support/deadline.ts";
+import { startEmbedded, withEmbedded, withStillTime } from "../../../tests/support/embedded_nats.ts";
+import { hubOptions, leafPort } from "../../../tests/support/leaves.ts";
+import { bytes, closeAll, meshed, routePort, startMember } from "../../../tests/support/mesh.ts";
+import { quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
+import type { NatsServer } from "./mod.ts";
+
+const HERE = { host: "127.0.0.1", port: 0 };
+const VIOLATION = "-ERR 'Authorization Violation'\r\n";
+
+/** Connects, logs in as `user` unless that is empty, and sends `lines`. The server's end closes the client. */
+async function open(server: NatsServer, user: string, lines = ""): Promise<RawNatsClient> {
+  const client = await RawNatsClient.connect(server.address.port);
+  await client.ask(quietConnect({ headers: true, ...(user === "" ? {} : { user, pass: "p" }) }) + lines);
+  return client;
+}
+
+async function openLeaf(server: NatsServer, user: string): Promise<RawNatsClient> {
+  const leaf = await RawNatsClient.connect(leafPort(server));
+  await leaf.ask(`CONNECT ${JSON.stringify({ user, pass: "p", name: "edge", headers: true })}\r\n`);
+  return leaf;
+}
+
+function hubFrom(config: string) {
+  const options = optionsFrom(config);
+  return { ...options, ...hubOptions({ authorization: options.authorization ?? {} }), ...HERE };
+}
+
+function subjectsIn(text: string): string[] {
+  return [...text.matchAll(/^MSG (\S+)/gm)].map(([, subject]) => subject ?? "");
+}
+
+const FORGED_BLOCKS = [
+  'NATS/1.0\r\nNats-Request-Info: {"acc":"X"}\r\n\r\n',
+  'NATS/1.0\r\nnats-request-info : {"acc":"X"}\r\nA: b\r\n\r\n',
+  'NATS/1.0\r\nA: b\nNats-Request-Info: {"acc":"X"}\nC: d\r\n\r\n',
+  'NATS/1.0\r\n Nats-Request-Info: {"acc":"X"}\r\n\r\n\r\n',
+  'NATS/1.0\r\nNats-Request-Info: {"acc":"X"}\r\n',
+  'Nats-Request-Info: {"acc":"X"}\r\n\r\n',
+];
+
+Deno.test("only the server says who has sent a request", async () => {
+  const config = `accounts {
+    S: { users: [{ user: s, password: p }], exports: [{ service: svc }] }
+    A: { users: [{ user: a, password: p }], imports: [{ service: { account: S, subject: svc } }] }
+  }`;
+  await withEmbedded(hubFrom(config), async (server) => {
+    const service = await open(server, "s", "SUB svc 1\r\n");
+    const senders = [
+      [await open(server, "a"), "HPUB", ["A"]],
+      [await openLeaf(server, "a"), "HMSG", ["A"]],
+      [await open(server, "s"), "HPUB", []],
+    ] as const;
+    for (const [sender, verb, expected] of senders) {
+      for (const block of FORGED_BLOCKS) {
+        await sender.ask(`${verb} svc ${block.length} ${block.length + 1}\r\n${block}x\r\n`);
+        const heard = await service.ask("");
+        assert.deepEqual([...heard.matchAll(/"acc":"(\w+)"/g)].map(([, name]) => name), expected, heard);
+        assert.match(heard, /^HMSG svc 1 \d+ \d+\r\nNATS\/1\.0\r\n([^\r\n]+\r\n)*\r\nx\r\n$/);
+      }
+    }
+  });
+});
+
+Deno.test("a leaf node cannot pass its user's deny list by a stored subject, a mapping or a domain", async () => {
+  const config = `jetstream { domain: hub }
+    mappings { alias: secret }
+    authorization { users: [
+      { user: admin, password: p }
+      { user: edge, password: p, permissions: { publish: { deny: [secret, "$KV.B.secret"] } } }
+    ] }`;
+  await withEmbedded(hubFrom(config), async (server) => {
+    const watcher = await open(server, "admin", "SUB > 1\r\n");
+    const leaf = await openLeaf(server, "edge");
+    const stored = (to: string, subject: string) => `${to} $JS.ACK.S.c.1.1.1.1.0@${subject}`;
+    const outcomes = [
+      ["alias", []],
+      ["$JS.hub.API.$KV.B.secret", []],
+      ["$JS.hub.API.$KV.B.open", ["$KV.B.open"]],
+      [stored("feed", "secret"), []],
+      [stored("feed", "open"), ["open"]],
+      [stored("$JS.hub.API.INFO", "$JS.hub.API.STREAM.DELETE.S"), []],
+      [stored("_INBOX.source", "secret"), ["secret"]],
+    ] as const;
+    for (const [line, expected] of outcomes) {
+      await leaf.ask(`LMSG ${line} 0\r\n\r\n`);
+      assert.deepEqual(subjectsIn(await watcher.ask("")), expected, line);
+    }
+  });
+});
+
+for (const direction of ["import", "export"]) {
+  Deno.test(`a route's ${direction} deny list holds for wildcard subscribers`, async () => {
+    const permissions = { [direction]: { deny: ["pay.secret"] } };
+    const from = await startMember("from", [], direction === "export" ? { permissions } : {});
+    const to = await startMember("to", [routePort(from)], direction === "import" ? { permissions } : {});
+    await meshed(from, to);
+    const reader = await open(to, "", "SUB pay.* 1\r\n");
+    const bus = from.openBus("publisher");
+    await eventually(() => bus.isHeard?.(bytes("pay.open")) || undefined, "the interest");
+    for (const subject of ["pay.secret", "pay.open"]) bus.publish(bytes(subject), bytes(""));
+    assert.deepEqual(subjectsIn(await reader.until((text) => text.includes("pay.open"))), ["pay.open"]);
+    await closeAll(from, to);
+  });
+}
+
+Deno.test("a second login keeps only the subscriptions that its user could make", async () => {
+  const config = `accounts {
+    A: { users: [{ user: guest, password: p }, { user: a, password: p, permissions: { subscribe: open } }] }
+    B: { users: [{ user: admin, password: p }, { user: b, password: p, permissions: { subscribe: open } }] }
+  }
+  no_auth_user: guest`;
+  await withConfigured(config, async (server) => {
+    for (const [user, publisher, expected] of [["a", "guest", ["open"]], ["b", "admin", []]] as const) {
+      const reader = await open(server, "", "SUB > 1\r\nSUB secret 2\r\nSUB open 3\r\n");
+      await reader.ask(quietConnect({ user, pass: "p" }));
+      await open(server, publisher, "PUB secret 0\r\n\r\nPUB open 0\r\n\r\n");
+      assert.deepEqual(subjectsIn(await reader.ask("")), expected, user);
+    }
+  });
+});
+
+Deno.test("a guest without CONNECT has its account's limits and the authentication timeout", async () => {
+  const config = `accounts {
+    A: { users: [{ user: guest, password: p }], limits: { max_connections: 1, max_payload: 4 } }
+    B: { users: [{ user: b, password: p }] }
+  }
+  no_auth_user: guest`;
+  await withStillTime({ ...optionsFrom(config), ...HERE }, async (server, clock) => {
+    const connect = () => RawNatsClient.connect(server.address.port);
+    const large = await connect();
+    await large.send("PUB a 5\r\n12345\r\n");
+    assert.match(await large.until((text) => text !== ""), /Maximum Payload Violation/);
+    const [silent, first, second] = [await connect(), await connect(), await connect()];
+    assert.equal(await first.ask("SUB a 1\r\n"), "+OK\r\n");
+    assert.equal(await second.ask("SUB a 1\r\n"), "-ERR 'maximum account active connections exceeded'\r\n");
+    const other = await open(server, "b");
+    await clock.advance(2_000);
+    for (const client of [silent, first]) assert.match(await client.untilClosed(), /Authentication Timeout/);
+    assert.equal(await other.ask(""), "");
+    assert.equal(other.closed, false);
+  });
+});
+
+Deno.test("a leaf connection that sends a second INFO before CONNECT is refused", async () => {
+  await withEmbedded(hubOptions(), async (server) => {
+    const leaf = await RawNatsClient.connect(leafPort(server));
+    await leaf.send("INFO {}\r\nINFO {}\r\n");
+    assert.equal(await leaf.untilClosed(), VIOLATION);
+  });
+});
+
+Deno.test("a reload leaves a connection its time to log in, and repeats a login that is in flight", async () => {
+  const HASH = `$2a$04$${"x".repeat(53)}`;
+  const users = (...names: string[]) => ({ users: names.map((user) => ({ user, password: HASH })) });
+  const [asked, compared] = [Promise.withResolvers<void>(), Promise.withResolvers<boolean>()];
+  const compare = () => {
+    asked.resolve();
+    return compared.promise;
+  };
+  const server = await startEmbedded({ authorization: users("a", "b") }, { passwords: { compare, close() {} } });
+  const [early, late] = [
+    await RawNatsClient.connect(server.address.port),
+    await RawNatsClient.connect(server.address.port),
+  ];
+  const removed = early.ask(quietConnect({ user: "a", pass: "p" }));
+  await asked.promise;
+  server.reload({ ...HERE, authorization: users("b") });
+  compared.resolve(true);
+  assert.equal(await removed, VIOLATION);
+  assert.equal(await late.ask(quietConnect({ user: "b", pass: "p" })), "");
+  assert.equal(late.closed, false);
+  await server.close();
+});
+
+Deno.test("a reload can close and refuse all clients", async () => {
+  await withEmbedded({}, async (server) => {
+    const client = await open(server, "");
+    server.reload({ ...HERE, refusesClients: true });
+    for (const each of [client, await RawNatsClient.connect(server.address.port)]) {
+      assert.equal(await each.untilClosed(), "-ERR 'maximum connections exceeded'\r\n");
+    }
+  });
+});
+
+Deno.test("the server replies to a user info request that others hear, but not on a reserved subject", async () => {
+  const config = "accounts { A: { users: [{ user: a, password: p }] } }";
+  await withConfigured(config, async (server) => {
+    const client = await open(server, "a", "SUB > 1\r\n");
+    const ask = (reply: string) => client.ask(`PUB $SYS.REQ.USER.INFO ${reply} 0\r\n\r\n`);
+    assert.match(await ask("inbox"), /MSG inbox 1 .*"user":"a","account":"A","account_name":"A"/s);
+    assert.deepEqual(subjectsIn(await ask("$JS.API.STREAM.PURGE.S")), ["$SYS.REQ.USER.INFO"]);
+  });
+});
+
+Deno.test("the system account hears of clients of the global account, whatever they send as a JWT", async () => {
+  const config = `accounts { SYS: { users: [{ user: sys, password: p }] } }
+    authorization { users: [{ user: a, password: p }] }
+    system_account: SYS`;
+  await withConfigured(config, async (server) => {
+    const system = await open(server, "sys", "SUB $SYS.ACCOUNT.$G.CONNECT 1\r\n");
+    const client = await RawNatsClient.connect(server.address.port);
+    await client.ask(quietConnect({ user: "a", pass: "p", jwt: "none" }));
+    assert.deepEqual(subjectsIn(await system.ask("")), ["$SYS.ACCOUNT.$G.CONNECT"]);
+  });
+});
