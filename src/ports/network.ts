@@ -40,6 +40,8 @@ export interface TlsInfo {
   /** As IANA names it, e.g. `TLS_AES_128_GCM_SHA256`; empty when unknown. */
   readonly cipher: string;
   readonly peer?: PeerCertificate;
+  /** The peer's certificate in PEM. */
+  readonly pem?: string;
 }
 
 /** The PEM texts and settings for one side of a TLS session. */

@@ -155,10 +155,11 @@ function isAddress(name: string): boolean {
 
 function infoOf(socket: tls.TLSSocket): TlsInfo {
   const { raw } = socket.getPeerCertificate() as Partial<tls.PeerCertificate> ?? {};
+  const certificate = raw && new X509Certificate(raw);
   return {
     version: socket.getProtocol() ?? "",
     cipher: socket.getCipher()?.standardName ?? "",
-    ...(raw === undefined ? {} : { peer: peerOf(new X509Certificate(raw)) }),
+    ...(certificate === undefined ? {} : { peer: peerOf(certificate), pem: certificate.toString() }),
   };
 }
 
