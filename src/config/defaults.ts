@@ -143,6 +143,7 @@ function natsDefaults(): NatsOptions {
     nkeys: [],
     accounts: [],
     noAuthUser: "",
+    defaultSentinel: "",
     operators: {
       ...{ keys: [], strictKeys: [], systemAccounts: [], resolver: undefined, resolverTls: undefined },
       ...{ preload: [], pinnedAccounts: [] },

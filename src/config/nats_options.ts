@@ -44,6 +44,8 @@ export interface NatsOptions {
   nkeys: NatsNkeyUser[];
   accounts: NatsAccount[];
   noAuthUser: string;
+  defaultSentinel: string;
+  authCallout?: NatsAuthCallout;
   operators: NatsOperatorOptions;
   systemAccount: string;
   noSystemAccount: boolean;
@@ -271,6 +273,16 @@ export interface NatsTlsOptions {
   handshakeFirst: boolean | Millis;
 }
 
+/** The `auth_callout` block. */
+export interface NatsAuthCallout {
+  issuer: string;
+  account: string;
+  authUsers: string[];
+  allowedAccounts: string[];
+  /** Empty: requests are not encrypted. */
+  xkey: string;
+}
+
 /** A user with a password. */
 export interface NatsUser {
   user: string;
@@ -313,6 +325,7 @@ export interface ResponsePermission {
 export interface NatsAccount {
   name: string;
   nkey: string;
+  defaultPermissions?: NatsPermissions;
   imports: AccountImport[];
   exports: AccountExport[];
   mappings: SubjectMapping[];

@@ -92,6 +92,8 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
     const shownHere = (value: unknown) => span === true ? millisText(Number(value)) : value === unset ? "" : value;
     if (!same(old, now)) return refused(name, shownHere(old), shownHere(now));
   }
+  const callouts = [before, after].map(({ nats }) => JSON.stringify(nats.authCallout ?? null));
+  if (callouts[0] !== callouts[1]) return refused("AuthCallout", callouts[0], callouts[1]);
   const cluster = fixedCluster(before.nats, after.nats);
   if (cluster !== undefined) return cluster;
   const webSocket = fixedWebSocket(before.nats, after.nats);

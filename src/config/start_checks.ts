@@ -205,7 +205,15 @@ function natsHint(nats: NatsOptions): string | undefined {
       `(${millisText(nats.lameDuckDuration)})`;
   }
   return operatorFault(nats) ?? systemAccountFault(nats) ?? guestFault(nats, nats.noAuthUser) ?? webSocketFault(nats) ??
-    leafNodesFault(nats);
+    leafNodesFault(nats) ?? calloutFault(nats);
+}
+
+function calloutFault({ authCallout, operators, accounts, systemAccount }: NatsOptions): string | undefined {
+  if (authCallout === undefined) return undefined;
+  if (operators.keys.length > 0) return "operators do not allow authorization callouts to be configured directly";
+  const known = ["$G", systemAccount, ...accounts.map(({ name }) => name)];
+  const missing = [authCallout.account, ...authCallout.allowedAccounts].find((name) => !known.includes(name));
+  return missing === undefined ? undefined : `auth_callout account "${missing}" not found in configured accounts`;
 }
 
 function operatorFault({ operators, accounts, users, nkeys, systemAccount }: NatsOptions): string | undefined {

@@ -11,6 +11,7 @@ export interface Claims {
   readonly issuer: string;
   /** The public key that the JWT describes. */
   readonly subject: string;
+  readonly audience: string;
   readonly name: string;
   readonly issuedAt: number;
   /** 0: never. */
@@ -54,6 +55,7 @@ export function parseJwt(text: string): Jwt {
   const claims: Claims = {
     issuer: word(said["iss"]),
     subject: word(said["sub"]),
+    audience: word(said["aud"]),
     name: word(said["name"]),
     issuedAt: seconds(said["iat"]),
     expires: seconds(said["exp"]),

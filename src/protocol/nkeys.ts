@@ -3,7 +3,7 @@
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const KEY_BYTES = 32;
 /** The prefix byte determines the first letter of the text. */
-const PREFIXES = { account: 0, server: 13 << 3, operator: 14 << 3, user: 20 << 3 } as const;
+const PREFIXES = { account: 0, server: 13 << 3, operator: 14 << 3, user: 20 << 3, curve: 23 << 3 } as const;
 
 export type NkeyKind = keyof typeof PREFIXES;
 

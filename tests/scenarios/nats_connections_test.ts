@@ -169,9 +169,9 @@ Deno.test("client port: clients can query their identity and permissions", async
     const { server: asked, data } = JSON.parse(/^MSG _INBOX\.a 1 \d+\r\n(.*)\r\n$/.exec(response)![1]!);
     assert.equal(asked.id, server.serverId);
     assert.deepEqual(data, {
-      ...{ user: "s", account: "S" },
+      ...{ user: "s", account: "S", account_name: "S" },
       permissions: {
-        publish: { allow: ["$SYS.REQ.USER.INFO"], deny: ["_STAN.admin.>"] },
+        publish: { allow: ["$SYS.REQ.USER.INFO"] },
         subscribe: { allow: ["q.>", "_INBOX.>"] },
         responses: { max: 1, ttl: 120_000_000_000 },
       },

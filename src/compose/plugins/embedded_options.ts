@@ -89,12 +89,13 @@ function isOpenBesideSystem(nats: NatsOptions): boolean {
 /** `type`: the connection type, as `allowed_connection_types` names it. */
 export function authorizationOf(nats: NatsOptions, type = "STANDARD"): AuthorizationOptions {
   const { user, password, token } = nats;
-  const guests = isOpenBesideSystem(nats) ? [{ user: GUEST, password: "" }] : [];
+  const guests = nats.authCallout === undefined && isOpenBesideSystem(nats) ? [{ user: GUEST, password: "" }] : [];
   const noAuthUser = guests.length > 0 ? GUEST : nats.noAuthUser;
   const users = nats.users.map(({ user, password, ...rest }) => ({ user, password, ...rightsOf(rest, type) }));
   return {
     ...(user === "" ? {} : { user, password }),
-    ...given({ token: token || undefined, noAuthUser: noAuthUser || undefined }),
+    ...given({ token: token || undefined, noAuthUser: noAuthUser || undefined, callout: nats.authCallout }),
+    ...given({ defaultSentinel: nats.defaultSentinel || undefined }),
     users: [...users, ...guests],
     nkeys: nats.nkeys.map(({ nkey, ...rest }) => ({ nkey, ...rightsOf(rest, type) })),
     reserved: ADMIN_SUBJECTS,
@@ -122,6 +123,7 @@ function accountOf(account: NatsOptions["accounts"][number]): AccountOptions {
   const { maxConnections, maxSubscriptions, maxPayload, maxLeafNodes } = limits;
   return {
     ...{ name, imports, exports, mappings },
+    ...given({ defaultPermissions: account.defaultPermissions && permissionsOf(account.defaultPermissions) }),
     ...(jetstream ? { jetStream: tier === undefined ? UNLIMITED_ACCOUNT : new Map([[ALL_TIERS, tier]]) } : {}),
     ...(maxConnections < 0 ? {} : { maxConnections }),
     ...(maxSubscriptions < 0 ? {} : { maxSubscriptions }),

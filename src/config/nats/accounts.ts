@@ -86,6 +86,7 @@ function readAccount(entry: Entry, nats: NatsOptions, problems: NatsProblems, sh
         problems.unknownField(part);
     }
   }
+  if (defaults !== undefined) account.defaultPermissions = defaults;
   if (users === undefined) return;
   addUsers(users.list, { place: users.place, account: account.name, permissions: defaults }, nats, problems);
 }

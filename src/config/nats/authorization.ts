@@ -1,4 +1,5 @@
 /** Reads the `authorization` block of the NATS server. */
+import { readAuthCallout } from "./auth_callout.ts";
 import { readSeconds } from "./cluster.ts";
 import type { NatsOptions, NatsPermissions } from "../nats_options.ts";
 import { readPermissions } from "./permissions.ts";
@@ -51,6 +52,11 @@ function readPart(part: Entry, draft: Draft, nats: NatsOptions, problems: NatsPr
     case "users":
       draft.users = readUsers(part, problems);
       break;
+    case "auth_callout": {
+      const callout = readAuthCallout(part, problems);
+      if (callout !== undefined) nats.authCallout = callout;
+      break;
+    }
     case "default_permissions":
       draft.permissions = readPermissions(part, problems);
       break;

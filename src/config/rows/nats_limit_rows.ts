@@ -159,6 +159,13 @@ const securityRows: readonly OptionRow[] = [
   },
   {
     ...KEY,
+    field: "nats.defaultSentinel",
+    kind: "string",
+    keys: ["default_sentinel"],
+    help: "In operator mode, the bearer JWT for connections that present none, usually for an auth callout",
+  },
+  {
+    ...KEY,
     field: "nats.operators.keys",
     kind: "special",
     keys: ["operator", "operators", "root", "roots", "root_operator", "root_operators"],

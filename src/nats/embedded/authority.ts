@@ -4,11 +4,12 @@ import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { AccountRegistry } from "./account_registry.ts";
 import { AccountSetup } from "./account_setup.ts";
+import { CalloutAuthorization } from "./callout_authorization.ts";
 import type { EmbeddedNatsOptions, OperatorOptions } from "./embedded_nats_options.ts";
 import { InProcessBus } from "./in_process_bus.ts";
 import type { LocalBuses } from "./local_buses.ts";
-import { AccountExchange, AccountLoader, ClaimedAccounts, JwtAuthorization } from "./operators/mod.ts";
-import { type Authenticator, Authorization, type ConnectionType } from "./security/mod.ts";
+import { AccountExchange, AccountLoader, Callouts, ClaimedAccounts, JwtAuthorization } from "./operators/mod.ts";
+import { type Authenticator, Authorization, type ConnectionType, type ServerKey } from "./security/mod.ts";
 import type { ServerComponent } from "./server_component.ts";
 import { SystemAccount, type SystemHost } from "./system_account/mod.ts";
 
@@ -16,6 +17,7 @@ export interface AuthorityDependencies {
   readonly accounts: AccountRegistry;
   readonly buses: LocalBuses;
   readonly passwords: PasswordHasher | undefined;
+  readonly key: ServerKey | undefined;
   requesterOf(origin: object, isShared: boolean): object | undefined;
   /** The account's JWT has changed or is gone, so its connections must be authorized again. */
   accountChanged(name: string): void;
@@ -34,6 +36,7 @@ export class Authority {
   readonly #server: ServerComponent & SystemHost;
   readonly #deps: AuthorityDependencies;
   readonly #setup: AccountSetup;
+  readonly #callouts: Callouts;
   /** Set in operator mode only. */
   readonly #claims: ClaimedAccounts | undefined;
   readonly #loader: AccountLoader | undefined;
@@ -43,6 +46,13 @@ export class Authority {
   constructor(server: ServerComponent & SystemHost, deps: AuthorityDependencies) {
     this.#server = server;
     this.#deps = deps;
+    this.#callouts = new Callouts(server, deps.key, ({ account, attempt, peer, user }, reason) => {
+      const { id, name, lang, version: ver, kind, type } = peer;
+      const client = { host: attempt.address, id, acc: account.name, user, name, lang, ver, kind, client_type: type };
+      const event = this.systemAccount?.refusedByCallout(client, reason);
+      if (event === undefined) return;
+      server.delivery.fromClient(account.name, account.cache.find(event.buffer, 0, event.subjectEnd), event);
+    });
     const { clock, random, log, delivery, measures, accounts, options } = server;
     const setup = this.#setup = new AccountSetup({
       ...{ clock, random, delivery, measures, accounts, requesterOf: deps.requesterOf },
@@ -74,15 +84,22 @@ export class Authority {
     if (this.#claims !== undefined) {
       return new JwtAuthorization({
         ...{ clock, accounts: this.#claims, connectionType, reserved: authorization?.reserved },
+        ...{ callouts: this.#callouts, defaultSentinel: authorization?.defaultSentinel },
         served: (name) => this.#served(name),
         account: (name) => accounts.get(name),
       });
     }
-    return new Authorization(options.authorization ?? {}, {
+    const local = new Authorization(options.authorization ?? {}, {
       ...{ clock, passwords },
       account: (name) => accounts.get(name ?? account),
       mapCertificates: options.tls?.verifyAndMap === true,
       isOwn: (user) => user !== "" && user === buses.own.user,
+    });
+    const callout = options.authorization?.callout;
+    return callout === undefined ? local : new CalloutAuthorization(local, callout, {
+      ...{ clock, connectionType, callouts: this.#callouts },
+      options: () => this.#server.options,
+      account: (name) => accounts.get(name),
     });
   }
 
@@ -147,6 +164,7 @@ export class Authority {
   }
 
   close(): void {
+    this.#callouts.close();
     this.#claims?.close();
     this.#loader?.close();
     this.#exchange?.close();

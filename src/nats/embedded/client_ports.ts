@@ -116,10 +116,12 @@ export class ClientPorts implements ClientLogin {
   }
 
   authenticate(client: Client): Awaitable<Admission | undefined> {
-    const { nonce, connection } = client;
+    const { id, nonce, connection, request: { name, lang, version, protocol } } = client;
+    const type = connection.isWebSocket === true ? "websocket" : "nats";
     const request = this.#credentialsOf(client);
     return this.#authenticatorFor(client).check({
       ...{ request, nonce, certificate: connection.tls?.peer, address: connection.remote.host },
+      peer: { id, kind: "Client", type, name, lang, version, protocol, tls: connection.tls },
       explain: (reason) => client.refusalReason = reason,
     });
   }

@@ -54,8 +54,25 @@ export interface NkeyUserOptions {
   readonly barred?: boolean;
 }
 
+/** Auth callout from a configuration file. */
+export interface CalloutOptions {
+  /** The public key that signs responses and users. */
+  readonly issuer: string;
+  /** The account of the service. */
+  readonly account: string;
+  /** The service's own users, which log in without a callout. */
+  readonly authUsers: readonly string[];
+  /** Unless empty, configured users of other accounts log in without a callout. */
+  readonly allowedAccounts: readonly string[];
+  /** The service's public curve key; empty if requests are not encrypted. */
+  readonly xkey: string;
+}
+
 /** The credentials that are accepted. If it is empty, every client may connect. */
 export interface AuthorizationOptions {
+  readonly callout?: CalloutOptions;
+  /** In operator mode, the bearer JWT for connections that present none. */
+  readonly defaultSentinel?: string;
   /** The single user. */
   readonly user?: string;
   readonly password?: string;
@@ -106,6 +123,8 @@ export interface RouteTlsOptions extends TlsOptions, TlsRules {
 
 /** An account other than the global one. An absent limit means unlimited. All imports must be valid. */
 export interface AccountOptions extends ImportingAccount {
+  /** For users of an auth callout without permissions of their own. */
+  readonly defaultPermissions?: PermissionRules;
   /** Each must pass `mappingFault`. */
   readonly mappings?: readonly SubjectMapping[];
   readonly maxConnections?: number;

@@ -2,7 +2,7 @@
  * The message bus into the embedded server. It uses the subject tree and the clients' output directly, without a
  * socket. Messages between two buses are delivered at the end of the turn, so that no handler runs inside another.
  */
-import { copyBytes } from "../../protocol/bytes.ts";
+import { copyBytes, sameBytes } from "../../protocol/bytes.ts";
 import { type Account, RecentSubject } from "./delivery/mod.ts";
 import type { BusHost, BusPlacement, Suspension } from "./bus_host.ts";
 import { BusRequests } from "./bus_requests.ts";
@@ -21,6 +21,7 @@ import type {
 import { CRLF, latin1Bytes, textOf, utf8, writeNumber } from "../wire/frames.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.ts";
 import {
+  CALLOUT_SUBJECT,
   type Interest,
   isSingleField,
   type NatsSubscription,
@@ -30,6 +31,7 @@ import {
 } from "./subjects/mod.ts";
 import { caughtUp, type Consumer, isFarBehind } from "./output/mod.ts";
 
+const CALLOUT = latin1Bytes(CALLOUT_SUBJECT);
 const none: Uint8Array = new Uint8Array(0);
 
 /** A message from another bus, or a status, that waits for the end of the turn. */
@@ -266,6 +268,9 @@ export class InProcessBus implements MessageBus, Target {
   /** Delivers a message to one of this bus's subscriptions. */
   deliver(subscription: NatsSubscription, message: Message): boolean {
     if (!this.#open) return false;
+    // No stream may store the credentials in an auth callout request.
+    const { buffer, subjectStart, subjectEnd } = message;
+    if (sameBytes(CALLOUT, 0, CALLOUT.length, buffer, subjectStart, subjectEnd)) return false;
     this.#active = true;
     this.outMessages++;
     this.outBytes += message.size;

@@ -57,7 +57,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
       (name) => authority.load(name),
     );
     const authority: Authority = this.#authority = new Authority(this, {
-      ...{ accounts, buses, requesterOf, passwords: ports.passwords },
+      ...{ accounts, buses, requesterOf, passwords: ports.passwords, key: ports.key },
       accountChanged: (name) => {
         reauthorizeAll(this.sessions.values(), name, clients);
         this.leaves.reauthorize(name);

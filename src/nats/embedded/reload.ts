@@ -109,10 +109,14 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
     host.log.notice(`${session} - closed by the reload: ${why}`);
     session.close("Client Closed");
   };
-  if (name !== "" && !host.clientPorts.knowsUser(name, session)) {
+  if (session.review === undefined && name !== "" && !host.clientPorts.knowsUser(name, session)) {
     return part(`there is no user ${JSON.stringify(name)} any more`);
   }
-  const attempt = session.connected ? host.clientPorts.authenticate(session) : host.clientPorts.anonymous(session);
+  const attempt = session.review !== undefined
+    ? session.review()
+    : session.connected
+    ? host.clientPorts.authenticate(session)
+    : host.clientPorts.anonymous(session);
   const admission = isLater(attempt) ? await attempt : attempt;
   if (session.closed) return;
   if (admission === undefined) return session.refuse();

@@ -13,6 +13,7 @@ import { Delivery } from "./delivery/mod.ts";
 import { type EmbeddedNatsOptions, type Limits, limitsOf } from "./embedded_nats_options.ts";
 import { newServerId } from "./identity.ts";
 import { Slabs, Turn } from "./output/mod.ts";
+import type { ServerKey } from "./security/mod.ts";
 import { CloseQueue } from "./sessions/mod.ts";
 import { Totals } from "./totals.ts";
 
@@ -23,6 +24,8 @@ export interface NatsServerPorts {
   readonly log: Log;
   /** Required if passwords are configured as bcrypt hashes. The server does not close it. */
   readonly passwords?: PasswordHasher;
+  /** Required for auth callout. Its public key becomes the server id. */
+  readonly key?: ServerKey;
 }
 
 /** The server-wide values that change. Each has one writer. */
@@ -60,7 +63,7 @@ export abstract class ServerComponent {
   constructor(source: ServerComponent | { readonly options: EmbeddedNatsOptions } & NatsServerPorts) {
     const { options, network, clock, random, log } = source;
     const other = source instanceof ServerComponent ? source : undefined;
-    this.serverId = other?.serverId ?? newServerId(random);
+    this.serverId = other?.serverId ?? (source as NatsServerPorts).key?.id ?? newServerId(random);
     this.serverName = options.serverName || this.serverId;
     this.version = other?.version ?? options.version ??
       (options.jetstream === true ? JETSTREAM_NATS_VERSION : CORE_NATS_VERSION);

@@ -4,6 +4,7 @@ import { demandsCertificates, type EmbeddedNatsOptions } from "./embedded_nats_o
 import { checkLeafNodes, listenForLeaves } from "./leaves/mod.ts";
 import { NatsServer } from "./nats_server.ts";
 import type { NatsServerPorts } from "./server_component.ts";
+import { newServerKey } from "./security/mod.ts";
 import { openFrom } from "./deferred_listener.ts";
 import { listenForWebSockets } from "./web_socket_port.ts";
 
@@ -16,12 +17,14 @@ export async function startNatsServer(
   ports: NatsServerPorts,
   opening: Promise<void> = Promise.resolve(),
 ): Promise<NatsServer> {
+  const mayCallOut = options.authorization?.callout !== undefined || options.operators !== undefined;
+  const signing = mayCallOut ? { key: await newServerKey(ports.random) } : {};
   const listener = await ports.network.listen({
     host: options.host,
     port: options.port,
     ...(demandsCertificates(options.tls) ? { upgradable: true } : {}),
   });
-  const server = new NatsServer(options, ports, openFrom(opening, listener));
+  const server = new NatsServer(options, { ...ports, ...signing }, openFrom(opening, listener));
   try {
     if (options.webSocket !== undefined) {
       const port = await listenForWebSockets(options, ports);

@@ -88,6 +88,8 @@ export abstract class Client extends Session<ClientHost> implements Target {
   readonly nonce: string;
   /** What the log adds if the login is refused. */
   refusalReason = "";
+  /** See {@link Admission.review}. */
+  review: Admission["review"];
   /** Whether a login is being checked. It becomes `outdated` if the users change meanwhile, and is then repeated. */
   login: "none" | "pending" | "outdated" = "none";
   /** Whether this connection's protocol lines are logged. */
@@ -228,6 +230,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.applyLimits();
     this.#permissions = admission.permissions;
     this.#user = admission.user;
+    this.review = admission.review;
     this.#admitted = true;
     if (this.subscriptions.size > this.claimedSubscriptionLimit) {
       return this.fail("maximum subscriptions exceeded", "Maximum Subscriptions Exceeded");

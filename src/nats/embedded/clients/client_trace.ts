@@ -2,7 +2,7 @@
 import type { Log } from "../../../ports/log.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import type { Message } from "../message.ts";
-import type { NatsSubscription } from "../subjects/mod.ts";
+import { CALLOUT_INBOX, type NatsSubscription } from "../subjects/mod.ts";
 import { textOf } from "../../wire/frames.ts";
 import { Verb } from "../../wire/verbs.ts";
 
@@ -38,7 +38,10 @@ export function traceCommand(client: Traced, parser: FrameParser): void {
   client.server.log.trace(`${client} - <<- [${text === "" ? name : `${name} ${text}`}]`);
   if (verb !== Verb.Publish && verb !== Verb.HeaderPublish) return;
   const end = Math.min(parser.payloadEnd, parser.payloadStart + (client.server.limits.maxTracedMsgLen || Infinity));
-  const shown = textOf(buffer, parser.payloadStart, end) + (end < parser.payloadEnd ? "..." : "");
+  // The response of a callout service contains a JWT.
+  const shown = text.startsWith(CALLOUT_INBOX)
+    ? "[REDACTED]"
+    : textOf(buffer, parser.payloadStart, end) + (end < parser.payloadEnd ? "..." : "");
   client.server.log.trace(`${client} - <<- MSG_PAYLOAD: [${JSON.stringify(shown)}]`);
 }
 

@@ -6,4 +6,5 @@
  */
 export { RemoteLatency } from "./remote_latency.ts";
 export { AccountImports, type ImportHost } from "./account_imports.ts";
-export { withoutRequestInfo } from "./request_info.ts";
+export { setHeaders, withoutRequestInfo } from "./request_info.ts";
+export { ImportSubscription } from "./import_subscription.ts";

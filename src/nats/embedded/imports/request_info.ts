@@ -32,7 +32,8 @@ function otherLines(block: string): string[] {
   return lines[0]?.startsWith("NATS/") === true ? lines : ["NATS/1.0", ...lines];
 }
 
-function setHeaders(message: Message, lines: readonly string[]): void {
+/** Replaces the header block. The message must not be shared. */
+export function setHeaders(message: Message, lines: readonly string[]): void {
   const { buffer, payload, payloadStart, payloadEnd, headerSize } = message;
   const header = latin1Bytes(`${lines.join("\r\n")}\r\n\r\n`);
   const body = payload.subarray(payloadStart + headerSize, payloadEnd);

@@ -4,9 +4,9 @@ import type { Random } from "../../../ports/random.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { Account, Delivery } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
+import { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
-import type { NatsSubscription, Target } from "../subjects/mod.ts";
+import { CALLOUT_SUBJECT, type NatsSubscription, type Target } from "../subjects/mod.ts";
 import { ReplyRouter } from "./reply_router.ts";
 import type { RemoteLatency } from "./remote_latency.ts";
 import { setRequestInfo } from "./request_info.ts";
@@ -56,6 +56,10 @@ export class ServiceImport implements Target {
   deliver(_subscription: NatsSubscription, message: Message): boolean {
     // A message from a route has already been forwarded by its server.
     if (message.origin === undefined || this.#busy) return false;
+    const outwards = this.#outwards(message.subjectText);
+    const subject = this.#exporter.map?.(outwards) ?? outwards;
+    // Only a server may ask a callout service, and only its own messages have a message as their origin.
+    if (subject === CALLOUT_SUBJECT && !(message.origin instanceof Message)) return false;
     const requester = message.requester === undefined
       ? this.#host.requesterOf(message.origin, this.#isShared) ?? { acc: this.#importer.name }
       : { ...message.requester, svc: this.#importer.name };
@@ -63,8 +67,7 @@ export class ServiceImport implements Target {
       ? this.#replies.open(message, requester)
       : undefined;
     if (!message.hasReply) this.#replies.notWanted(message, requester);
-    const subject = this.#outwards(message.subjectText);
-    const request = readdressed(message, latin1Bytes(this.#exporter.map?.(subject) ?? subject), reply);
+    const request = readdressed(message, latin1Bytes(subject), reply);
     request.crossed = true;
     request.requester = requester;
     setRequestInfo(request, requester);

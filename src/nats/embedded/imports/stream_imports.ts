@@ -4,7 +4,14 @@ import { latin1Bytes } from "../../wire/frames.ts";
 import type { Account, InterestListener, ServerLink } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
-import { type Interest, NatsSubscription, type RemoteInterest, type Target } from "../subjects/mod.ts";
+import {
+  CALLOUT_INBOX,
+  CALLOUT_SUBJECT,
+  type Interest,
+  NatsSubscription,
+  type RemoteInterest,
+  type Target,
+} from "../subjects/mod.ts";
 import { ImportSubscription } from "./import_subscription.ts";
 
 interface Stream extends ImportNames {
@@ -32,8 +39,11 @@ class Importer implements Target {
   }
 
   deliver(_double: NatsSubscription, message: Message): boolean {
+    const subject = message.subjectText;
+    // The requests and responses of an auth callout carry credentials.
+    if (subject === CALLOUT_SUBJECT || subject.startsWith(CALLOUT_INBOX)) return false;
     // Service requests are not imported as streams, because they could return to the account that they came from.
-    return !message.crossed && this.#give(readdressed(message, latin1Bytes(this.#inwards(message.subjectText))));
+    return !message.crossed && this.#give(readdressed(message, latin1Bytes(this.#inwards(subject))));
   }
 }
 

@@ -38,6 +38,8 @@ export class AcceptedLeaf extends Leaf {
   readonly known: Promise<void>;
   /** What the log adds if the login is refused. */
   refusalReason = "";
+  /** See {@link Admission.review}. */
+  review: Admission["review"];
   readonly #port: LeafAcceptor;
   #permissions: Permissions | undefined;
   /** Its CONNECT, once it is authenticated. */
@@ -128,7 +130,7 @@ export class AcceptedLeaf extends Leaf {
   /** Checks the login again, because the account's JWT has changed. */
   reauthorize(): void {
     if (this.#introduction === undefined || this.closed) return;
-    const admission = this.#port.admission(this, this.#introduction);
+    const admission = this.review?.() ?? this.#port.admission(this, this.#introduction);
     const go = (admission: Admission | undefined) => {
       if (this.closed) return;
       if (admission === undefined || admission.account !== this.account) this.refuse();
@@ -162,6 +164,7 @@ export class AcceptedLeaf extends Leaf {
     }
     this.#isKnown = true;
     this.#introduction = connect;
+    this.review = admission.review;
     this.#expectEnd(until);
     this.#tellKnown();
     this.#permissions = permissions;

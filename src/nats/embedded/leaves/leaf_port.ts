@@ -135,6 +135,10 @@ export class LeafPort implements LeafAcceptor {
     const token = request.token || (request.password === "" ? request.user : "");
     return authenticator.check({
       ...{ request: { ...request, token }, nonce, explain },
+      peer: {
+        ...{ id: leaf.id, kind: "Leafnode", type: "", name: request.serverName },
+        ...{ lang: "", version: request.version, protocol: 0, tls: connection.tls },
+      },
       ...{ certificate: connection.tls?.peer, address: connection.remote.host },
     });
   }

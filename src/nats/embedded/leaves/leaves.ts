@@ -107,9 +107,13 @@ export class Leaves implements LeafTable, LeafRegistry {
     const before = this.#options;
     this.#options = options;
     const same = (one: unknown, other: unknown) => JSON.stringify(one) === JSON.stringify(other);
-    if (options.port !== undefined && !same(before.port, options.port)) {
-      this.#port?.reload(options.port);
-      for (const leaf of [...this.#leaves]) if (leaf instanceof AcceptedLeaf) leaf.close("Authentication Expired");
+    const isChanged = options.port !== undefined && !same(before.port, options.port);
+    if (isChanged) this.#port?.reload(options.port);
+    const hasSameTls = same(before.port?.tls, options.port?.tls);
+    for (const leaf of [...this.#leaves]) {
+      if (!(leaf instanceof AcceptedLeaf)) continue;
+      if (leaf.review !== undefined && hasSameTls) leaf.reauthorize();
+      else if (isChanged) leaf.close("Authentication Expired");
     }
     const remotes = [...options.remotes ?? []];
     for (const hub of [...this.#hubs]) {

@@ -39,6 +39,10 @@ export interface AccountClaims {
   readonly defaultPermissions: PermissionRules | undefined;
   /** The users that bypass the account's auth callout; empty if it has no callout. */
   readonly calloutUsers: readonly string[];
+  /** The other accounts in which the callout may place users; `*` stands for all. */
+  readonly calloutAccounts: readonly string[];
+  /** The service's public curve key; empty if requests are not encrypted. */
+  readonly calloutKey: string;
   /** The limits of each connection; `Infinity` means unlimited. */
   readonly connectionLimits: { readonly maxSubscriptions: number; readonly maxPayload: number };
   readonly options: Pick<AccountOptions, "maxConnections" | "maxLeafNodes" | "jetStream">;
@@ -65,6 +69,8 @@ export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | st
     takesBearers: !limits.isSet("disallow_bearer"),
     defaultPermissions: rulesOf(claims.fields("default_permissions")),
     calloutUsers: claims.fields("authorization").texts("auth_users"),
+    calloutAccounts: claims.fields("authorization").texts("allowed_accounts"),
+    calloutKey: claims.fields("authorization").text("xkey"),
     connectionLimits: { maxSubscriptions: limitOf(limits, "subs"), maxPayload: limitOf(limits, "payload") },
     options: {
       ...(maxConnections === Infinity ? {} : { maxConnections }),

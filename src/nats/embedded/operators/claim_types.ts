@@ -134,6 +134,6 @@ export const ACCOUNT_CLAIMS: ClaimType = record({
   revocations,
   default_permissions: record(permissions),
   mappings: mapOf(subject, listOf(record({ subject: text, weight: integer, cluster: text }, ["subject"]))),
-  authorization: record({ auth_users: listOf(key("user")), allowed_accounts: listOf(text) }),
+  authorization: record({ auth_users: listOf(key("user")), allowed_accounts: listOf(text), xkey: key("curve") }),
   tags: listOf(text),
 });

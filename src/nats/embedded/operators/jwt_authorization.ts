@@ -1,6 +1,8 @@
 /** Authenticates users by a JWT that their account has signed. A claim that cannot be enforced refuses the login. */
 import type { Clock } from "../../../ports/clock.ts";
 import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
+import { isPublicKey } from "../../../protocol/nkeys.ts";
+import type { Awaitable } from "../../../protocol/units.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
@@ -8,17 +10,17 @@ import type { Admission, Authenticator, ConnectionType, LoginAttempt } from "../
 import { Permissions, withoutReserved } from "../security/mod.ts";
 import { type AccountClaims, isCurrent, isRevoked, limitOf } from "./account_claims.ts";
 import type { ClaimedAccounts } from "./claimed_accounts.ts";
-import { isAddressWithin } from "./address_ranges.ts";
+import { calloutRights, type Callouts, connectionFault, inCalloutAccount } from "./callouts.ts";
 import { USER_CLAIMS } from "./claim_types.ts";
 import { secondsLeft } from "./times_of_day.ts";
 import { rulesOf } from "./user_rules.ts";
 
-/** Only servers may publish auth callout requests. */
-const CALLOUT_SUBJECT = "$SYS.REQ.USER.AUTH";
-
 export interface JwtAuthorizationDependencies {
   readonly clock: Clock;
   readonly accounts: ClaimedAccounts;
+  readonly callouts: Callouts;
+  /** See {@link AuthorizationOptions.defaultSentinel}. */
+  readonly defaultSentinel: string | undefined;
   account(name: string): Account;
   /** Resolves when the cluster is ready for the requests of the account's clients. */
   served(name: string): Promise<void> | undefined;
@@ -56,12 +58,18 @@ export class JwtAuthorization implements Authenticator {
     return true;
   }
 
-  async check(attempt: LoginAttempt): Promise<Admission | undefined> {
+  async check(given: LoginAttempt): Promise<Admission | undefined> {
+    const { defaultSentinel } = this.#deps;
+    const usesDefault = defaultSentinel !== undefined && given.peer !== undefined && !given.request.jwt;
+    const attempt = usesDefault ? { ...given, request: { ...given.request, jwt: defaultSentinel } } : given;
     let result: Admission | string | undefined;
     try {
       const jwt = parseJwt(attempt.request.jwt ?? "");
       const account = await this.#issuingAccount(jwt);
       result = account && await this.#admit(jwt, account, attempt);
+      if (typeof result === "object" && account !== undefined && account.calloutUsers.length > 0) {
+        result = await this.#callOut(result, account, attempt);
+      }
     } catch (cause) {
       if (cause instanceof RangeError) result = cause.message;
       else if (!(cause instanceof BadJwt)) throw cause;
@@ -103,10 +111,7 @@ export class JwtAuthorization implements Authenticator {
       if (!verify(claims.subject, attempt.nonce, attempt.request.signature)) return "the nonce is not signed";
     } else if (!account.takesBearers) return "the account does not allow bearer tokens";
     if (isRevoked(account.revoked, claims.subject, claims.issuedAt)) return "the user is revoked";
-    if (account.calloutUsers.length > 0 && !account.calloutUsers.includes(claims.subject)) {
-      return 'the account requires an auth callout, which this server does not support: remove its "authorization"';
-    }
-    const restriction = this.#connectionFault(rights, attempt);
+    const restriction = connectionFault(rights, attempt, this.#deps.connectionType);
     if (restriction !== undefined) return restriction;
     const allowedTime = secondsLeft(rights, clock.wall());
     if (allowedTime <= 0) return 'the time of day is outside the user\'s "times"';
@@ -118,7 +123,7 @@ export class JwtAuthorization implements Authenticator {
       !rights.has(name) && (scope !== undefined || claims.version === 1) ? Infinity : limitOf(rights, name);
     return {
       account: this.#deps.account(account.key),
-      permissions: this.#permissions(rules, account),
+      permissions: this.#permissions(rules),
       user: claims.subject,
       limits: {
         maxSubscriptions: Math.min(limit("subs"), account.connectionLimits.maxSubscriptions),
@@ -128,25 +133,56 @@ export class JwtAuthorization implements Authenticator {
     };
   }
 
-  #connectionFault(rights: Fields, { address = "" }: LoginAttempt): string | undefined {
-    const { connectionType } = this.#deps;
-    if (rights.isSet("proxy_required")) {
-      return 'the user has "proxy_required", and this server does not support trusted proxies';
-    }
-    const [types, ranges] = [rights.texts("allowed_connection_types"), rights.texts("src")];
-    if (types.length > 0 && !types.some((type) => type.toUpperCase() === connectionType)) {
-      return `the user's "allowed_connection_types" lacks ${connectionType}`;
-    }
-    const isAllowed = ranges.length === 0 || ranges.some((range) => isAddressWithin(address, range));
-    return isAllowed ? undefined : 'the address is outside the user\'s "src"';
+  /** The JWT of a user in an account with an auth callout only selects the service, unless it is the service's own. */
+  #callOut(sentinel: Admission, home: AccountClaims, attempt: LoginAttempt): Awaitable<Admission | string | undefined> {
+    const { accounts, callouts, clock } = this.#deps;
+    const { peer } = attempt;
+    if (home.calloutUsers.includes(sentinel.user)) return inCalloutAccount(sentinel, true, clock);
+    if (peer === undefined) return 'the account has an auth callout, so the user must be one of its "auth_users"';
+    const maySign = (key: string, account: string) =>
+      ["", home.key].includes(account) && (key === home.key || accounts.get(home.key)?.signers.has(key) === true);
+    const callout = { account: sentinel.account, subject: home.key, xkey: home.calloutKey, user: sentinel.user };
+    return callouts.admit({ ...callout, attempt, peer, maySign }, (jwt) => this.#grant(jwt, sentinel, attempt));
   }
 
-  #permissions(rules: PermissionRules | undefined, { calloutUsers }: AccountClaims): Permissions | undefined {
+  /** Applies the JWT that a callout service has issued. */
+  async #grant({ claims }: Jwt, sentinel: Admission, attempt: LoginAttempt): Promise<Admission | string> {
+    const { accounts, clock, connectionType, reserved } = this.#deps;
+    const [own, home] = [new Fields(claims.nats), sentinel.account.name];
+    const key = own.text("issuer_account") || claims.issuer;
+    const allowed = accounts.get(home)?.calloutAccounts ?? [];
+    if (key !== home && !allowed.includes(key) && allowed.join() !== "*") {
+      return `Account ${
+        JSON.stringify(key)
+      } not permitted as valid account option for auth callout for account "${home}"`;
+    }
+    const isAdmitted = isPublicKey(key, "account") && accounts.admits(key) && await accounts.find(key) !== undefined;
+    if (isAdmitted) await this.#deps.served(key);
+    const account = isAdmitted ? accounts.get(key) : undefined;
+    if (account === undefined) return `No valid account ${JSON.stringify(key)} for auth callout response`;
+    if (!account.signers.has(claims.issuer)) return `User JWT issuer "${claims.issuer}" is not known`;
+    const scope = account.signers.get(claims.issuer);
+    if (scope !== undefined && hasOwnRights(own)) return "User JWT is not valid: a scoped user has rights of its own";
+    if (isRevoked(account.revoked, claims.subject, claims.issuedAt)) return "The user is revoked";
+    const rights = calloutRights(claims, attempt, {
+      ...{ clock, connectionType, reserved, defaultPermissions: account.defaultPermissions },
+      scope: scope && { rights: scope, account },
+    });
+    if (typeof rights === "string") return rights;
+    const admission = {
+      ...(sentinel.until === undefined ? {} : { until: sentinel.until }),
+      ...{ ...rights, account: this.#deps.account(key), user: claims.name || sentinel.user },
+      limits: {
+        maxSubscriptions: Math.min(rights.limits.maxSubscriptions, account.connectionLimits.maxSubscriptions),
+        maxPayload: Math.min(rights.limits.maxPayload, account.connectionLimits.maxPayload),
+      },
+    };
+    return account.calloutUsers.length > 0 ? inCalloutAccount(admission, false, clock) : admission;
+  }
+
+  #permissions(rules: PermissionRules | undefined): Permissions | undefined {
     const { reserved, clock } = this.#deps;
-    const kept = rules === undefined || reserved === undefined ? rules : withoutReserved(rules, reserved);
-    if (calloutUsers.length === 0) return kept && new Permissions(kept, clock);
-    const publish = { ...kept?.publish, deny: [...kept?.publish?.deny ?? [], CALLOUT_SUBJECT] };
-    return new Permissions({ ...kept, publish }, clock);
+    return rules && new Permissions(reserved === undefined ? rules : withoutReserved(rules, reserved), clock);
   }
 }
 

@@ -7,3 +7,4 @@ export { AccountExchange } from "./account_exchange.ts";
 export { AccountLoader } from "./account_loader.ts";
 export { ClaimedAccounts, type ClaimedAccountsHost } from "./claimed_accounts.ts";
 export { JwtAuthorization } from "./jwt_authorization.ts";
+export { calloutRights, Callouts, inCalloutAccount } from "./callouts.ts";

@@ -1,6 +1,6 @@
 /** The input and the result of authentication. */
 import type { Account } from "../delivery/mod.ts";
-import type { PeerCertificate } from "../../../ports/network.ts";
+import type { PeerCertificate, TlsInfo } from "../../../ports/network.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
 import type { Permissions } from "./permissions.ts";
 
@@ -23,6 +23,18 @@ export interface Credentials {
   readonly jwt?: string;
 }
 
+/** A connection, as an auth callout request describes it. */
+export interface LoginPeer {
+  readonly id: number;
+  readonly kind: "Client" | "Leafnode";
+  readonly type: "nats" | "websocket" | "";
+  readonly name: string;
+  readonly lang: string;
+  readonly version: string;
+  readonly protocol: number;
+  readonly tls: TlsInfo | undefined;
+}
+
 /** A connection's attempt to log in. */
 export interface LoginAttempt {
   readonly request: Credentials;
@@ -30,6 +42,8 @@ export interface LoginAttempt {
   readonly nonce: string;
   /** Its TLS certificate, if it presented one. */
   readonly certificate: PeerCertificate | undefined;
+  /** Absent for the in-process buses. */
+  readonly peer?: LoginPeer;
   /** Its IP address. */
   readonly address?: string;
   /** Called before a refusal whose cause the log should name. The peer is never told. */
@@ -82,4 +96,6 @@ export interface Admission {
   readonly limits?: { readonly maxSubscriptions: number; readonly maxPayload: number };
   /** When the credentials expire, on the monotonic clock. */
   readonly until?: Millis;
+  /** Set after an auth callout. Applies its response to the current accounts, without asking the service again. */
+  readonly review?: () => Promise<Admission | undefined>;
 }

@@ -10,6 +10,7 @@ import { isHash, samePassword } from "./passwords.ts";
 import { Permissions } from "./permissions.ts";
 import { sameName } from "./distinguished_names.ts";
 import { signed } from "./nkeys.ts";
+import { overlap } from "../../../protocol/subjects.ts";
 import { covers } from "../subjects/mod.ts";
 
 export interface AuthorizationDependencies {
@@ -149,7 +150,8 @@ export function withoutReserved(rules: PermissionRules, reserved: string): Permi
   const { allow = [], deny = [] } = rules.publish ?? {};
   const isNamed = [...allow, ...deny].some((entry) => covers(reserved, entry));
   const isAll = allow.includes(">") && deny.length === 0;
-  return isNamed || isAll ? rules : { ...rules, publish: { allow, deny: [...deny, reserved] } };
+  const isOutOfReach = allow.length > 0 && !allow.some((entry) => overlap(entry, reserved));
+  return isNamed || isAll || isOutOfReach ? rules : { ...rules, publish: { allow, deny: [...deny, reserved] } };
 }
 
 /** Whether no credentials are given. */

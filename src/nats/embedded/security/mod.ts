@@ -4,7 +4,15 @@
  * Must not know sessions, sockets or messages.
  */
 export { ACCOUNT_EXPIRED, USER_EXPIRED } from "./admission.ts";
-export type { Admission, Authenticator, ConnectionType, Credentials, LoginAttempt, OwnLogin } from "./admission.ts";
+export type {
+  Admission,
+  Authenticator,
+  ConnectionType,
+  Credentials,
+  LoginAttempt,
+  LoginPeer,
+  OwnLogin,
+} from "./admission.ts";
 export { Authorization, hasNoCredentials, withoutReserved } from "./authorization.ts";
 export { cookieCredentials } from "./cookies.ts";
 export { DenyList } from "./deny_list.ts";
@@ -14,3 +22,4 @@ export { originFault } from "./origins.ts";
 export { tlsFault } from "./tls_rules.ts";
 export { Permissions, REPLY_EXPIRY } from "./permissions.ts";
 export { loadVerifier, type Verifier } from "./nkeys.ts";
+export { newServerKey, type ServerKey } from "./server_key.ts";

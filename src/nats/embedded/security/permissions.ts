@@ -28,6 +28,8 @@ interface SubscribeEntry {
 /** The permissions of one connection. Subjects have one character per byte. */
 export class Permissions {
   readonly rules: PermissionRules;
+  /** The rules as the user is told them. */
+  readonly shown: PermissionRules;
   readonly #clock: Clock;
   readonly #publishAllow: readonly string[] | undefined;
   readonly #publishDeny: DenyList;
@@ -42,7 +44,8 @@ export class Permissions {
   #lastLength = -1;
   #lastVerdict = false;
 
-  constructor(rules: PermissionRules, clock: Clock) {
+  constructor(rules: PermissionRules, clock: Clock, shown: PermissionRules = rules) {
+    this.shown = shown;
     this.rules = rules;
     this.#clock = clock;
     const allow = wireEntries(rules.publish?.allow);

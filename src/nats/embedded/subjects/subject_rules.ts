@@ -4,6 +4,10 @@ import { utf8 } from "../../wire/frames.ts";
 /** The subject on which a client asks for its user, account and permissions. */
 export const USER_INFO = "$SYS.REQ.USER.INFO";
 
+/** The subject of auth callout requests, which carry credentials, and the prefix of their reply subjects. */
+export const CALLOUT_SUBJECT = "$SYS.REQ.USER.AUTH";
+export const CALLOUT_INBOX = "$SYS._INBOX.";
+
 /** The prefix of JetStream requests that name no domain. */
 export const JETSTREAM_API = "$JS.API.";
 

@@ -65,11 +65,10 @@ export function clientView(client: Client) {
 }
 
 /** Returns a client's user, account and permissions. */
-export function userView({ user, account, permissions, until, request }: Client, { clock }: ShownServer) {
-  const { publish, subscribe, responses } = permissions?.rules ?? {};
+export function userView({ user, account, permissions, until, request, review }: Client, { clock }: ShownServer) {
+  const { publish = {}, subscribe = {}, responses } = permissions?.shown ?? {};
   const rights = {
-    ...(publish === undefined ? {} : { publish }),
-    ...(subscribe === undefined ? {} : { subscribe }),
+    ...{ publish, subscribe },
     ...(responses === undefined ? {} : {
       responses: { max: responses.max ?? 1, ttl: Number(nanosFromMillis(responses.expires ?? REPLY_EXPIRY)) },
     }),
@@ -77,8 +76,12 @@ export function userView({ user, account, permissions, until, request }: Client,
   return {
     ...{ user, account: account.name },
     ...given({ account_name: claimsIn(account.said?.options.jwt ?? "")?.name || account.name }),
-    ...given({ user_name: account.said?.options.jwt === undefined ? "" : claimsIn(request.jwt)?.name ?? "" }),
-    ...(Object.keys(rights).length === 0 ? {} : { permissions: rights }),
+    ...given({
+      user_name: account.said?.options.jwt === undefined || review !== undefined
+        ? ""
+        : claimsIn(request.jwt)?.name ?? "",
+    }),
+    ...(permissions === undefined ? {} : { permissions: rights }),
     ...(until === undefined ? {} : { expires: Number(nanosFromMillis(until - clock.now())) }),
   };
 }

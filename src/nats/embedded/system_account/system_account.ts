@@ -5,13 +5,15 @@ import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Page } from "../../../protocol/json_page.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import { type Awaitable, isLater, type Millis } from "../../../protocol/units.ts";
-import { latin1Bytes, textOf } from "../../wire/frames.ts";
+import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Client } from "../clients/mod.ts";
 import { type Account, GLOBAL_ACCOUNT } from "../delivery/mod.ts";
 import { type ShownServer, timeText, trafficOf } from "../pages/mod.ts";
 import { AccountConnections } from "./account_connections.ts";
 import type { RemoteLatency } from "../imports/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
+import type { Message } from "../message.ts";
+import { textMessage } from "../text_message.ts";
 import { clientView, serverView } from "./event_texts.ts";
 import { inOneLine, longReply } from "./long_reply.ts";
 import { ACCOUNT_PAGES, PAGES, parametersOf, PARTS } from "./page_requests.ts";
@@ -200,6 +202,18 @@ export class SystemAccount {
   refused(client: Client): void {
     const subject = `$SYS.SERVER.${this.#server.serverId}.CLIENT.AUTH.ERR`;
     this.#tell(subject, "client_disconnect", () => ending(client, "Authentication Failure"));
+  }
+
+  /** Returns the event for the service's account. The system account hears of clients through {@link refused}. */
+  refusedByCallout(client: { readonly kind: string }, reason: string): Message {
+    const none = { msgs: 0, bytes: 0 };
+    const facts = { client, sent: none, received: none };
+    if (client.kind === "Leafnode") {
+      const subject = `$SYS.SERVER.${this.#server.serverId}.CLIENT.AUTH.ERR`;
+      this.#tell(subject, "client_disconnect", () => ({ ...facts, reason: "Authentication Failure" }));
+    }
+    const event = this.#event("client_disconnect", { ...facts, reason });
+    return textMessage("$SYS.ACCOUNT.CLIENT.AUTH.ERR", utf8(JSON.stringify(event)));
   }
 
   /** Announces lame duck mode or the shutdown. */

@@ -1,0 +1,127 @@
+/** What auth callout has in common in a configuration file and in operator mode. */
+import type { Clock } from "../../../ports/clock.ts";
+import type { Claims, Jwt } from "../../../protocol/nats_jwt.ts";
+import { Fields } from "../../../protocol/unchecked_fields.ts";
+import type { Awaitable } from "../../../protocol/units.ts";
+import type { Callout, CalloutExchange, CalloutHost } from "../callout/mod.ts";
+import type { PermissionRules } from "../embedded_nats_options.ts";
+import type { Admission, ConnectionType, LoginAttempt, ServerKey } from "../security/mod.ts";
+import { Permissions, withoutReserved } from "../security/mod.ts";
+import { CALLOUT_INBOX, CALLOUT_SUBJECT } from "../subjects/mod.ts";
+import { isAddressWithin } from "./address_ranges.ts";
+import { USER_CLAIMS } from "./claim_types.ts";
+import { secondsLeft } from "./times_of_day.ts";
+import { rulesOf, type TemplateValues } from "./user_rules.ts";
+
+export class Callouts {
+  readonly #host: CalloutHost;
+  readonly #key: ServerKey | undefined;
+  readonly #refused: (callout: Callout, reason: string) => void;
+  #exchange: Promise<CalloutExchange> | undefined;
+
+  /** `refused` publishes the events of a refusal. */
+  constructor(host: CalloutHost, key: ServerKey | undefined, refused: (callout: Callout, reason: string) => void) {
+    this.#host = host;
+    this.#key = key;
+    this.#refused = refused;
+  }
+
+  /** Asks the service. `grant` applies the JWT that it issues, now and whenever the accounts change. */
+  async admit(callout: Callout, grant: (user: Jwt) => Awaitable<Admission | string>): Promise<Admission | undefined> {
+    const key = this.#key;
+    if (key === undefined) return this.refuse(callout, "Auth callout takes effect with the next start");
+    this.#exchange ??= import("../callout/mod.ts").then(({ CalloutExchange }) => new CalloutExchange(this.#host, key));
+    const user = await (await this.#exchange).ask(callout);
+    if (typeof user === "string") return this.refuse(callout, user);
+    const review = async (): Promise<Admission | undefined> => {
+      const granted = await grant(user);
+      return typeof granted === "string" ? this.refuse(callout, granted) : { ...granted, review };
+    };
+    return await review();
+  }
+
+  /** A service's error may quote the credentials, so they are removed from the reason. */
+  refuse(callout: Callout, reason: string): undefined {
+    const { password, token, jwt = "", signature } = callout.attempt.request;
+    const secrets = [jwt, signature, token, password].filter((secret) => secret !== "");
+    const redacted = secrets.reduce((text, secret) => text.replaceAll(secret, "[REDACTED]"), reason);
+    callout.attempt.explain?.(redacted.replaceAll(/\p{Cc}/gu, " ").slice(0, 512));
+    this.#refused(callout, reason);
+  }
+
+  close(): void {
+    void this.#exchange?.then((exchange) => exchange.close());
+  }
+}
+
+export interface RightsContext {
+  readonly clock: Clock;
+  readonly connectionType: ConnectionType;
+  readonly reserved: string | undefined;
+  readonly defaultPermissions: PermissionRules | undefined;
+  /** Set if a scoped signing key has issued the user. */
+  readonly scope?: { readonly rights: Fields; readonly account: TemplateValues["account"] } | undefined;
+}
+
+/** Returns what the claims of a service's user grant, or the reason to refuse the connection. */
+export function calloutRights(
+  claims: Claims,
+  attempt: LoginAttempt,
+  { clock, connectionType, reserved, defaultPermissions, scope }: RightsContext,
+): Pick<Admission, "permissions" | "until"> & Required<Pick<Admission, "limits">> | string {
+  const invalid = USER_CLAIMS(claims.nats, "nats");
+  if (invalid !== undefined) return `Error validating user JWT: ${invalid}`;
+  const own = new Fields(claims.nats);
+  const rights = scope?.rights ?? own;
+  const restriction = connectionFault(rights, attempt, connectionType);
+  if (restriction !== undefined) return restriction;
+  const allowedTime = secondsLeft(rights, clock.wall());
+  if (allowedTime <= 0) return "Authorized user is outside of valid connect times";
+  let rules: PermissionRules | undefined;
+  try {
+    const values = scope &&
+      { name: claims.name, subject: claims.subject, tags: own.texts("tags"), account: scope.account };
+    rules = rulesOf(rights, values) ?? defaultPermissions;
+  } catch (cause) {
+    if (cause instanceof RangeError) return `User JWT generated invalid permissions: ${cause.message}`;
+    throw cause;
+  }
+  const untilExpiry = claims.expires === 0 ? Infinity : claims.expires * 1_000 - Number(clock.wall() / 1_000_000n);
+  const left = Math.min(allowedTime * 1_000, untilExpiry);
+  // nats-server ignores these limits in a response, so services may leave them at 0.
+  const limit = (name: string) => rights.number(name) > 0 ? rights.number(name) : Infinity;
+  return {
+    permissions: rules && new Permissions(reserved === undefined ? rules : withoutReserved(rules, reserved), clock),
+    limits: { maxSubscriptions: limit("subs"), maxPayload: limit("payload") },
+    ...(left === Infinity ? {} : { until: clock.now() + left }),
+  };
+}
+
+/** Returns why a user's claims do not allow this connection, if they do not. */
+export function connectionFault(
+  rights: Fields,
+  { address = "" }: LoginAttempt,
+  type: ConnectionType,
+): string | undefined {
+  if (rights.isSet("proxy_required")) {
+    return 'Proxy connection required: the user has "proxy_required", and this server does not support trusted proxies';
+  }
+  const [types, ranges] = [rights.texts("allowed_connection_types"), rights.texts("src")];
+  if (types.length > 0 && !types.some((each) => each.toUpperCase() === type)) {
+    return `the user's "allowed_connection_types" lacks ${type}`;
+  }
+  const isAllowed = ranges.length === 0 || ranges.some((range) => isAddressWithin(address, range));
+  return isAllowed ? undefined : 'the address is outside the user\'s "src"';
+}
+
+/** In the service's account no user may send requests, and only the service may read them or respond. */
+export function inCalloutAccount(admission: Admission, isService: boolean, clock: Clock): Admission {
+  const denying = (rules: PermissionRules, side: "publish" | "subscribe", ...subjects: string[]): PermissionRules => ({
+    ...rules,
+    [side]: { ...rules[side], deny: [...rules[side]?.deny ?? [], ...subjects] },
+  });
+  const shown = denying(admission.permissions?.rules ?? {}, "publish", CALLOUT_SUBJECT);
+  const inboxes = `${CALLOUT_INBOX}>`;
+  const rules = isService ? shown : denying(denying(shown, "publish", inboxes), "subscribe", CALLOUT_SUBJECT, inboxes);
+  return { ...admission, permissions: new Permissions(rules, clock, shown) };
+}

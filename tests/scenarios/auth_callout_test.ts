@@ -1,0 +1,184 @@
+/** Auth callout: what a service's response grants, and that every other response refuses the connection. */
+import assert from "node:assert/strict";
+import { createAccount, createCurve, createServer, createUser, fromPublic, type KeyPair } from "@nats-io/nkeys";
+import { connect, jwtAuthenticator } from "@nats-io/transport-node";
+import type { NatsServer } from "../../src/nats/embedded/mod.ts";
+import { parseJwt } from "../../src/protocol/nats_jwt.ts";
+import { Fields } from "../../src/protocol/unchecked_fields.ts";
+import { optionsFrom, withConfigured } from "../support/configured_nats.ts";
+import { eventually } from "../support/deadline.ts";
+import { withStillTime } from "../support/embedded_nats.ts";
+import { bytes, closeAll, meshed, routePort, startMember } from "../support/mesh.ts";
+import { token } from "../support/nats_credentials.ts";
+import { Operator } from "../support/operator.ts";
+import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
+import { RecordingLog } from "../support/recording_log.ts";
+import { scenario } from "../support/scenario.ts";
+
+const HERE = { host: "127.0.0.1", port: 0 };
+const VIOLATION = "-ERR 'Authorization Violation'\r\n";
+const SUBJECT = "$SYS.REQ.USER.AUTH";
+const [issuer, stranger, curve] = [createAccount(), createAccount(), createCurve()];
+
+function config(more = "", accounts = "APP: {}"): string {
+  return `accounts {
+    AUTH: { users: [{ user: auth, password: p }], exports: [{ stream: ">" }] }
+    SPY: { imports: [{ stream: { account: AUTH, subject: ">" } }] }
+    ${accounts}
+  }
+  authorization { auth_callout { issuer: ${issuer.getPublicKey()}, auth_users: [auth], account: AUTH, ${more} } }\n`;
+}
+
+/** How a response differs from one that admits the client to `APP`. */
+interface Change {
+  readonly signer?: KeyPair;
+  readonly response?: Record<string, unknown>;
+  readonly error?: string;
+  readonly userSigner?: KeyPair;
+  readonly user?: Record<string, unknown>;
+  readonly rights?: Record<string, unknown>;
+}
+
+function responseTo(request: Fields, change: Change = {}): string {
+  const key = fromPublic(request.text("user_nkey"));
+  const jwt = token(change.userSigner ?? issuer, key, "user", change.rights ?? {}, { aud: "APP", ...change.user });
+  const nats = change.error === undefined ? { jwt } : { error: change.error };
+  const claims = { aud: request.fields("server_id").text("id"), ...change.response };
+  return token(change.signer ?? issuer, key, "authorization_response", nats, claims);
+}
+
+/** Runs a service until the server closes. It does not respond if `decide` returns `undefined`. */
+async function serve(
+  servers: string,
+  decide: (request: Fields) => string | undefined,
+  login: object = { user: "auth", pass: "p" },
+): Promise<void> {
+  const service = await connect({ servers, ...login, reconnect: false });
+  service.subscribe(SUBJECT, {
+    callback(_, message) {
+      const xkey = message.headers?.get("Nats-Server-Xkey") ?? "";
+      const text = xkey === "" ? message.data : curve.open(message.data, xkey);
+      const { claims, signed, signature } = parseJwt(new TextDecoder().decode(text ?? undefined));
+      assert.ok(fromPublic(claims.issuer).verify(bytes(signed), Buffer.from(signature, "base64url")));
+      const response = decide(new Fields(claims.nats));
+      if (response !== undefined) message.respond(xkey === "" ? response : curve.seal(bytes(response), xkey));
+    },
+  });
+  await service.flush();
+}
+
+async function logIn(server: NatsServer, user: string, lines = ""): Promise<RawNatsClient & { heard: string }> {
+  const client = await RawNatsClient.connect(server.address.port);
+  return Object.assign(client, { heard: await client.ask(quietConnect({ user, pass: "s3cret" }) + lines) });
+}
+
+const userOf = (request: Fields): string => request.fields("connect_opts").text("user");
+
+const REFUSED: ReadonlyMap<string, Change> = new Map([
+  ["an error", { error: "s3cret is wrong" }],
+  ["another signer", { signer: stranger }],
+  ["another server", { response: { aud: createServer().getPublicKey() } }],
+  ["another user key", { response: { sub: createUser().getPublicKey() } }],
+  ["an expired response", { response: { exp: 1 } }],
+  ["a forged response", { signer: stranger, response: { iss: issuer.getPublicKey() } }],
+  ["another issuer", { userSigner: stranger }],
+  ["a forged user", { userSigner: stranger, user: { iss: issuer.getPublicKey() } }],
+  ["another user", { user: { sub: createUser().getPublicKey() } }],
+  ["an expired user", { user: { exp: 1 } }],
+  ["an unknown account", { user: { aud: "NONE" } }],
+  ["an issuer account", { rights: { issuer_account: issuer.getPublicKey() } }],
+  ["another address", { rights: { src: ["10.0.0.0/8"] } }],
+  ["another connection type", { rights: { allowed_connection_types: ["WEBSOCKET"] } }],
+  ["a mistyped permission", { rights: { pub: { deny: "a" } } }],
+]);
+
+Deno.test("auth callout: only the right response admits, and no password is logged", async () => {
+  const log = new RecordingLog({ debugging: true, tracing: true });
+  await withConfigured(config(), async (server) => {
+    let first = "";
+    const texts = new Map([["a replay", () => first], ["no text", () => ""], ["no JWT", () => "yes"]]);
+    await serve(server.url, (request) => {
+      first ||= responseTo(request);
+      return texts.get(userOf(request))?.() ?? responseTo(request, REFUSED.get(userOf(request)));
+    });
+    assert.equal((await logIn(server, "ann")).heard, "");
+    for (const user of [...REFUSED.keys(), ...texts.keys(), "auth"]) {
+      assert.equal((await logIn(server, user)).heard, VIOLATION, user);
+    }
+  }, { log });
+  assert.equal(log.count(/s3cret|eyJ/), 0);
+  assert.equal(log.count(/service returned an error: \[REDACTED\] is wrong/), 1);
+});
+
+Deno.test("auth callout: an encrypted response from another server sets account, permissions and limits", async () => {
+  const { cluster: _, ...options } = { ...optionsFrom(config(`xkey: ${curve.getPublicKey()}`)), ...HERE };
+  const near = await startMember("near", [], {}, options);
+  const far = await startMember("far", [routePort(near)], {}, options);
+  await meshed(near, far);
+  await serve(far.url, (request) => responseTo(request, { rights: { pub: { deny: ["a"] }, subs: 1 } }));
+  const { cache } = near.account("AUTH");
+  await eventually(() => cache.find(bytes(SUBJECT), 0, SUBJECT.length).remotes[0], "the service's interest");
+  const { heard } = await logIn(near, "ann", "SUB r 1\r\nSUB s 2\r\nPUB a 0\r\n\r\nPUB $SYS.REQ.USER.INFO r 0\r\n\r\n");
+  assert.match(heard, /maximum subscriptions exceeded.*Violation for Publish to "a".*"account":"APP"/s);
+  await closeAll(near, far);
+});
+
+Deno.test("auth callout: nobody else reads a request, and a client does nothing until its timeout", async () => {
+  await withStillTime({ ...optionsFrom(config()), ...HERE }, async (server, clock) => {
+    const asked = Promise.withResolvers<void>();
+    await serve(server.url, (request) => {
+      if (userOf(request) !== "silence") return responseTo(request, { user: { aud: userOf(request) } });
+      asked.resolve();
+    });
+    const spies: RawNatsClient[] = [];
+    for (const account of ["AUTH", "SPY", "APP", "$G"]) spies.push(await logIn(server, account, "SUB > 1\r\n"));
+    const waiting = logIn(server, "silence", "PUB early 0\r\n\r\n");
+    await asked.promise;
+    for (const spy of spies) assert.deepEqual([await spy.ask(""), spy.closed], ["", false]);
+    await clock.advance(2_000);
+    assert.equal((await waiting).heard, VIOLATION);
+    assert.match(await spies[0]?.ask("") ?? "", /^MSG \$SYS.ACCOUNT.CLIENT.AUTH.ERR .*not received in time/s);
+  });
+});
+
+Deno.test("auth callout: a reload keeps a client without asking again, unless its account is gone", async () => {
+  await withConfigured(config(), async (server) => {
+    let requests = 0;
+    await serve(server.url, (request) => ++requests > 1 ? "" : responseTo(request));
+    const client = await logIn(server, "ann");
+    server.reload({ ...optionsFrom(config("", "APP: {}, MORE: {}")), ...HERE });
+    assert.deepEqual([await client.ask(""), client.closed, requests], ["", false, 1]);
+    server.reload({ ...optionsFrom(config("", "MORE: {}")), ...HERE });
+    assert.equal(await client.untilClosed(), VIOLATION);
+  });
+});
+
+Deno.test("auth callout: in operator mode the service places users in the allowed accounts only", async () => {
+  const [operator, serviceKey, allowed] = [new Operator(), createUser(), createAccount()];
+  const authorization = { auth_users: [serviceKey.getPublicKey()], allowed_accounts: [allowed.getPublicKey()] };
+  const sentinel = token(issuer, createUser(), "user", { bearer_token: true });
+  const accounts = operator.config([[issuer, { authorization }], [allowed, {}], [stranger, {}]]);
+  await withConfigured(`${accounts}default_sentinel: ${sentinel}`, async (server) => {
+    const jwt = token(issuer, serviceKey, "user", { subs: -1, payload: -1 });
+    const changes = new Map<string, Change>([
+      ["ann", { userSigner: allowed }],
+      ["another account", { userSigner: stranger }],
+      ["another signer", { userSigner: allowed, signer: allowed }],
+      ["a claimed account", { userSigner: stranger, rights: { issuer_account: allowed.getPublicKey() } }],
+    ]);
+    const authenticator = jwtAuthenticator(jwt, serviceKey.getSeed());
+    await serve(server.url, (request) => responseTo(request, changes.get(userOf(request))), { authenticator });
+    for (const user of changes.keys()) {
+      assert.equal((await logIn(server, user)).heard, user === "ann" ? "" : VIOLATION, user);
+    }
+    assert.equal(server.account(allowed.getPublicKey()).connections, 1);
+  });
+});
+
+scenario("auth callout: a STAN client publishes in the account that the service names", async (fixture) => {
+  Deno.writeTextFileSync(`${fixture.folder}/callout.conf`, config("", "APP: {}"));
+  const { url } = await fixture.server(["-c", "callout.conf"]);
+  await serve(url, (request) => responseTo(request, { user: { aud: "SPY" } }));
+  const client = await fixture.client(url.replace("//", "//ann:s3cret@"), "ann");
+  assert.ok(await client.publish("orders", "one"));
+});
