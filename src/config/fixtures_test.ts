@@ -46,6 +46,7 @@ const clearerErrors = new Map<string, string>([
 const laterErrors = new Map<string, string>([
   ["sql-options", "the database is dialled"],
   ["bad-users-without-streaming-user", "the streaming part needs no login within the process"],
+  ["bcrypt-user", "the streaming part needs no login within the process"],
   ["nats-cluster-implies-clustering", "a NATS cluster block does not switch clustering on"],
 ]);
 

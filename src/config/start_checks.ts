@@ -306,12 +306,7 @@ function checkCredentials(options: Options): StartRefusal | undefined {
     return refusal("with an operator, streaming needs credentials of a user: name their file as streaming.credentials");
   }
   if (streaming.nkeySeedFile !== "") return undefined;
-  if (nats.users.length + nats.nkeys.length === 0) {
-    if (!BCRYPT.test(nats.password) && !BCRYPT.test(nats.token)) return undefined;
-    return refusal(
-      "the only user's password is a hash, with which our own connections cannot log in: use a users array",
-    );
-  }
+  if (nats.users.length + nats.nkeys.length === 0) return undefined;
   // The client certificate identifies the user then.
   if (nats.tls?.verifyAndMap === true) return undefined;
   const name = nats.user || streaming.username;

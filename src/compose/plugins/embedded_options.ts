@@ -40,7 +40,7 @@ export function embeddedOptions({ nats }: Options, system: System): EmbeddedNats
     localAddresses: system.network.addresses(),
     http: httpOf(nats),
     authorization: authorizationOf(nats),
-    ...given({ operators: operatorsOf(nats.operators, system) }),
+    ...given({ operators: operatorsOf(nats, system) }),
     accounts: [...nats.accounts.map(accountOf), ...globalAccountOf(nats)],
     ...given({
       tls: clientTlsOf(nats.tls, nats.allowNonTls, system),
@@ -61,12 +61,12 @@ function httpOf(
 }
 
 function operatorsOf(
-  operators: NatsOptions["operators"],
+  { operators, systemAccount }: NatsOptions,
   system: System,
 ): EmbeddedNatsOptions["operators"] | undefined {
   const { keys, strictKeys, pinnedAccounts } = operators;
   if (keys.length === 0) return undefined;
-  const pinned = pinnedAccounts.length === 0 ? {} : { pinnedAccounts };
+  const pinned = pinnedAccounts.length === 0 ? {} : { pinnedAccounts: [...pinnedAccounts, systemAccount] };
   return { keys, strictKeys, ...pinned, ...accountSource(operators, system) };
 }
 

@@ -3,7 +3,7 @@
  * client.
  */
 import type { Options } from "../../config/mod.ts";
-import type { OwnLogin } from "../../nats/embedded/mod.ts";
+import { isHash, type OwnLogin } from "../../nats/embedded/mod.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { System } from "../registry.ts";
 import { optionalTextFile } from "./texts.ts";
@@ -31,9 +31,10 @@ export async function ownLogin({ nats, streaming }: Options, { files, network }:
         Record<"nkey" | "sig" | "jwt", string>
       >;
       return {
-        user: nats.user || streaming.username,
-        password: nats.password || streaming.password,
-        token: nats.token || streaming.token,
+        // A hash is not a credential, so only the streaming options can supply one then.
+        user: isHash(nats.password) ? streaming.username : nats.user || streaming.username,
+        password: isHash(nats.password) ? streaming.password : nats.password || streaming.password,
+        token: isHash(nats.token) ? streaming.token : nats.token || streaming.token,
         ...{ nkey, jwt, signature: sig },
       };
     },

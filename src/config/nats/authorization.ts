@@ -21,6 +21,11 @@ export function readAuthorization(entry: Entry, nats: NatsOptions, problems: Nat
   if (!(entry.value instanceof ConfigMap)) return problems.wrongType(entry, "map[string]interface {}");
   const draft: Draft = { user: "", password: "", token: "", users: undefined, permissions: undefined };
   for (const part of entry.value.entries.values()) readPart(part, draft, nats, problems);
+  // A variable such as `PASS`, which the users refer to, is not a login of its own.
+  const isVariable = [...entry.value.entries.values()].some(({ key, used }) =>
+    used && canonicalKey("nats.authorization", key) === "password"
+  );
+  if (isVariable && draft.user === "" && draft.users !== undefined) draft.password = "";
   nats.user = draft.user;
   nats.password = draft.password;
   nats.token = draft.token;

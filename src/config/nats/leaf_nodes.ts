@@ -8,6 +8,7 @@ import { readCompression, readDuration, readProxy } from "./leaf_nodes_transport
 import { readAddressKey } from "./listen.ts";
 import { isPublicKey } from "./nkeys.ts";
 import { readSubjects } from "./permissions.ts";
+import { readSpan } from "./operators.ts";
 import type { NatsProblems } from "./problems.ts";
 import { readTls } from "./tls.ts";
 
@@ -37,7 +38,9 @@ function readPart(part: Entry, to: NatsLeafOptions, problems: NatsProblems, io: 
       to.minVersion = readVersion(part, problems) ?? to.minVersion;
       break;
     case "reconnect":
-      to.reconnect = problems.integer(part) ?? to.reconnect;
+      to.reconnect = typeof part.value === "string"
+        ? readSpan(part, problems) / 1_000
+        : problems.integer(part) ?? to.reconnect;
       break;
     case "remotes":
       to.remotes = readRemotes(part, problems, io);

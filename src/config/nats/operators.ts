@@ -107,7 +107,8 @@ function readDirectoryResolver(entry: Entry, map: ConfigMap, nats: NatsOptions, 
   nats.operators.resolver = resolver;
 }
 
-function readSpan(part: Entry, problems: NatsProblems): number {
+/** Reads a duration such as `"5s"`, in milliseconds. */
+export function readSpan(part: Entry, problems: NatsProblems): number {
   try {
     return Number(parseDuration(problems.string(part) ?? "0s")) / 1e6;
   } catch (cause) {

@@ -61,7 +61,7 @@ const portRows: readonly OptionRow[] = [
     ...LEAF_NODES,
     field: "nats.leafNodes.reconnect",
     keys: ["reconnect", "reconnect_delay", "reconnect_interval"],
-    help: "Seconds before a lost hub is dialed again, with backoff up to eight times as long",
+    help: "Seconds, or a duration, before a lost hub is dialed again, with backoff up to eight times as long",
     defaultText: "1",
   },
   {

@@ -31,3 +31,4 @@ export { startNatsServer, unusedNatsServer } from "./startup.ts";
 export { LeafPortFailed } from "./leaves/mod.ts";
 export { RoutePortFailed } from "./routes/mod.ts";
 export { WebSocketPortFailed } from "./web_socket_port.ts";
+export { isHash } from "./security/mod.ts";
