@@ -44,10 +44,17 @@ export interface NatsOptions {
   nkeys: NatsNkeyUser[];
   accounts: NatsAccount[];
   noAuthUser: string;
+  defaultSentinel: string;
+  authCallout?: NatsAuthCallout;
   operators: NatsOperatorOptions;
   systemAccount: string;
   noSystemAccount: boolean;
   maxConnections: number;
+  /**
+   * Set if the file has `max_connections: 0`. At a start that means the default, as in the Go server. A reload that
+   * changes the limit to 0 refuses all clients, as in nats-server 2.14.
+   */
+  zeroConnections?: "default" | "refuse";
   /** Per connection; 0 unlimited. */
   maxSubscriptions: number;
   maxSubTokens: number;
@@ -266,6 +273,16 @@ export interface NatsTlsOptions {
   handshakeFirst: boolean | Millis;
 }
 
+/** The `auth_callout` block. */
+export interface NatsAuthCallout {
+  issuer: string;
+  account: string;
+  authUsers: string[];
+  allowedAccounts: string[];
+  /** Empty: requests are not encrypted. */
+  xkey: string;
+}
+
 /** A user with a password. */
 export interface NatsUser {
   user: string;
@@ -308,6 +325,7 @@ export interface ResponsePermission {
 export interface NatsAccount {
   name: string;
   nkey: string;
+  defaultPermissions?: NatsPermissions;
   imports: AccountImport[];
   exports: AccountExport[];
   mappings: SubjectMapping[];

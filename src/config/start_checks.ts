@@ -205,7 +205,15 @@ function natsHint(nats: NatsOptions): string | undefined {
       `(${millisText(nats.lameDuckDuration)})`;
   }
   return operatorFault(nats) ?? systemAccountFault(nats) ?? guestFault(nats, nats.noAuthUser) ?? webSocketFault(nats) ??
-    leafNodesFault(nats);
+    leafNodesFault(nats) ?? calloutFault(nats);
+}
+
+function calloutFault({ authCallout, operators, accounts, systemAccount }: NatsOptions): string | undefined {
+  if (authCallout === undefined) return undefined;
+  if (operators.keys.length > 0) return "operators do not allow authorization callouts to be configured directly";
+  const known = ["$G", systemAccount, ...accounts.map(({ name }) => name)];
+  const missing = [authCallout.account, ...authCallout.allowedAccounts].find((name) => !known.includes(name));
+  return missing === undefined ? undefined : `auth_callout account "${missing}" not found in configured accounts`;
 }
 
 function operatorFault({ operators, accounts, users, nkeys, systemAccount }: NatsOptions): string | undefined {
@@ -298,12 +306,7 @@ function checkCredentials(options: Options): StartRefusal | undefined {
     return refusal("with an operator, streaming needs credentials of a user: name their file as streaming.credentials");
   }
   if (streaming.nkeySeedFile !== "") return undefined;
-  if (nats.users.length + nats.nkeys.length === 0) {
-    if (!BCRYPT.test(nats.password) && !BCRYPT.test(nats.token)) return undefined;
-    return refusal(
-      "the only user's password is a hash, with which our own connections cannot log in: use a users array",
-    );
-  }
+  if (nats.users.length + nats.nkeys.length === 0) return undefined;
   // The client certificate identifies the user then.
   if (nats.tls?.verifyAndMap === true) return undefined;
   const name = nats.user || streaming.username;

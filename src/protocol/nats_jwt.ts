@@ -11,6 +11,7 @@ export interface Claims {
   readonly issuer: string;
   /** The public key that the JWT describes. */
   readonly subject: string;
+  readonly audience: string;
   readonly name: string;
   readonly issuedAt: number;
   /** 0: never. */
@@ -54,6 +55,7 @@ export function parseJwt(text: string): Jwt {
   const claims: Claims = {
     issuer: word(said["iss"]),
     subject: word(said["sub"]),
+    audience: word(said["aud"]),
     name: word(said["name"]),
     issuedAt: seconds(said["iat"]),
     expires: seconds(said["exp"]),
@@ -64,6 +66,17 @@ export function parseJwt(text: string): Jwt {
   };
   // Version 1 signs the claims without the header.
   return { text: text.trim(), claims, signed: alg === "ed25519" ? body : `${head}.${body}`, signature };
+}
+
+/** Returns the unverified claims of a text that may not be a JWT. */
+export function claimsIn(text: string): Claims | undefined {
+  if (text === "") return undefined;
+  try {
+    return parseJwt(text).claims;
+  } catch (cause) {
+    if (cause instanceof BadJwt) return undefined;
+    throw cause;
+  }
 }
 
 /** Returns the JWT in a file, which may have decorations such as `-----BEGIN NATS OPERATOR JWT-----`. */

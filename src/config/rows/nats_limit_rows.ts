@@ -10,6 +10,7 @@ const limitRows: readonly OptionRow[] = [
     kind: "int",
     keys: ["max_connections", "max_conn"],
     help: "Maximum number of client connections",
+    more: "A reload that changes it to 0 closes and refuses all clients. At a start, 0 means the default.",
   },
   {
     ...KEY,
@@ -155,6 +156,13 @@ const securityRows: readonly OptionRow[] = [
     kind: "string",
     keys: ["no_auth_user"],
     help: "User assigned to connections without credentials, including the streaming server's",
+  },
+  {
+    ...KEY,
+    field: "nats.defaultSentinel",
+    kind: "string",
+    keys: ["default_sentinel"],
+    help: "In operator mode, the bearer JWT for connections that present none, usually for an auth callout",
   },
   {
     ...KEY,

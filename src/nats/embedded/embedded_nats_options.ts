@@ -9,6 +9,8 @@ import type { LeafNodeOptions } from "./leaf_options.ts";
 
 export type * from "./leaf_options.ts";
 
+const MAX_CONNECTIONS = 65_536;
+
 /** Which subjects a user may publish or subscribe to. Entries for subscribing may be `subject queue`. */
 export interface SubjectRules {
   /** Absent or empty: everything that is not denied. */
@@ -52,8 +54,25 @@ export interface NkeyUserOptions {
   readonly barred?: boolean;
 }
 
+/** Auth callout from a configuration file. */
+export interface CalloutOptions {
+  /** The public key that signs responses and users. */
+  readonly issuer: string;
+  /** The account of the service. */
+  readonly account: string;
+  /** The service's own users, which log in without a callout. */
+  readonly authUsers: readonly string[];
+  /** Unless empty, configured users of other accounts log in without a callout. */
+  readonly allowedAccounts: readonly string[];
+  /** The service's public curve key; empty if requests are not encrypted. */
+  readonly xkey: string;
+}
+
 /** The credentials that are accepted. If it is empty, every client may connect. */
 export interface AuthorizationOptions {
+  readonly callout?: CalloutOptions;
+  /** In operator mode, the bearer JWT for connections that present none. */
+  readonly defaultSentinel?: string;
   /** The single user. */
   readonly user?: string;
   readonly password?: string;
@@ -104,6 +123,8 @@ export interface RouteTlsOptions extends TlsOptions, TlsRules {
 
 /** An account other than the global one. An absent limit means unlimited. All imports must be valid. */
 export interface AccountOptions extends ImportingAccount {
+  /** For users of an auth callout without permissions of their own. */
+  readonly defaultPermissions?: PermissionRules;
   /** Each must pass `mappingFault`. */
   readonly mappings?: readonly SubjectMapping[];
   readonly maxConnections?: number;
@@ -231,6 +252,8 @@ export interface EmbeddedNatsOptions {
   readonly maxPending?: number;
   /** 65536 by default; 0 or less: no limit. */
   readonly maxConnections?: number;
+  /** Refuses all clients, whatever `maxConnections` is. */
+  readonly refusesClients?: boolean;
   /** Per connection; 0 (the default): no limit. */
   readonly maxSubscriptions?: number;
   /** Tokens in a subscription's subject; 0 (the default): no limit. */
@@ -302,6 +325,11 @@ export function demandsCertificates(tls: ClientTlsOptions | undefined): boolean 
   return tls?.verify === true || tls?.verifyAndMap === true;
 }
 
+/** Returns how many clients may be connected. */
+export function clientLimitOf({ refusesClients, maxConnections = MAX_CONNECTIONS }: EmbeddedNatsOptions): number {
+  return refusesClients === true ? 0 : maxConnections > 0 ? maxConnections : Infinity;
+}
+
 /** Returns the limits, with defaults for those that the options omit. */
 export function limitsOf(options: EmbeddedNatsOptions): Limits {
   const tlsTimeout = options.tls?.timeout ?? 2_000;
@@ -309,7 +337,7 @@ export function limitsOf(options: EmbeddedNatsOptions): Limits {
     maxPayload: options.maxPayload ?? 1_048_576,
     maxControlLine: options.maxControlLine ?? 4_096,
     maxPending: options.maxPending ?? 67_108_864,
-    maxConnections: options.maxConnections ?? 65_536,
+    maxConnections: options.maxConnections ?? MAX_CONNECTIONS,
     maxSubscriptions: options.maxSubscriptions ?? 0,
     maxSubTokens: options.maxSubTokens ?? 0,
     pingInterval: options.pingInterval ?? 120_000,

@@ -1,4 +1,5 @@
 /** Servers and clients, as system events and replies describe them. */
+import { claimsIn } from "../../../protocol/nats_jwt.ts";
 import { nanosFromMillis } from "../../../protocol/units.ts";
 import type { Client } from "../clients/mod.ts";
 import type { LeafView } from "../leaves/mod.ts";
@@ -64,18 +65,23 @@ export function clientView(client: Client) {
 }
 
 /** Returns a client's user, account and permissions. */
-export function userView({ user, account, permissions, until }: Client, { clock }: ShownServer) {
-  const { publish, subscribe, responses } = permissions?.rules ?? {};
+export function userView({ user, account, permissions, until, request, review }: Client, { clock }: ShownServer) {
+  const { publish = {}, subscribe = {}, responses } = permissions?.shown ?? {};
   const rights = {
-    ...(publish === undefined ? {} : { publish }),
-    ...(subscribe === undefined ? {} : { subscribe }),
+    ...{ publish, subscribe },
     ...(responses === undefined ? {} : {
       responses: { max: responses.max ?? 1, ttl: Number(nanosFromMillis(responses.expires ?? REPLY_EXPIRY)) },
     }),
   };
   return {
     ...{ user, account: account.name },
-    ...(Object.keys(rights).length === 0 ? {} : { permissions: rights }),
+    ...given({ account_name: claimsIn(account.said?.options.jwt ?? "")?.name || account.name }),
+    ...given({
+      user_name: account.said?.options.jwt === undefined || review !== undefined
+        ? ""
+        : claimsIn(request.jwt)?.name ?? "",
+    }),
+    ...(permissions === undefined ? {} : { permissions: rights }),
     ...(until === undefined ? {} : { expires: Number(nanosFromMillis(until - clock.now())) }),
   };
 }
