@@ -144,6 +144,8 @@ export interface WebSocketClientOptions {
 }
 
 export interface Network {
+  /** Whether a client connection that was just accepted leaves enough file descriptors. Absent: always. */
+  admitsClient?(): boolean;
   /** Returns this machine's addresses, except loopback and link-local ones. */
   addresses(): readonly string[];
   /** Returns the PEM texts of the system's certificate authorities, or `undefined` to use the runtime's. */

@@ -3,7 +3,7 @@ import type { DeliveryFact, Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
 import type { Awaitable, Sequence } from "../protocol/units.ts";
 import type { InheritedState } from "./predecessor.ts";
-import { type Corruption, type MessageVisitor, type SpaceReserve } from "./store.ts";
+import type { Corruption, MessageVisitor, SpaceReserve } from "./store.ts";
 
 /** The part of a replica that a standalone server's journal uses. */
 export interface StandaloneReplica {

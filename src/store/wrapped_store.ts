@@ -1,11 +1,5 @@
 /** The base class of store decorators: it delegates to the inner store and wraps its channels. */
-import {
-  type ChannelLimits,
-  type ChannelStore,
-  type RecoveredState,
-  type SpaceReserve,
-  type Store,
-} from "../ports/store.ts";
+import type { ChannelLimits, ChannelStore, RecoveredState, SpaceReserve, Store } from "../ports/store.ts";
 import type { ClientInfo, ServerInfo } from "../protocol/stored_records.ts";
 import { type Awaitable, isLater, type Millis } from "../protocol/units.ts";
 

@@ -1,5 +1,5 @@
 /** Routes a committed operation to the function that applies it. */
-import { type Operation, type SetStream } from "../protocol/operations.ts";
+import type { Operation, SetStream } from "../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
 import type { Millis } from "../protocol/units.ts";
 import {

@@ -5,7 +5,7 @@
  */
 import { EXACT_STREAMS_VERSION, MARKS, type Operation, type PackedMessages } from "../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
-import { type Channel, type Consumer, type State } from "./core/mod.ts";
+import type { Channel, Consumer, State } from "./core/mod.ts";
 
 /**
  * The version of the digest algorithm. Digests of different versions are not compared. Increase it with any change that

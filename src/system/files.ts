@@ -270,6 +270,7 @@ class SystemFile implements OpenFile {
   }
 
   sync(): Promise<void> {
+    if (!hasSpareDescriptor()) return new Promise((resolve) => resolve(this.syncNow()));
     const descriptor = this.#open();
     const started = performance.now();
     return new Promise((resolve, reject) => {
@@ -328,6 +329,17 @@ function lacksDirectorySync(path: string, cause: unknown): boolean {
   // The parent of a share, such as `//host`, is no directory.
   if (code === "ENOENT") return /^[\\/]{1,2}[^\\/]*$/.test(path);
   return !["EIO", "ENOSPC", "EMFILE"].includes(String(code));
+}
+
+/** The runtime duplicates a descriptor for an asynchronous fsync. If it cannot, it fails all writes to the file meanwhile. */
+function hasSpareDescriptor(): boolean {
+  if (Deno.build.os === "windows") return true;
+  try {
+    nodeFs().closeSync(nodeFs().openSync("/dev/null", nodeFs().constants.O_RDONLY));
+    return true;
+  } catch (cause) {
+    return failures.get(String((cause as { code?: unknown }).code)) !== "too-many-open";
+  }
 }
 
 /** `onDone` is called once, when the call has finished. */

@@ -18,10 +18,14 @@ import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import { isCurrentRuntime, needsCurrentRuntime } from "./runtime_version.ts";
 import { addressOf, TcpConnection } from "./tcp_connection.ts";
 import { dialTcp } from "./tcp_dial.ts";
+import { DescriptorReserve } from "./descriptor_reserve.ts";
+import { openFiles } from "./process.ts";
 
 /** The sockets that a running server uses. Every connection can be upgraded to TLS, whatever was asked for. */
 export function systemNetwork(): Network {
+  const reserve = new DescriptorReserve(openFiles, () => performance.now());
   return {
+    admitsClient: () => reserve.admits(),
     addresses,
     authorities: machineAuthorities,
     certificates: certificatesIn,

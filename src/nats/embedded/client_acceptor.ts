@@ -88,9 +88,17 @@ export class ClientAcceptor {
       }
       if (connection === undefined) return;
       if (this.#closed) connection.close();
+      else if (this.#server.network.admitsClient?.() === false) this.#refuseForDescriptors(connection);
       else if (this.#handshake === undefined) this.#welcome(connection);
       else void this.#letThrough(connection, this.#handshake);
     }
+  }
+
+  /** The connection gets no error, because waiting for that write would hold its descriptor. */
+  #refuseForDescriptors(connection: Connection): void {
+    const { host, port } = connection.remote;
+    connection.close();
+    this.#refusals.error(() => `${hostPort(host, port)} - too many open files: raise the limit of this process`);
   }
 
   async #letThrough(connection: Connection, handshake: Handshake): Promise<void> {

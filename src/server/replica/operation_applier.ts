@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import { PartlyStored } from "../../ports/journal.ts";
-import { OutcomeUnknown, StoreFailed } from "../../ports/store.ts";
+import { OutcomeUnknown, type StoreFailed } from "../../ports/store.ts";
 import { wantsCompression } from "../../protocol/jetstream/mod.ts";
 import { limitsOf } from "../../protocol/limits.ts";
 import {

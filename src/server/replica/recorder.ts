@@ -11,7 +11,7 @@ import {
   StoreFailed,
 } from "../../ports/store.ts";
 import { type CreateChannel, MARKS, type Original } from "../../protocol/operations.ts";
-import { type ClientInfo, type SubscriptionState } from "../../protocol/stored_records.ts";
+import type { ClientInfo, SubscriptionState } from "../../protocol/stored_records.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { copyKey, type Repair, type Subscription } from "../../streaming/mod.ts";
 import { CompressedLog, withCompression } from "./compressed_log.ts";

@@ -5,7 +5,7 @@
 import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
-import { type Corruption, type MessageVisitor, type SpaceReserve } from "../../ports/store.ts";
+import type { Corruption, MessageVisitor, SpaceReserve } from "../../ports/store.ts";
 import { type DeliveryFact, type Operation, OPERATIONS_VERSION } from "../../protocol/operations.ts";
 import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";

@@ -4,7 +4,7 @@ import { MsgProto } from "../../protocol/client_messages.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { openMemoryStore } from "../../store/mod.ts";
 import { Machine } from "../../streaming/mod.ts";
-import { Recorder } from "./recorder.ts";
+import type { Recorder } from "./recorder.ts";
 import { Replica } from "./replica.ts";
 import { packStored } from "./stored_message.ts";
 import { recorderOf } from "../../../tests/support/recorder.ts";

@@ -26,7 +26,7 @@ for (const { what, subject, api, request, left } of REMOVALS) {
     server.disk.onCall = refuseWrites();
     const replies = ask(server, `STREAM.${api}.S`, request);
     await server.servers.clock.advance(2_000);
-    assert.deepEqual(replies, []);
+    assert.equal(replies.length, 0);
     assert.equal((await server.request(subject, "x")).error.err_code, 10077);
     server.disk.onCall = undefined;
     await server.servers.clock.until(() => replies.length > 0, 1_000, "the reply");

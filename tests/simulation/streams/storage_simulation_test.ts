@@ -1,0 +1,7 @@
+import { rounds } from "../../support/series.ts";
+import { assertSound } from "../simulation.ts";
+import { simulateStorage, storageSimulation } from "./storage_simulation.ts";
+
+Deno.test("in simulation, full and failing disks lose no message and make no reply false", async () => {
+  for (const seed of [1, 7, 10, 8].slice(0, rounds(2, 4))) assertSound(storageSimulation, await simulateStorage(seed));
+});
