@@ -96,13 +96,20 @@ function strike(disk: MemoryFiles, fault: Fault, random: SeededRandom): void {
   };
 }
 
+function allocates({ kind, path, length }: FileCall, disk: MemoryFiles): boolean {
+  return kind === "open"
+    ? !disk.exists(path)
+    : kind === "write"
+    ? length > 0
+    : kind === "rename" || kind === "directory";
+}
+
 function failureOf(call: FileCall, fault: Fault, disk: MemoryFiles, random: SeededRandom): InjectedFailure | undefined {
   const { kind, path, length } = call;
   const written = random.below(length + 1);
   switch (fault) {
     case "no space":
-      if (kind === "open" ? disk.exists(path) : !["write", "rename", "directory"].includes(kind)) return undefined;
-      return { code: "full", written };
+      return allocates(call, disk) ? { code: "full", written } : undefined;
     case "no descriptors": {
       const isDirectorySync = kind === "sync" && disk.tree(path)[0]?.path !== path;
       return kind === "open" || isDirectorySync ? { code: "too-many-open" } : undefined;
