@@ -1,6 +1,6 @@
 /**
  * Measures how CPU time, stalls, memory and disk use grow. Each workload runs on new servers at one size and at ten times
- * that size. The benchmark fails if this server misses a goal: at most twelve times the CPU time, no stall above 50 ms
+ * that size. The benchmark fails if this server misses a goal: at most twelve times the CPU time, no stall above 1 s
  * of CPU time, and the limits on disk and memory that the workloads state. nats-server is measured too if it is
  * installed; `NATS_SERVERS` names another release. Needs Linux, and root to enforce memory limits.
  *

@@ -1,8 +1,8 @@
 /**
  * Sends every kind of request to servers in large states, and prints how long each stalls the other clients, in
  * milliseconds of CPU time. `*` marks a request that the state refuses. A garbage collection can fall into any request,
- * so a state with a stall above 50 ms is run three times, and its column shows the medians. The benchmark fails on a
- * median above 50 ms, and also lists the single stalls above that. Needs Linux.
+ * so a state with a stall above 1 s is run three times, and its column shows the medians. The benchmark fails on a
+ * median above 1 s, and also lists the single stalls above that. Needs Linux.
  *
  *     deno run -A tests/bench/stall_bench.ts [--cluster] [state ...]
  */

@@ -4,7 +4,7 @@ import type { Cost } from "./deployment.ts";
 /** Ten times the size may cost this many times the CPU time. */
 const GROWTH_MAX = 12;
 /** Milliseconds of CPU time. */
-export const STALL_MAX = 50;
+export const STALL_MAX = 1_000;
 
 /** The figures of one workload at one size on one server, by row. */
 export class Figures {

@@ -46,11 +46,10 @@ virtualTest("a leader change during an update leaves what the new limit keeps", 
   const update = { ...STREAM, max_msgs_per_subject: 1 };
   const replies = client.send("$JS.API.STREAM.UPDATE.S", update);
   const { machine } = (await harness.leader()).server!;
-  await clock.until(() => machine.state.streams.get("S")!.stream!.contents.size < MANY, 5_000, "the first step");
+  await clock.until(() => machine.state.streams.get("S")!.stream!.contents.size < MANY, 5_000, "the update");
   assert.equal(replies.length, 0);
   await harness.failOver();
-  const left = await sequencesIn(servers);
-  assert.ok(left.length < MANY && LAST_OF_EACH.every((each) => left.includes(each)));
+  assert.deepEqual(await sequencesIn(servers), LAST_OF_EACH);
   assert.equal((await client.api("STREAM.UPDATE.S", update)).error, undefined);
   assert.deepEqual(await sequencesIn(servers), LAST_OF_EACH);
 });
