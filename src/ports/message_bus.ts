@@ -23,6 +23,8 @@ export interface Inbound {
   payloadEnd: number;
   /** Set on the NATS 503 status: the request had no responders. */
   noResponders: boolean;
+  /** Where a consumer's delivery was sent, if its subject is another. Permissions and subscriptions have matched this. */
+  destination?: Uint8Array;
 }
 
 /** Handles one message, synchronously; must not throw. */

@@ -25,7 +25,7 @@ export function copyOf(message: Message): Inbound {
   let at = copyBytes(message.buffer, subjectStart, subjectEnd, buffer, 0);
   at = copyBytes(message.buffer, message.replyStart, message.replyEnd, buffer, at);
   copyBytes(message.payload, payloadStart, message.payloadEnd, buffer, at);
-  return {
+  const copy: Inbound = {
     buffer,
     subjectStart: 0,
     subjectEnd: subject,
@@ -36,6 +36,8 @@ export function copyOf(message: Message): Inbound {
     payloadEnd: buffer.length,
     noResponders: false,
   };
+  if (message.isRenamed) copy.destination = message.buffer.slice(message.subjectStart, message.subjectEnd);
+  return copy;
 }
 
 /** Returns a "no responders" status for a reply subject. */

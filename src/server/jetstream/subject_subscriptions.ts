@@ -3,10 +3,13 @@
  * is received twice, and a subject that the stream had before and after an update is never without an active one.
  */
 import type { Clock } from "../../ports/clock.ts";
-import type { BusSubscription, Handler, MessageBus } from "../../ports/message_bus.ts";
+import type { BusSubscription, Handler, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { findInSteps, type Steps } from "../../protocol/steps.ts";
+import { matches } from "../../protocol/subjects.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { doInSlices } from "../replica/mod.ts";
+
+const decoder = new TextDecoder();
 
 interface Entry {
   readonly subscription: BusSubscription;
@@ -63,10 +66,40 @@ export class SubjectSubscriptions {
 
   #add(subject: string): Entry {
     const receive: Handler = (message) => {
-      if (entry.isActive) this.handler(message);
+      if (entry.isActive) this.handler(this.#asPermitted(message));
     };
     const entry: Entry = { subscription: this.#bus.subscribe(subject, receive), isActive: false };
     this.#entries.set(subject, entry);
     return entry;
   }
+
+  /**
+   * A consumer's delivery keeps its stored subject, unless that is one of this stream's subjects: the sender chooses it,
+   * and may have no permission to publish there.
+   */
+  #asPermitted(message: Inbound): Inbound {
+    const { destination, buffer, subjectStart, subjectEnd } = message;
+    if (destination === undefined) return message;
+    const claimed = decoder.decode(buffer.subarray(subjectStart, subjectEnd));
+    const isOwn = this.#entries.keys().some((subject) => matches(subject, claimed));
+    return isOwn ? withSubject(message, destination) : message;
+  }
+}
+
+function withSubject(message: Inbound, subject: Uint8Array): Inbound {
+  const buffer = new Uint8Array(subject.length + message.payloadEnd - message.replyStart);
+  buffer.set(subject);
+  buffer.set(message.buffer.subarray(message.replyStart, message.payloadEnd), subject.length);
+  const shift = subject.length - message.replyStart;
+  return {
+    buffer,
+    subjectStart: 0,
+    subjectEnd: subject.length,
+    replyStart: subject.length,
+    replyEnd: message.replyEnd + shift,
+    headersStart: message.headersStart + shift,
+    payloadStart: message.payloadStart + shift,
+    payloadEnd: buffer.length,
+    noResponders: message.noResponders,
+  };
 }
