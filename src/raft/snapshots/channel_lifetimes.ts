@@ -7,8 +7,11 @@ import type { Wal } from "../log/mod.ts";
 import { kindNumber } from "../wire/mod.ts";
 
 const OPERATIONS = kindNumber("operations");
-/** A deletion is alone in its entry and a name has at most 255 bytes, so larger entries need not be read. */
-const MAX_DELETION_BYTES = 1024;
+/**
+ * A deletion is alone in its entry, and a name has at most 1,024 characters of four bytes in a SQL store, so larger
+ * entries need not be read.
+ */
+const MAX_DELETION_BYTES = 5 * 1024;
 
 /**
  * What the log says about an incarnation that the state does not know yet.

@@ -112,3 +112,9 @@ Deno.test("a node whose state went past a channel says that it was deleted", asy
   assert.equal(await respond(wal, 4, 4, 2), "deleted");
   assert.equal(await respond(wal, 3, undefined, 2), "deleted");
 });
+
+Deno.test("the deletion of a channel with the longest name that a SQL store allows is found", () => {
+  const name = "\u{1F600}".repeat(1024);
+  const wal = logOf(made(name), deleted(name, 1));
+  assert.equal(new ChannelLifetimes(() => wal).deletion(name, 1), 2);
+});
