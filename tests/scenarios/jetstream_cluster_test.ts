@@ -16,12 +16,14 @@ scenario("publishers and subscribers do not notice that the leader is killed", a
   await manager.consumers.add("orders", { durable_name: "w", ack_policy: AckPolicy.Explicit });
   const consumer = await js.consumers.get("orders", "w");
   const total = 240;
+  let confirmed = 0;
   const taken = (async () => {
     const counts = new Map<string, number>();
     const messages = await consumer.consume({ max_messages: 50 });
     for await (const message of messages) {
       counts.set(message.string(), (counts.get(message.string()) ?? 0) + 1);
       assert.ok(await message.ackAck({ timeout: 30_000 }));
+      confirmed++;
       if (counts.size === total) break;
     }
     return counts;
@@ -34,13 +36,21 @@ scenario("publishers and subscribers do not notice that the leader is killed", a
       await nc.request("$JS.API.STREAM.LEADER.STEPDOWN.orders").catch(() => {});
     }, "a leader on another host");
   const sequences: number[] = [];
+  let confirmedAtKill = 0;
   for (let i = 0; i < total; i++) {
-    if (i === total / 2) await (await leaderElsewhere()).process.kill();
+    if (i === total / 2) {
+      const leader = await leaderElsewhere();
+      confirmedAtKill = confirmed;
+      await leader.process.kill();
+    }
     sequences.push((await js.publish("orders", String(i))).seq);
   }
   assert.deepEqual(sequences, Array.from({ length: total }, (_, i) => i + 1));
   const counts = await taken;
-  assert.deepEqual([counts.size, new Set(counts.values())], [total, new Set([1])]);
+  assert.equal(counts.size, total);
+  // Deliveries are replicated late, so the next leader may repeat those whose acks were in flight.
+  const repeated = [...counts].filter(([, count]) => count > 1).map(([text]) => Number(text));
+  assert.deepEqual(repeated.filter((each) => each < confirmedAtKill || each >= total / 2), []);
 }, { ignore: !isOwnServer });
 
 scenario("a step-down request for a stream or a consumer changes the leader", async (fixture) => {
