@@ -30,7 +30,7 @@ import {
   upgradeStream,
 } from "./streams/mod.ts";
 import type { SubjectIndex } from "./contents/mod.ts";
-import { followRetention, storeAcks, storeExhausted } from "./retention/mod.ts";
+import { followRetention, legacyAcks, storeAcks, storeExhausted } from "./retention/mod.ts";
 import { copyKey, retainOriginal } from "./stan/mod.ts";
 
 export class Replay {
@@ -137,6 +137,7 @@ export class Replay {
     applyScheduleRecords(stream, this.#recorded.schedules);
     recordSchedules(context, channel);
     index.isComplete = true;
+    if (this.isLegacy) index.removeAll(legacyAcks(channel));
     stream.recorded = undefined;
     // The next recovery takes no position from a message before this checkpoint, so the positions must precede it.
     recordOrigins(context, channel, stream.origins.keys());

@@ -7,7 +7,7 @@
 export { commitAcks, importAcks, retainingConsumer } from "./acks.ts";
 export { beginAcks, followRetention, withChangedInterest } from "./consumer_changes.ts";
 export { commitsAcks, hasAcknowledged, hasExhausted, unfinishedUpTo } from "./evidence.ts";
-export { type FinishedMessages, retentionOperations } from "./proposals.ts";
+export { type FinishedMessages, legacyAcks, retentionOperations } from "./proposals.ts";
 export {
   consumersWithAcks,
   forgetAcks,

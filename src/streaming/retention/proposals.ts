@@ -18,6 +18,7 @@ import {
   mayBeHeld,
   ordersByKey,
   removesAcked,
+  startOf,
 } from "../core/mod.ts";
 import { lacksAcks } from "./acks.ts";
 import { commitsAcks, isWorkQueue, retains, selectedBy } from "./evidence.ts";
@@ -78,6 +79,24 @@ function rangesInParts(sequences: readonly Sequence[]): Sequence[][] {
 function hasPassed(consumer: Consumer, sequence: Sequence, subject: ByteRun): boolean {
   return sequence <= cursorOf(consumer) && !consumer.sub.pending.has(sequence) &&
     !(ordersByKey(consumer) && mayBeHeld(consumer, sequence, subject));
+}
+
+/**
+ * Returns the acknowledged messages of a work queue from a release without checkpoints, whose only record of an ack is
+ * the consumer's cursor and pending messages. A consumer with `max_deliver` also passes failed messages, so it is skipped.
+ */
+export function legacyAcks(channel: Channel): Sequence[] {
+  if (!removesAcked(channel) || !isWorkQueue(channel)) return [];
+  const { index, exhausted } = channel.stream;
+  const consumers = [...channel.consumers.values()].filter((each) =>
+    retains(each) && (each.config.max_deliver ?? -1) <= 0
+  );
+  return consumers.flatMap((consumer) =>
+    selectedBy(consumer).between(startOf(consumer.config) - 1, cursorOf(consumer)).filter((sequence) => {
+      const subject = index.subjectAt(sequence)?.bytes;
+      return subject !== undefined && !exhausted.has(sequence) && hasPassed(consumer, sequence, subject);
+    })
+  ).sort((a, b) => a - b);
 }
 
 function inferUnneeded(channel: IndexedChannel, candidates: readonly Sequence[]): Sequence[] {
