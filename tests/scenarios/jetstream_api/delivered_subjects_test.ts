@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
 import { eventually } from "../../support/deadline.ts";
-import { freePorts } from "../../support/ports.ts";
+import { freePort } from "../../support/ports.ts";
 import { RawNatsClient } from "../../support/raw_nats_client.ts";
 import { scenario } from "../../support/scenario.ts";
 import { outcomeOf } from "./operations.ts";
 
 scenario("a leaf node cannot store under a subject of the stream that its allow list lacks", async (fixture) => {
-  const [port] = freePorts(1);
+  const port = freePort();
   Deno.writeTextFileSync(
     `${fixture.folder}/hub.conf`,
     `jetstream: enabled
