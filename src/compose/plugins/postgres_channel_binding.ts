@@ -1,5 +1,5 @@
 /**
- * `channel_binding=require`. The `pg` package only prefers channel binding, so whoever intercepts the connection could
+ * `channel_binding=require`. The `pg` package only prefers channel binding, so a man in the middle could
  * ask for the password in clear text, or for no login at all.
  */
 import { DatabaseFailed } from "../../ports/database.ts";
