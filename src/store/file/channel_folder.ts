@@ -12,6 +12,8 @@ import { escapedFolder, isHashedFolder } from "./folder_names.ts";
 export const QUARANTINE_FOLDER = "damaged";
 
 const SUBSCRIPTIONS = "subs.dat";
+/** A deletion begins by giving `subs.dat` this name, and removes this file last. */
+const DELETED = ".deleted";
 /** Holds the channel's name if the name of its directory is a hash. */
 const NAME_FILE = ".name";
 const MESSAGES = /^msgs\..+\.dat$/;
@@ -108,18 +110,58 @@ export function* makeChannelFolder(
 }
 
 /**
+ * Begins the deletion of a channel in one step. Once the directory is fsynced, {@link finishDeletions} completes the
+ * deletion after a crash. Returns whether the directory is marked. Throws FileFailed.
+ */
+export function markDeleted(files: Files, directory: string): boolean {
+  const [subscriptions, mark] = [join(directory, SUBSCRIPTIONS), join(directory, DELETED)];
+  if (!files.exists(subscriptions)) return files.exists(mark);
+  files.rename(subscriptions, mark);
+  return true;
+}
+
+/** Completes the deletions that a crash has interrupted. Throws FileFailed. */
+export function finishDeletions(files: Files, root: string): void {
+  for (const { name } of files.list(root).filter(mayBeChannel)) {
+    const directory = join(root, name);
+    try {
+      if (!files.exists(join(directory, DELETED))) continue;
+    } catch (error) {
+      // Listing the channels reports the directory.
+      if (error instanceof FileFailed && error.code === "denied") continue;
+      throw error;
+    }
+    // A server that does not know the mark has used the channel since.
+    if (files.exists(join(directory, SUBSCRIPTIONS))) files.remove(join(directory, DELETED));
+    else removeFolderNow(files, directory);
+  }
+}
+
+/**
  * Removes the store's files from a channel's directory, then the directory if it is empty. Returns the names that
- * remain. An interruption leaves the channel without its subscriptions and its oldest messages. Each index is removed
- * before its data file, because recovery reports an orphaned index as data loss. Rejects with FileFailed.
+ * remain. Without {@link markDeleted}, an interruption leaves the channel without its subscriptions and its oldest
+ * messages. Each index is removed before its data file, because recovery reports an orphaned index as data loss. Rejects
+ * with FileFailed.
  */
 export async function removeChannelFolder(files: Files, directory: string): Promise<string[]> {
   for (const path of ownFiles(files, directory)) await files.removeBeside(path);
+  if (files.exists(join(directory, DELETED))) {
+    await files.syncDirectoryBeside(directory);
+    await files.removeBeside(join(directory, DELETED));
+  }
   return removeEmptyFolders(files, directory);
 }
 
 /** The blocking form of {@link removeChannelFolder}. Throws FileFailed. */
 export function removeFolderNow(files: Files, directory: string): void {
+  const isMarked = files.exists(join(directory, DELETED));
+  // The mark must be durable before the first removal, and outlast the last.
+  if (isMarked) files.syncDirectory(directory);
   for (const path of ownFiles(files, directory)) files.remove(path);
+  if (isMarked) {
+    files.syncDirectory(directory);
+    files.remove(join(directory, DELETED));
+  }
   removeEmptyFolders(files, directory);
 }
 

@@ -1,6 +1,6 @@
 /** Removes the directories of deleted channels with bounded concurrency, and tracks those that could not be removed. */
 import { StoreFailed } from "../../ports/store.ts";
-import { removeChannelFolder, removeFolderNow, whatStays } from "./channel_folder.ts";
+import { markDeleted, removeChannelFolder, removeFolderNow, whatStays } from "./channel_folder.ts";
 import type { FileContext } from "./context.ts";
 import { diskFailure, Slots } from "./disk/mod.ts";
 
@@ -33,6 +33,7 @@ export class ChannelRemoval {
     const { ports: { files, log }, options, directories } = this.#context;
     const { name, directory } = channel;
     try {
+      if (this.#mark(directory)) await files.syncDirectoryBeside(directory);
       const left = await removeChannelFolder(files, directory);
       if (left.length > 0) log.notice(whatStays(channel, left));
       // If the directory reappeared after a power loss, a cluster node would conclude that its Raft log lost the
@@ -48,6 +49,11 @@ export class ChannelRemoval {
     }
   }
 
+  /** A cluster node needs no mark, because its Raft log repeats the deletion. */
+  #mark(directory: string): boolean {
+    return !this.#context.options.replicated && markDeleted(this.#context.ports.files, directory);
+  }
+
   /** Whether the directory of a deleted channel with this name still exists. */
   hasLeft(name: string): boolean {
     return this.#left.has(name);
@@ -57,6 +63,7 @@ export class ChannelRemoval {
   persist({ name, directory }: Folder): void {
     if (!this.#left.has(name)) return;
     const { ports: { files }, directories, options } = this.#context;
+    this.#mark(directory);
     removeFolderNow(files, directory);
     directories.keep(files.exists(directory) ? directory : options.directory);
     this.#left.delete(name);
@@ -65,6 +72,7 @@ export class ChannelRemoval {
   /** Completes a failed removal, so that the name can be reused. Throws FileFailed. */
   finish({ name, directory }: Folder): void {
     if (!this.#left.has(name)) return;
+    this.#mark(directory);
     removeFolderNow(this.#context.ports.files, directory);
     this.#left.delete(name);
   }

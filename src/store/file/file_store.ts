@@ -16,7 +16,7 @@ import type { ClientInfo, ServerInfo } from "../../protocol/stored_records.ts";
 import { defaultLimits, type ResolvedLimits, resolveLimits, type StoreLimits } from "../limits.ts";
 import { ClientsLog, FileMetadataLog, FileSubscriptionsLog } from "./records/mod.ts";
 import { ChannelDirectories } from "./channel_directories.ts";
-import { makeChannelFolder, unreadable } from "./channel_folder.ts";
+import { finishDeletions, makeChannelFolder, unreadable } from "./channel_folder.ts";
 import { type FileContext, type FileStorePorts, join } from "./context.ts";
 import { Inventory } from "./inventory.ts";
 import { FileMessageLog } from "./messages/mod.ts";
@@ -130,6 +130,7 @@ class FileStore implements Store {
     const { ports: { files, log }, options } = this.#context;
     if (!this.#marked) {
       await this.#replayLog();
+      this.#guard(() => finishDeletions(files, options.directory));
       this.#guard(() => moveNestedChannels(files, options.directory, log));
       this.#context.unclean = files.exists(this.#path(OPEN_MARK));
       this.#guard(() => this.#inventory.read());

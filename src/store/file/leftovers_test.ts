@@ -1,9 +1,10 @@
 /** What a failed write or a crash leaves behind: parts of refused messages, an unrecorded purge, temporary files. */
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
-import { putMany, sequencesOf } from "../../../tests/support/store_messages.ts";
+import { putMany, sequencesOf, start } from "../../../tests/support/store_messages.ts";
 import { Place } from "../../../tests/support/store_place.ts";
 import { versionBytes } from "./format/mod.ts";
+import { randomSurvival } from "../../../tests/support/memory_files.ts";
 
 async function afterPowerLoss(place: Place): Promise<number[]> {
   return await sequencesOf((await new Place(place.files.afterCrash(() => 0)).again()).foo.messages);
@@ -71,4 +72,37 @@ Deno.test("recovery removes the temporary files of compactions, and no other fil
   for (const name of foreign) write(name, new TextEncoder().encode("Dear diary"));
   assert.deepEqual(await sequencesOf((await next.again()).foo.messages), [1, 2]);
   assert.deepEqual([...temporary, ...foreign].filter((name) => next.files.exists(`/data/${name}`)), foreign);
+});
+
+Deno.test("a power loss during a deletion leaves the whole channel or nothing of it", async () => {
+  const place = new Place();
+  const { store, foo } = await place.withChannel({ sliceMaxMessages: 2 });
+  putMany(foo.messages, "foo", 1, 5);
+  foo.notes.set("stream", "configuration");
+  await Promise.all([foo.messages.flush(), foo.notes.flush()]);
+  const images = [];
+  place.files.onCall = () => {
+    for (let i = 0; i < 8; i++) images.push(place.files.afterCrash(randomSurvival(place.random)));
+    return undefined;
+  };
+  await store.deleteChannel("foo");
+  place.files.onCall = undefined;
+  const outcomes = new Set();
+  for (const image of images) {
+    const found = (await start(new Place(image).open())).channels.get("foo");
+    outcomes.add(
+      found === undefined ? "nothing" : `${await sequencesOf(found.store.messages)} ${[...found.notes.keys()]}`,
+    );
+  }
+  assert.deepEqual([...outcomes].sort(), ["1,2,3,4,5 stream", "nothing"]);
+});
+
+Deno.test("a channel that another server has used since an interrupted deletion stays", async () => {
+  const place = new Place();
+  const { store, foo } = await place.withChannel();
+  putMany(foo.messages, "foo", 1, 2);
+  await store.close();
+  place.files.open("/data/foo/.deleted", { mode: "create" }).close();
+  assert.deepEqual(await sequencesOf((await place.again()).foo.messages), [1, 2]);
+  assert.ok(!place.names("foo").includes(".deleted"));
 });
