@@ -105,9 +105,21 @@ export class HeldMessages {
     while (this.count > 0 && this.first < limit) {
       const slice = this.slices[0]!;
       if (slice.last < limit) this.#evictSlice(slice);
-      else if (!this.#keepFrom(slice, limit)) this.#evictUpTo(slice, limit - 1);
+      else this.#evictPart(slice, limit);
     }
     this.floor = Math.max(this.floor, limit);
+  }
+
+  /** Evicts the messages of the first slice below `limit`, also if its index cannot be read. */
+  #evictPart(slice: Slice, limit: Sequence): void {
+    try {
+      if (!this.#keepFrom(slice, limit)) this.#evictUpTo(slice, limit - 1);
+    } catch (error) {
+      if (!(error instanceof FileFailed)) throw error;
+      if (slice.contiguous) this.#evictUpTo(slice, limit - 1);
+      // Only the index tells how many records a compacted slice has below `limit`. They count until the slice is evicted.
+      else this.first = limit;
+    }
   }
 
   /** Evicts all of the first slice. */

@@ -38,7 +38,9 @@ export class SliceCleanup {
       tidy();
     } catch (error) {
       const failure = diskFailure(error);
-      if (!(failure instanceof StoreFailed) || failure.code !== "full") throw error;
+      if (!(failure instanceof StoreFailed)) throw error;
+      // An eviction never throws. After an I/O error of the whole disk, the next write fails.
+      if (failure.code === "io") this.#context.writer.writeFailed(error);
       if (!this.#hasLoggedFailure) {
         this.#context.ports.log.error(`Channel ${this.#channel}: old files stay as they are: ${failure.message}`);
       }
