@@ -18,6 +18,11 @@ export class FileFailed extends Error {
   }
 }
 
+/** Whether a call failed for lack of space or file descriptors, so that it may succeed later. */
+export function isShortage(error: unknown): error is FileFailed {
+  return error instanceof FileFailed && (error.code === "full" || error.code === "too-many-open");
+}
+
 /** A disk call that is still in flight after its caller stopped waiting. */
 export interface PendingCall {
   /** Waits up to `limit` longer, and returns whether the call has completed. Throws FileFailed if it failed. */

@@ -4,7 +4,7 @@
  * disk, syncs in the background.
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
-import { FileFailed } from "../../ports/files.ts";
+import { type FileFailed, isShortage } from "../../ports/files.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { DiskState, Ready, Ticket } from "../core/mod.ts";
 import { entryKind, entryPayload } from "../wire/mod.ts";
@@ -162,7 +162,8 @@ export class LogWriter {
       try {
         this.#perform(write);
       } catch (error) {
-        if (!(error instanceof FileFailed) || error.code !== "full") return this.#fail(error);
+        if (!isShortage(error)) return this.#fail(error);
+        if (error.code !== "full") return this.#waitForSpace();
         if (this.#events.freeSpace?.(error) === true) continue;
         if (this.#reserve?.spend() === true && this.#queue.some(({ hardState }) => hardState !== undefined)) continue;
         return this.#waitForSpace();
@@ -194,7 +195,7 @@ export class LogWriter {
     essential(() => this.#wal.cut(cutThrough));
   }
 
-  /** The disk has space again once the reserve can be recreated. */
+  /** A lack of file descriptors counts as a full disk. The disk has space again once the reserve can be recreated. */
   #waitForSpace(): void {
     this.#setDisk("full");
     this.#retry?.();

@@ -9,7 +9,7 @@
  *      0 "STANSYNC"   8 position   20 position (a second copy)
  *     position: 0 u32 segment number   4 u32 offset   8 u32 CRC-32C of bytes 0 to 8
  */
-import { FileFailed, type Files, type OpenFile } from "../../ports/files.ts";
+import { type Files, isShortage, type OpenFile } from "../../ports/files.ts";
 import { replaceFile } from "../../ports/whole_file.ts";
 import { crc32c } from "../wire/mod.ts";
 
@@ -42,10 +42,10 @@ export class SyncWatermark {
     ({ segment: this.#segment, offset: this.#offset } = this.recovered ?? START);
   }
 
-  /** Makes sure that the file exists durably. Returns false if the disk is too full for it. Throws FileFailed. */
+  /** Makes sure that the file exists durably. Returns false for lack of space or descriptors. Throws FileFailed. */
   ensure(): boolean {
     if (this.#file !== undefined) return true;
-    return unlessFull(() => {
+    return unlessShort(() => {
       if (this.recovered === undefined) {
         replaceFile(this.#files, this.path, (file) => file.writeAt(Uint8Array.of(...MAGIC, ...this.#encode()), 0));
       }
@@ -60,7 +60,7 @@ export class SyncWatermark {
     const movesBack = isBefore({ segment, offset }, { segment: this.#segment, offset: this.#offset });
     this.#segment = segment;
     this.#offset = offset;
-    if (this.ensure()) unlessFull(() => this.#file!.writeAt(this.#encode(), MAGIC.length, movesBack));
+    if (this.ensure()) unlessShort(() => this.#file!.writeAt(this.#encode(), MAGIC.length, movesBack));
   }
 
   close(): void {
@@ -96,12 +96,12 @@ function readWatermark(files: Files, path: string): LogPosition | undefined {
   return START;
 }
 
-function unlessFull(write: () => void): boolean {
+function unlessShort(write: () => void): boolean {
   try {
     write();
     return true;
   } catch (error) {
-    if (error instanceof FileFailed && error.code === "full") return false;
+    if (isShortage(error)) return false;
     throw error;
   }
 }

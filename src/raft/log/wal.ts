@@ -1,5 +1,5 @@
 /** The write-ahead log of one node. Each batch of entries is one write, and one fsync covers all earlier writes. */
-import { FileFailed, type Files } from "../../ports/files.ts";
+import { FileFailed, type Files, isShortage } from "../../ports/files.ts";
 import type { Seal } from "../../ports/seal.ts";
 import { checksumOf } from "../wire/mod.ts";
 import { makeDurableDirectory } from "./durable_directory.ts";
@@ -216,7 +216,7 @@ export class Wal {
     try {
       this.#control(MARK, this.#commit, this.#index.lastTerm);
     } catch (cause) {
-      if (!(cause instanceof FileFailed) || cause.code !== "full") throw cause;
+      if (!isShortage(cause)) throw cause;
     }
   }
 

@@ -1,5 +1,5 @@
 /** The segment files of a log, oldest first. The last one is active, and obsolete ones are deleted one at a time. */
-import { FileFailed, type Files, type OpenFile } from "../../ports/files.ts";
+import { FileFailed, type Files, isShortage, type OpenFile } from "../../ports/files.ts";
 import { encodeSegmentHeader, SEGMENT_HEADER, type SegmentHeader } from "./wal_format.ts";
 import { type RecoveredSegment, segmentPath } from "./wal_recovery.ts";
 
@@ -107,11 +107,18 @@ export class WalSegments {
 
   /** Deletes one obsolete segment, which takes milliseconds. Returns whether more remain. */
   tidy(): boolean {
-    const segment = this.#doomed.shift();
+    const segment = this.#doomed[0];
     if (segment === undefined) return false;
     segment.file.close();
-    this.#files.remove(segment.file.path);
-    this.#files.syncDirectory(this.#directory);
+    try {
+      this.#files.remove(segment.file.path);
+      this.#files.syncDirectory(this.#directory);
+    } catch (cause) {
+      // The next call repeats both steps, because the segments must disappear in order.
+      if (isShortage(cause)) return false;
+      throw cause;
+    }
+    this.#doomed.shift();
     return this.#doomed.length > 0;
   }
 

@@ -31,6 +31,7 @@ import type { EntryApplier } from "./entry_applier.ts";
 import { type Activity, Ticker } from "./ticker.ts";
 import { LowSpace } from "./low_space.ts";
 import type { SpaceReserve } from "../../ports/store.ts";
+import { PostponableWrites } from "./postponable_writes.ts";
 
 /** One tick of the core. */
 const TICK_INTERVAL: Millis = 10;
@@ -90,6 +91,7 @@ export class RaftNode {
   #turnedAt: Millis = -Infinity;
   #stopped = false;
   readonly #ticker: Ticker;
+  readonly #postponable: PostponableWrites;
   /** The commit index. It is recorded in the log periodically, so that recovery knows which entries must exist. */
   #commit = 0;
   /** The commit index at the last tick. */
@@ -113,6 +115,7 @@ export class RaftNode {
     this.leaderContactAt = clock.now();
     this.#nextTurn = new AtTurnEnd(clock, () => this.turn());
     this.#ticker = new Ticker(clock, options.heartbeatTimeout, options.leaseTimeout / 2, () => this.#tick());
+    this.#postponable = new PostponableWrites(clock, deps.log);
     this.lowSpace = new LowSpace(deps.storeReserve, deps.log, (isLow) => {
       this.setDisk("reserve", isLow ? "slow" : "ok");
       if (isLow) this.#handOverToBetterDisk("is full");
@@ -297,6 +300,7 @@ export class RaftNode {
         // Reading a lagging follower's whole window from the log would stall clients.
         if (ready.fetches.length > 0 && this.#deps.clock.now() - begun >= SLICE_TIME) break;
       }
+      this.#reportIdentity();
       this.#persistTrust();
     } catch (error) {
       this.#deps.events.failed(error);
@@ -332,7 +336,8 @@ export class RaftNode {
     const { directory, options } = this.#deps;
     const distrusted = this.raft.mayLackEntries;
     if (distrusted === directory.member.distrusted) return;
-    directory.updateMember({ distrusted, lostSynced: distrusted && options.sync ? true : undefined });
+    if (distrusted) directory.updateMember({ distrusted, lostSynced: options.sync ? true : undefined });
+    else this.#postponable.attempt(() => directory.updateMember({ distrusted, lostSynced: undefined }));
   }
 
   #perform(ready: Ready): void {
@@ -381,8 +386,7 @@ export class RaftNode {
   #reportIdentity(): void {
     if (this.#identity === undefined || this.#identity.after > this.#writer.durable) return;
     const { identity } = this.#identity;
-    this.#identity = undefined;
-    this.#deps.events.identity(identity);
+    if (this.#postponable.attempt(() => this.#deps.events.identity(identity))) this.#identity = undefined;
   }
 
   #sendDurable(): void {

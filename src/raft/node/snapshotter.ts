@@ -11,6 +11,7 @@ import { Abandoned, type Backfill, type IsDeleted, type Snapshot, type SnapshotT
 import type { EntryApplier } from "./entry_applier.ts";
 import type { RaftNode } from "./raft_node.ts";
 import type { StateDigests } from "./state_digests.ts";
+import { isShortage } from "../../ports/files.ts";
 
 export interface SnapshotterDependencies {
   readonly options: CheckedOptions;
@@ -105,7 +106,7 @@ export class Snapshotter {
     const { snapshot } = directory;
     if (directory.member.renewal === "begun") {
       if (!await this.#untilDone(() => replica.empty())) return false;
-      directory.updateMember({ renewal: undefined });
+      if (!await this.#whenWritable(() => directory.updateMember({ renewal: undefined }))) return false;
     }
     if (directory.member.doubtful) replica.doubt();
     if (snapshot === undefined) return true;
@@ -243,16 +244,16 @@ export class Snapshotter {
     await applier.hold();
     if (!node.update((raft) => raft.mayInstall(mark))) return this.#resume();
     // An interruption leaves a store with parts of both states.
-    directory.updateMember({ doubtful: true });
+    if (!await this.#whenWritable(() => directory.updateMember({ doubtful: true }))) return;
     replica.doubt();
     this.wantedIndex = mark.index;
-    if (!await this.#untilDone(() => replica.restore(snapshot.state, backfill))) return this.#giveUp();
-    await replica.settle();
+    // A failed flush may have dropped restored messages, so both steps are repeated.
+    const restore = () => replica.restore(snapshot.state, backfill).then(() => replica.settle());
+    if (!await this.#untilDone(restore)) return this.#giveUp();
     transfer.finish();
-    await directory.snapshots.write(snapshot, this.#deps.pinned, this.#pause);
     // A stopped node must not write its log. The next start resumes from the snapshot.
-    if (this.#deps.stopped()) return;
-    directory.updateMember({ doubtful: false });
+    if (!await this.#whenWritable(() => directory.snapshots.write(snapshot, this.#deps.pinned, this.#pause))) return;
+    if (!await this.#whenWritable(() => directory.updateMember({ doubtful: false }))) return;
     this.#lastIndex = mark.index;
     this.#recordDigest(mark);
     this.#drawLimits();
@@ -293,6 +294,22 @@ export class Snapshotter {
         await sleep(this.#deps.clock, RETRY_INTERVAL);
       }
     }
+  }
+
+  /** Retries `write` while space or file descriptors are lacking. Returns false if this server stops. */
+  async #whenWritable(write: () => unknown): Promise<boolean> {
+    const { clock, log, stopped } = this.#deps;
+    for (let isFirst = true; !stopped(); isFirst = false) {
+      try {
+        await write();
+        break;
+      } catch (error) {
+        if (!isShortage(error)) throw error;
+        if (isFirst) log.error(`Unable to restore from a snapshot, trying again: ${error.message}`);
+        await sleep(clock, RETRY_INTERVAL);
+      }
+    }
+    return !stopped();
   }
 
   /** Raises the thresholds at random by up to half, so that the nodes do not take snapshots at the same time. */
