@@ -34,6 +34,13 @@ export class DatabaseFailed extends Error {
   }
 }
 
+/** The database is away, and the statement has had no effect: it was never sent, or the server is read-only. */
+export class NotExecuted extends DatabaseFailed {
+  constructor(message: string, options?: { cause?: unknown }) {
+    super("away", message, options);
+  }
+}
+
 /** A statement and its parameters. Placeholders are `$1` or `?`, depending on the database. */
 export interface Statement {
   readonly text: string;

@@ -225,22 +225,28 @@ for (const kind of kinds) {
     await client.publish("x".repeat(1024), "hello");
   });
 
-  sql("a database that takes too long is not waited for", async (fixture, args) => {
-    const { url } = await fixture.server(args);
-    const publishing = new Publishing(await fixture.client(url, "me"));
-    await publishing.once();
-    const session = await connect(kind, args.at(-1)!, 1);
-    fixture.finally(() => session.close());
-    // The transaction keeps the connection out of the pool, which would close it, and so unlock, after ten idle seconds.
-    await session.transaction(async (query) => {
-      await query({ text: way.lock });
-      assert.match(await publishing.untilRefused(), /^sql: cannot reach the database at .*: no reply in time$/);
-      if (way.unlock !== undefined) await query({ text: way.unlock });
-    });
-    await publishing.untilTaken();
-    // A write that timed out may have completed later, but must not appear among the messages.
-    await publishing.check();
-  });
+  sql(
+    "a write that takes too long is given up, and its publisher is not told that it failed",
+    async (fixture, args) => {
+      const { server, url } = await fixture.server(args);
+      const publishing = new Publishing(await fixture.client(url, "me"));
+      await publishing.once();
+      const session = await connect(kind, args.at(-1)!, 1);
+      fixture.finally(() => session.close());
+      const replies: unknown[] = [];
+      // The transaction keeps the connection out of the pool, which would close it, and so unlock, after ten idle seconds.
+      await session.transaction(async (query) => {
+        await query({ text: way.lock });
+        void publishing.once().then((reply) => replies.push(reply));
+        await server.line(/did not store messages: cannot reach the database at .*: no reply in time$/);
+        if (way.unlock !== undefined) await query({ text: way.unlock });
+      });
+      await publishing.untilTaken();
+      assert.deepEqual(replies, []);
+      // A write that timed out may have completed later, but must not appear among the messages.
+      await publishing.check();
+    },
+  );
 }
 
 /** These tests restart the database server, so they have their own. */

@@ -6,6 +6,7 @@ import {
   DatabaseFailed,
   type DatabaseFailure,
   type DatabaseRow,
+  NotExecuted,
   type Statement,
 } from "../../ports/database.ts";
 import type { DatabaseSource } from "../../store/sql/mod.ts";
@@ -54,11 +55,9 @@ const FAILURES: Readonly<Record<number, DatabaseFailure>> = {
   1053: "away",
   1317: "away",
   1927: "away",
-  // The server is read-only after a failover; a new connection reaches the new primary.
-  1290: "away",
-  1792: "away",
-  1836: "away",
 };
+/** The server is read-only after a failover; a new connection reaches the new primary. */
+const READ_ONLY: readonly number[] = [1290, 1792, 1836];
 
 const WANTS_CLEARTEXT =
   "the database wants the password in clear text: add allowCleartextPasswords=true to sql_source, " +
@@ -211,6 +210,7 @@ class Mysql implements ConnectionPool<Connection> {
       return new DatabaseFailed("away", this.#hide(linkFailure(this.#source, error)));
     }
     const text = `Error ${errno} (${sqlState}): ${sqlMessage ?? error.message}`;
+    if (READ_ONLY.includes(errno)) return new NotExecuted(this.#hide(text));
     return new DatabaseFailed(FAILURES[errno] ?? "refused", this.#hide(text));
   }
 

@@ -1,6 +1,13 @@
 /** A database on top of any driver's connection pool. */
 import type { Clock } from "../../ports/clock.ts";
-import { type Database, DatabaseFailed, type DatabaseRow, type Query, type Statement } from "../../ports/database.ts";
+import {
+  type Database,
+  DatabaseFailed,
+  type DatabaseRow,
+  NotExecuted,
+  type Query,
+  type Statement,
+} from "../../ports/database.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { NoReply } from "./database_errors.ts";
 
@@ -77,7 +84,8 @@ export class PooledDatabase<C> implements Database {
     try {
       connection = await this.#pool.take();
     } catch (error) {
-      throw this.#pool.failure(error);
+      const failure = this.#pool.failure(error);
+      throw failure instanceof DatabaseFailed && failure.code === "away" ? new NotExecuted(failure.message) : failure;
     }
     let isBroken = true;
     try {

@@ -6,6 +6,7 @@ import {
   DatabaseFailed,
   type DatabaseFailure,
   type DatabaseRow,
+  NotExecuted,
   type Statement,
 } from "../../ports/database.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -81,9 +82,9 @@ const FAILURES: readonly (readonly [code: string, failure: DatabaseFailure])[] =
   ["08", "away"],
   ["57", "away"],
   ["53300", "away"],
-  // The server is read-only after a failover; a new connection reaches the new primary.
-  ["25006", "away"],
 ];
+/** The server is read-only after a failover; a new connection reaches the new primary. */
+const READ_ONLY = "25006";
 
 const NO_PASSWORD = "the database wants a password: add password=… to sql_source, or set PGPASSWORD";
 const NO_SETTINGS =
@@ -217,6 +218,7 @@ class Postgres implements ConnectionPool<Client> {
     const isResponse = /^[0-9A-Z]{5}$/.test(String(code)) && "severity" in error;
     if (/client password must be a/.test(error.message)) return new DatabaseFailed("denied", NO_PASSWORD);
     if (!isResponse) return new DatabaseFailed("away", this.#hide(linkFailure(place, error)));
+    if (code === READ_ONLY) return new NotExecuted(this.#hide(`pq: ${error.message}`));
     const failure = FAILURES.find(([start]) => String(code).startsWith(start))?.[1] ?? "refused";
     const hint = error.message.startsWith("unsupported startup parameter") ? `; ${NO_SETTINGS}` : "";
     return new DatabaseFailed(failure, this.#hide(`pq: ${error.message}${hint}`));

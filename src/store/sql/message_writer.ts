@@ -3,11 +3,11 @@
  * so a batch costs one round trip however many channels it touches.
  */
 import type { Clock } from "../../ports/clock.ts";
-import { type Database, DatabaseFailed, type Statement } from "../../ports/database.ts";
+import { type Database, DatabaseFailed, NotExecuted, type Statement } from "../../ports/database.ts";
 import type { Log } from "../../ports/log.ts";
-import { StoreFailed } from "../../ports/store.ts";
+import { OutcomeUnknown, StoreFailed } from "../../ports/store.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
-import { REPLY_TIMEOUT, storeFailure } from "./context.ts";
+import { REPLY_TIMEOUT } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 import { RowBatch } from "./row_batch.ts";
 
@@ -60,7 +60,7 @@ export class MessageWriter {
     this.#log = log;
   }
 
-  /** Resolves when all rows are durable. Rejects with StoreFailed, and then none of them counts. */
+  /** Resolves when all rows are durable. Rejects with StoreFailed, which is OutcomeUnknown if they may be stored. */
   write(part: Part): Promise<void> {
     return new Promise((done, failed) => {
       this.#waiting.push({ part, done, failed });
@@ -166,7 +166,11 @@ function joined(parts: readonly Part[]): RowBatch {
 
 /** A duplicate key means that another server is assigning the same sequences, which is fatal. */
 function failureOf(error: unknown, { name, rows }: Part): unknown {
-  if (!(error instanceof DatabaseFailed) || error.code !== "taken") return storeFailure(error);
+  if (!(error instanceof DatabaseFailed)) return error;
+  if (error.code !== "taken") {
+    const failure = new StoreFailed("full", `sql: ${error.message}`, { cause: error });
+    return error.code === "away" && !(error instanceof NotExecuted) ? new OutcomeUnknown(failure) : failure;
+  }
   const text = `message ${rows.sequences[0]} of channel ${JSON.stringify(name)} is in the database already: another ` +
     `server uses it; stop one of them (${error.message})`;
   return new StoreFailed("io", text, { cause: error });
