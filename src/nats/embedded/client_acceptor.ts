@@ -4,16 +4,13 @@ import { LimitedLog } from "../../ports/limited_log.ts";
 import { NetworkFailed } from "../../ports/network.ts";
 import type { Random } from "../../ports/random.ts";
 import { hostPort } from "../../protocol/addresses.ts";
-import type { Millis } from "../../protocol/units.ts";
 import { errorFrame, infoFrame } from "../wire/frames.ts";
 import { type Client, type ClientHost, ClientSession } from "./clients/mod.ts";
 import { ConnectionRate } from "./connection_rate.ts";
 import { acceptHandshake } from "./tls_handshake.ts";
 import { newNonce } from "./identity.ts";
 import { clientLimitOf, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
-
-/** How long to wait before accepting again after a failure. */
-const ACCEPT_PAUSE: Millis = 100;
+import { acceptConnections } from "./accepted_connections.ts";
 
 export interface AcceptingServer extends ClientHost {
   readonly options: EmbeddedNatsOptions;
@@ -71,34 +68,12 @@ export class ClientAcceptor {
     return this.#accepting;
   }
 
-  async #accept(): Promise<void> {
-    for (;;) {
-      let connection: Connection | undefined;
-      try {
-        connection = await this.#listener.accept();
-      } catch (error) {
-        if (!(error instanceof NetworkFailed)) throw error;
-        if (this.#closed) return;
-        // The usual cause is a lack of file descriptors, which passes as connections close.
-        this.#server.log.error(`Error accepting a client: ${error.message}`);
-        await new Promise<void>((resolve) =>
-          void this.#server.clock.wakeAt(this.#server.clock.now() + ACCEPT_PAUSE, resolve)
-        );
-        continue;
-      }
-      if (connection === undefined) return;
-      if (this.#closed) connection.close();
-      else if (this.#server.network.admitsClient?.() === false) this.#refuseForDescriptors(connection);
-      else if (this.#handshake === undefined) this.#welcome(connection);
+  #accept(): Promise<void> {
+    const port = { listener: this.#listener, host: this.#server, refusals: this.#refusals };
+    return acceptConnections({ ...port, peer: "client", isClosed: () => this.#closed }, (connection) => {
+      if (this.#handshake === undefined) this.#welcome(connection);
       else void this.#letThrough(connection, this.#handshake);
-    }
-  }
-
-  /** The connection gets no error, because waiting for that write would hold its descriptor. */
-  #refuseForDescriptors(connection: Connection): void {
-    const { host, port } = connection.remote;
-    connection.close();
-    this.#refusals.error(() => `${hostPort(host, port)} - too many open files: raise the limit of this process`);
+    });
   }
 
   async #letThrough(connection: Connection, handshake: Handshake): Promise<void> {

@@ -14,10 +14,9 @@ import type { LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { hubInfoLine, type LeafConnect, type OwnLeafInfo, type Welcome } from "./leaf_info.ts";
 import { LeafLink } from "./leaf_link.ts";
+import { acceptConnections } from "../accepted_connections.ts";
 
 const AUTH_TIMEOUT: Millis = 2_000;
-/** How long to wait before accepting again after a failure. */
-const ACCEPT_PAUSE: Millis = 100;
 /** The limit on unauthenticated connections. */
 const MAX_UNAUTHENTICATED = 256;
 const CLIENT_CREDENTIALS_NEEDED = '"leafnodes" names no users, so a leaf node needs the credentials of a client: ' +
@@ -170,21 +169,12 @@ export class LeafPort implements LeafAcceptor {
     );
   }
 
-  async #accept(): Promise<void> {
-    const { clock, log } = this.#host;
-    for (;;) {
-      try {
-        const connection = await this.#deps.listener.accept();
-        if (connection === undefined) return;
-        if (this.#isClosed) connection.close();
-        else void this.#welcome(connection);
-      } catch (error) {
-        if (!(error instanceof NetworkFailed)) throw error;
-        if (this.#isClosed) return;
-        log.error(`Error accepting a leaf node: ${error.message}`);
-        await new Promise<void>((resolve) => void clock.wakeAt(clock.now() + ACCEPT_PAUSE, resolve));
-      }
-    }
+  #accept(): Promise<void> {
+    const port = { listener: this.#deps.listener, host: this.#host, refusals: this.#refusals };
+    return acceptConnections(
+      { ...port, peer: "leaf node", isClosed: () => this.#isClosed },
+      (connection) => void this.#welcome(connection),
+    );
   }
 
   async #welcome(raw: Connection): Promise<void> {

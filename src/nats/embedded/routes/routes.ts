@@ -35,6 +35,7 @@ import { RoutePermissions } from "./route_permissions.ts";
 import { securedRoute } from "./route_tls.ts";
 import type { Route, RouteMesh } from "./route.ts";
 import { RouteSession } from "./route_session.ts";
+import { acceptConnections } from "../accepted_connections.ts";
 
 const DEFAULT_AUTH_TIMEOUT: Millis = 2_000;
 /** Two connections that register within this time may be simultaneous dials. It is below the delay of a redial. */
@@ -348,16 +349,13 @@ export class Routes implements RouteMesh, RouteTable {
     this.#agrees(LASTING_NAME, true);
   }
 
-  async #accept(): Promise<void> {
-    for (;;) {
-      const connection = await this.#listener.accept();
-      if (connection === undefined) return;
-      if (this.#closing) connection.close();
-      else if (this.#sessions.size - this.#byServer.size >= MAX_UNAUTHENTICATED) {
-        this.#refusals.error(() => `${nameOf(connection.remote)} - too many connections that are no routes yet`);
-        connection.close();
-      } else void this.#welcome(connection);
-    }
+  #accept(): Promise<void> {
+    const port = { listener: this.#listener, host: this.#host, refusals: this.#refusals };
+    return acceptConnections({ ...port, peer: "route", isClosed: () => this.#closing }, (connection) => {
+      if (this.#sessions.size - this.#byServer.size < MAX_UNAUTHENTICATED) return void this.#welcome(connection);
+      this.#refusals.error(() => `${nameOf(connection.remote)} - too many connections that are no routes yet`);
+      connection.close();
+    });
   }
 
   async #welcome(raw: Connection): Promise<void> {
