@@ -44,3 +44,12 @@ export type Awaitable<T> = T | Promise<T>;
 export function isLater<T>(value: Awaitable<T>): value is Promise<T> {
   return value instanceof Promise;
 }
+
+/**
+ * Returns the promise, for a caller that awaits it only after further steps. If one of those throws, the caller reports that
+ * error, and the promise's rejection must not end the process as an unhandled one.
+ */
+export function handled<T>(promise: Promise<T>): Promise<T> {
+  promise.catch(() => {});
+  return promise;
+}

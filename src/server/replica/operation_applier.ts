@@ -16,7 +16,7 @@ import {
 } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { findInSteps, type Steps } from "../../protocol/steps.ts";
-import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
+import { type Awaitable, handled, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { type Channel, loadingChannel, type Machine, purgeFilterOf, timestampsOf } from "../../streaming/mod.ts";
 import type { Arrivals } from "./arrivals.ts";
 import { storeLoaded } from "./loaded_messages.ts";
@@ -338,7 +338,7 @@ export class OperationApplier {
         const reason = operation.byOperator === true ? "operator" : "max_inactivity";
         this.#recorder.removals[reason] += this.#messagesOf(operation.channel);
         const deleted = this.#recorder.deleteChannel(operation.channel);
-        if (isLater(deleted)) (waiting ??= []).push(deleted);
+        if (isLater(deleted)) (waiting ??= []).push(handled(deleted));
       } else if (operation.kind === "expire" && !isRefusal(outcome)) {
         const before = this.#messagesOf(operation.channel);
         const { byOperator = false } = operation;
@@ -347,7 +347,7 @@ export class OperationApplier {
         this.#recorder.removals[byOperator ? "operator" : "max_age"] += before - this.#messagesOf(operation.channel);
       } else if (operation.kind === "set limits") {
         const limited = runInSlices(this.limitAll(), this.#clock);
-        if (isLater(limited)) (waiting ??= []).push(limited);
+        if (isLater(limited)) (waiting ??= []).push(handled(limited));
       } else if (
         operation.kind === "set stream" || operation.kind === "begin load" || operation.kind === "finish load"
       ) {

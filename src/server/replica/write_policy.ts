@@ -16,7 +16,7 @@ import { NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { type SpaceReserve, StoreFailed } from "../../ports/store.ts";
 import type { Operation } from "../../protocol/operations.ts";
-import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
+import { type Awaitable, handled, isLater, type Millis } from "../../protocol/units.ts";
 
 /** How long the records of deliveries and unconfirmed acks may stay unflushed. A crash redelivers these messages. */
 const FLUSH_DELAY: Millis = 50;
@@ -152,7 +152,7 @@ export class WritePolicy {
       if (!isLater(flushed)) continue;
       if (source.isBackground === true) {
         flushed.catch((error: unknown) => this.failedInBackground(error, "store records"));
-      } else flushes.push(flushed);
+      } else flushes.push(handled(flushed));
     }
     // A flush in flight has already taken the records that the caller may be waiting for.
     if (flushes.length === 0) return this.#inFlight;
@@ -225,7 +225,10 @@ export class WritePolicy {
       this.#deps.log.notice(`The records of ${describe(source)} are stored again`);
       for (const resumed of stall.waiting) resumed();
     };
-    const work = followUps.map((followUp) => followUp()).filter(isLater);
+    const work = followUps.flatMap((followUp) => {
+      const done = followUp();
+      return isLater(done) ? [handled(done)] : [];
+    });
     return work.length === 0 ? resume() : Promise.all(work).then(resume);
   }
 
