@@ -25,6 +25,8 @@ export interface FileCall {
   readonly length: number;
   /** Whether this is a background sync, which does not block the caller. */
   readonly isBeside?: boolean;
+  /** Whether this open creates the file if it is missing. */
+  readonly mayCreate?: boolean;
 }
 
 /** How a call fails; a failing write may have written its first bytes. */
@@ -132,12 +134,13 @@ export class MemoryFiles implements Files {
   }
 
   open(path: string, options: OpenOptions): OpenFile {
-    this.check({ kind: "open", path, length: 0 });
+    const mayCreate = options.mode !== "read" && options.mode !== "existing";
+    this.check({ kind: "open", path, length: 0, mayCreate });
     const [directory, name] = this.#parent(path);
     let node = directory.entries.get(name);
     if (node instanceof DiskDirectory) throw new FileFailed("other", path, `cannot open ${path}: is a directory`);
     if (node === undefined) {
-      if (options.mode === "read" || options.mode === "existing") throw missing("open", path);
+      if (!mayCreate) throw missing("open", path);
       this.#mustBeUnsealed("open", path);
       node = new DiskFile();
       DiskDirectory.edit([{ directory, name, node }]);

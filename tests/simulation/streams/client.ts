@@ -199,7 +199,11 @@ export class Client {
 
   /** Returns the result of a direct get; `undefined` if there is no such message. */
   async get(stream: string, request: object): Promise<StoredMessage | undefined> {
-    const { status, headers, data } = await this.insist(`$JS.API.DIRECT.GET.${stream}`, JSON.stringify(request));
+    const ask = () => this.insist(`$JS.API.DIRECT.GET.${stream}`, JSON.stringify(request));
+    let reply = await ask();
+    // A server without a free file descriptor cannot read.
+    for (; reply.status === 500 && this.#environment.isFaulty(); reply = await ask()) await this.pause(100);
+    const { status, headers, data } = reply;
     if (status === 404) return undefined;
     if (status !== 0) throw new Violation("recovery", `a direct get from ${stream} ended with status ${status}`);
     return {

@@ -5,7 +5,7 @@ import type { System } from "../../../src/compose/registry.ts";
 import { type RunningServer, serve } from "../../../src/compose/serve.ts";
 import { effectiveOptions, parseCommandLine } from "../../../src/config/mod.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
-import { openRaftJournal } from "../../../src/raft/mod.ts";
+import { openRaftJournal, type RaftOptions } from "../../../src/raft/mod.ts";
 // A server imports this module while it starts, when simulated time cannot wait for the module loader.
 import "../../../src/server/jetstream/mod.ts";
 import type { MemoryBus } from "../../support/memory_bus.ts";
@@ -40,6 +40,8 @@ export interface SiteOptions {
   readonly flags?: readonly string[];
   /** The nodes know only how many they are, as with routes and no `-cluster_peers`. */
   readonly discoversPeers?: boolean;
+  /** Further options of a cluster's Raft log. */
+  readonly raft?: Partial<RaftOptions>;
   /** Called before a process starts on the disk. */
   readonly prepareDisk?: (disk: MemoryFiles) => void;
 }
@@ -104,7 +106,7 @@ export class ServerProcess {
   }
 
   #serve(): Promise<RunningServer> {
-    const { environment: { net, random }, isClustered, options: { flags = [], discoversPeers } } = this.#site;
+    const { environment: { net, random }, isClustered, options: { flags = [], discoversPeers, raft } } = this.#site;
     const cluster = [
       "-clustered",
       "-cluster_node_id",
@@ -129,7 +131,7 @@ export class ServerProcess {
       ...raftJournal,
       open: (context) => {
         const { system: { files, clock, random, log }, connect: openBus, onFatal } = context;
-        const options = { ...optionsOf(context), ...RAFT, reserveBytes: 0, ...(discoversPeers && DISCOVERY) };
+        const options = { ...optionsOf(context), ...RAFT, reserveBytes: 0, ...raft, ...(discoversPeers && DISCOVERY) };
         return openRaftJournal(options, { openBus, files, clock, random, log, onFatal });
       },
     });

@@ -96,9 +96,9 @@ function strike(disk: MemoryFiles, fault: Fault, random: SeededRandom): void {
   };
 }
 
-function allocates({ kind, path, length }: FileCall, disk: MemoryFiles): boolean {
+function allocates({ kind, path, length, mayCreate }: FileCall, disk: MemoryFiles): boolean {
   return kind === "open"
-    ? !disk.exists(path)
+    ? mayCreate === true && !disk.exists(path)
     : kind === "write"
     ? length > 0
     : kind === "rename" || kind === "directory";

@@ -27,7 +27,8 @@ class StorageSimulation extends StreamSimulation {
     const isClustered = seed % 4 === 0;
     const discoversPeers = seed % 8 === 0;
     const faults = new StorageFaults(environment);
-    const site = this.addSite("edge", isClustered, { flags: FLAGS, discoversPeers, prepareDisk: faults.prepare });
+    const raft = { segmentBytes: random.pick([20_000, 200_000]), reserveBytes: random.pick([0, 64 * 1024]) };
+    const site = this.addSite("edge", isClustered, { flags: FLAGS, raft, discoversPeers, prepareDisk: faults.prepare });
     note(isClustered ? "clustered" : "standalone");
     if (discoversPeers) await this.#loseFirstLeader(site);
     await this.#leader(site);

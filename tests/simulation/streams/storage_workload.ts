@@ -2,7 +2,7 @@
  * Workers that acknowledge, reject and ignore messages of a work queue, an interest stream, a queue with dead letters and
  * a mirrored stream; a STAN durable; and an operator who creates, purges and deletes. Each request is sent once.
  */
-import { Gone, SimulatedClient } from "../servers/simulated_client.ts";
+import { Forgotten, Gone, SimulatedClient } from "../servers/simulated_client.ts";
 import { Client, idOf, jsonOf, type Message, NANOS_PER_MILLI, payload } from "./client.ts";
 import { ConsumerModel, Lifetime, StreamModel, type Told, violated } from "./storage_model.ts";
 import { converge, type Environment } from "./workload.ts";
@@ -33,9 +33,12 @@ export class StorageWorkload {
   readonly #channel = new StreamModel("the STAN channel", false);
   /** By the API request that tells whether it exists. */
   readonly #assets = new Map<string, Lifetime>();
+  /** The messages of the streams among the assets. */
+  readonly #deletable = new Map<string, StreamModel>();
   /** The dead letters that the operator has read, by their sequences, and the highest that a purge has removed. */
   readonly #letters = new Map<number, string>();
   #purgedLetters = 0;
+  #mayBePurged = 0;
   readonly #writers: Promise<void>[] = [];
   #isDrained = false;
 
@@ -86,23 +89,38 @@ export class StorageWorkload {
       return messages === 0 ? undefined : `${messages} jobs are neither done nor dead letters`;
     });
     if (problem !== undefined) violated("no message is skipped", problem);
+    await this.#checkLetterCount();
     // The disk has space again, so the server must have resumed by itself.
     const { error } = await this.#admin.publish("log.a", "last");
     if (error !== undefined) violated("recovery", `a publish is still refused: ${error.description}`);
     this.#isDrained = true;
   }
 
-  async verify(): Promise<void> {
-    const idsIn = async (stream: string) => (await this.#admin.read(stream)).map(({ id }) => id);
+  async #checkLetterCount(): Promise<void> {
     const stored = await this.#readLetters(this.#admin);
     const { messages } = (await this.#admin.api("STREAM.INFO.dead")).state;
     if (messages !== stored) violated("dead letters", `the stream counts ${messages} letters, and has ${stored}`);
+  }
+
+  async verify(): Promise<void> {
+    const idsIn = async (stream: string) => (await this.#admin.read(stream)).map(({ id }) => id);
+    await this.#checkLetterCount();
     const buried = new Set(this.#letters.values());
-    if (buried.size < this.#letters.size) violated("dead letters", `a letter is repeated: ${[...this.#letters]}`);
+    // A letter that was purged before its original's ack was durable is no evidence after a crash, and is repeated.
+    const kept = [...this.#letters].filter(([sequence]) => sequence > this.#mayBePurged).map(([, id]) => id);
+    if (new Set(kept).size < kept.length) violated("dead letters", `a letter is repeated: ${[...this.#letters]}`);
     for (const [name, model] of this.#streams) {
       model.check(await idsIn(name), (id) => name === "jobs" && buried.has(id));
     }
     for (const [request, asset] of this.#assets) asset.check((await this.#admin.tryApi(request)).error === undefined);
+    for (const [name, model] of this.#deletable) {
+      if ((await this.#admin.tryApi(`STREAM.INFO.${name}`)).error === undefined) model.check(await idsIn(name));
+      else {
+        await this.#admin.createStream(name, { subjects: [`${name}.*`] });
+        const left = await idsIn(name);
+        if (left.length > 0) violated("a reply is true", `${left} outlived the deletion of ${name}`);
+      }
+    }
     const incomplete = await converge(this.#environment, async () => {
       const [log, copy] = [await idsIn("log"), await idsIn("copy")];
       return log.join() === copy.join() ? undefined : `the mirror has ${copy}, and its origin ${log}`;
@@ -110,8 +128,8 @@ export class StorageWorkload {
     if (incomplete !== undefined) violated("copies are complete", incomplete);
   }
 
-  async #publish(client: Client, stream: string, subject: string, id: string): Promise<void> {
-    const message = this.#streams.get(stream)!.publishing(id, subject);
+  async #publish(client: Client, stream: StreamModel, subject: string, id: string): Promise<void> {
+    const message = stream.publishing(id, subject);
     const size = client.random.chance(0.01) ? 300_000 : client.random.between(10, 400);
     message.created = toldBy(await client.request(subject, payload(id, size)));
     this.#environment.note(`${message.name}: ${message.created}`);
@@ -119,9 +137,10 @@ export class StorageWorkload {
 
   async #produce(client: Client, stream: string): Promise<void> {
     const { random } = client;
+    const model = this.#streams.get(stream)!;
     for (let n = 0; this.#environment.isFaulty(); await client.pause(400)) {
       const subjects = Array.from({ length: random.between(1, 5) }, () => `${stream}.${random.pick(["a", "b"])}`);
-      await Promise.all(subjects.map((subject) => this.#publish(client, stream, subject, `${stream[0]}${++n}`)));
+      await Promise.all(subjects.map((subject) => this.#publish(client, model, subject, `${stream[0]}${++n}`)));
     }
   }
 
@@ -177,7 +196,9 @@ export class StorageWorkload {
       for (; !this.#isDrained; await sleep(1_000)) {
         if (!await client.isForgotten()) continue;
         client.vanish();
-        await subscribe().catch((error) => error instanceof Gone || Promise.reject(error));
+        await subscribe().catch((error) =>
+          error instanceof Gone || error instanceof Forgotten || Promise.reject(error)
+        );
       }
     });
   }
@@ -197,7 +218,7 @@ export class StorageWorkload {
       const ids = [0, 1, 2, 3, 4].map((i) => `s${n}-${i}`);
       // The oldest messages are among those purged, so that the store can evict them.
       const subjectOf = (i: number) => `scratch.${n}.${i === 2 ? "kept" : "purged"}`;
-      await Promise.all(ids.map((id, i) => this.#publish(client, "scratch", subjectOf(i), id)));
+      await Promise.all(ids.map((id, i) => this.#publish(client, model, subjectOf(i), id)));
       for (const part of client.random.chance(0.5) ? ["purged"] : ["purged", "kept"]) {
         // A publish without a reply may arrive later than the purge.
         const matching = ids.filter((id, i) =>
@@ -214,19 +235,27 @@ export class StorageWorkload {
       const [kind, name] = random.chance(0.7) ? ["CONSUMER", `log.c${n}`] : ["STREAM", `t${n}`];
       const asset = new Lifetime(`${kind} ${name}`);
       const config = kind === "STREAM"
-        ? { name, subjects: [`${name}.*`] }
+        ? { name, subjects: [`${name}.*`], allow_direct: true }
         : { stream_name: "log", config: { durable_name: `c${n}` } };
       this.#assets.set(`${kind}.INFO.${name}`, asset);
       asset.created = await this.#ask(client, `${kind}.CREATE.${name}`, config);
+      if (kind === "STREAM" && asset.created === "done") await this.#fill(client, name);
       const [request, earlier] = random.pick([...this.#assets]);
       if (earlier.created === "done" && earlier.removed === "refused") {
         earlier.removal(await this.#ask(client, request.replace("INFO", "DELETE"), {}));
       }
       if (!random.chance(0.3)) continue;
       await this.#readLetters(client);
-      const last = Math.max(0, ...this.#letters.keys());
+      const last = this.#mayBePurged = Math.max(0, ...this.#letters.keys());
       if (await this.#ask(client, "STREAM.PURGE.dead", { seq: last + 1 }) === "done") this.#purgedLetters = last;
     }
+  }
+
+  /** Gives the stream messages, which its deletion must remove together with it. */
+  async #fill(client: Client, stream: string): Promise<void> {
+    const model = new StreamModel(stream, false);
+    this.#deletable.set(stream, model);
+    await Promise.all([1, 2, 3].map((n) => this.#publish(client, model, `${stream}.a`, `${stream}-${n}`)));
   }
 
   /** Returns how many letters the stream has. */
