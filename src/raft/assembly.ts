@@ -127,6 +127,8 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
       },
       decided: (entry, operations, outcomes) => context.observer?.applied(operations, outcomes, isRecovered(entry)),
       replied: (entry, keys) => isRecovered(entry) ? undefined : context.observer?.replied(keys),
+      beforeLongEntry: () => node.beforeLongEntry(),
+      afterLongEntry: (took) => node.afterLongEntry(took),
       deleting: (index) => node.persistCommitIndex(index),
       inherit: (payload) => context.inheritance.apply(payload, replica, snapshotter.ownSource),
       freeSpace: (failure) => node.lowSpace.spend(failure),
@@ -241,7 +243,7 @@ function makeLeaderProbe(context: AssemblyContext, node: RaftNode): LeaderProbe 
   return new LeaderProbe({
     ...{ transport, clock, direct },
     leader: () => leads(node, end) ? "" : node.raft.leader,
-    heardAt: () => node.leaderContactAt,
+    heardAt: () => Math.max(node.leaderContactAt, node.leaderMayBeBusyUntil),
     gone: (leader) => node.update((raft) => raft.leaderGone(leader)),
   }, { suspicious: Math.max(100, options.heartbeatTimeout * 0.15), silenced: options.leaseTimeout * 0.9 });
 }

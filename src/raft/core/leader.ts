@@ -39,6 +39,7 @@ export class Leader implements Role {
   #established = false;
   #heartbeatAt: number;
   #commitPushAt: number;
+  #keepsLeadingUntil = 0;
   /** A leader with a full disk retries the leadership transfer at this tick. */
   #handOverAt = 0;
   /** The members that the current membership removes. They are notified once it is committed. */
@@ -146,7 +147,7 @@ export class Leader implements Role {
 
   tick(): void {
     const state = this.#state;
-    if (!this.#hasQuorum()) return state.transitions.follow(state.term, "");
+    if (state.now >= this.#keepsLeadingUntil && !this.#hasQuorum()) return state.transitions.follow(state.term, "");
     if (this.#transfer.tick()) this.lease.break();
     if (state.disk === "full" && !this.transferring && state.now >= this.#handOverAt) this.handOver();
     if (state.now >= this.#heartbeatAt) this.#heartbeats();
@@ -168,6 +169,20 @@ export class Leader implements Role {
     this.lease.break();
     for (const peer of this.peers.values()) peer.contact = this.#state.now;
     this.#heartbeatAt = this.#state.now;
+  }
+
+  /** See {@link Raft.announceCommit}. */
+  announceCommit(): void {
+    for (const peer of this.peers.values()) {
+      if (peer.state !== "replicate") continue;
+      replicate(this.#state, peer);
+      if (peer.sentCommit < this.#state.log.commit) sendEmpty(this.#state, peer);
+    }
+  }
+
+  /** Does not step down for lack of a quorum within `ticks`. The lease is not extended. */
+  delay(ticks: number): void {
+    this.#keepsLeadingUntil = this.#state.now + ticks;
   }
 
   /** See {@link Raft.readIndexFor}. */

@@ -223,6 +223,18 @@ export class Raft {
     else if (role instanceof Follower) role.delay(timeouts.heartbeatInterval);
   }
 
+  /** A leader sends its commit index to the followers now, so that they apply the same entries while it does. */
+  announceCommit(): void {
+    this.#leader?.announceCommit();
+  }
+
+  /** Applying an entry has taken `ticks`, up to tick `until`. The others get as long again before a timeout begins. */
+  appliedSlowly(ticks: number, until: number): void {
+    const { role, timeouts, now } = this.#state;
+    const wait = until - now + ticks + timeouts.heartbeatTimeout;
+    if (role instanceof Leader || role instanceof Follower) role.delay(wait);
+  }
+
   /** Reports the health of this node's disk. A leader with a full disk transfers its leadership. */
   setDisk(disk: DiskState): void {
     this.#state.disk = disk;

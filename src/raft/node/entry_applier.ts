@@ -11,8 +11,9 @@ import { type Entry, entryBytes, type MembershipAt, type SnapshotMark } from "..
 import type { Proposals } from "./proposals.ts";
 import { decodeReplies } from "./reply_records.ts";
 import { ROUND_ENTRIES } from "./state_digests.ts";
+import { applyLongEntry, type LongEntryEvents, mayTakeLong } from "./long_entries.ts";
 
-export interface ApplierEvents {
+export interface ApplierEvents extends Partial<LongEntryEvents> {
   /** The entries up to this one are applied. `count` and `bytes` describe those since the last call. */
   applied(entry: Entry, count: number, bytes: number): void;
   /** Reports the outcomes of an entry's operations, before their proposer gets them. */
@@ -281,7 +282,9 @@ export class EntryApplier {
     const { index } = run[run.length - 1]!.entry;
     if (operations.some(({ kind }) => kind === "delete channel")) this.#events.deleting(index);
     try {
-      const outcomes = this.#replica.apply(operations, index);
+      const outcomes = mayTakeLong(operations)
+        ? applyLongEntry(this.#clock, this.#events, () => this.#replica.apply(operations, index))
+        : this.#replica.apply(operations, index);
       if (isLater(outcomes)) return this.#applyLater(outcomes, run);
       this.#respond(run, outcomes);
       return undefined;

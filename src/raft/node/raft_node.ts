@@ -108,6 +108,8 @@ export class RaftNode {
   readonly #reads = new Map<number, (index: number | undefined) => void>();
   /** The time of the leader's last message. */
   leaderContactAt: Millis;
+  /** The leader's silence up to this time proves nothing. */
+  leaderMayBeBusyUntil: Millis = 0;
 
   constructor(deps: NodeDependencies) {
     this.#deps = deps;
@@ -184,6 +186,20 @@ export class RaftNode {
     if (this.#stopped) return;
     this.raft.applied(entry.index);
     this.schedule();
+  }
+
+  /** See `long_entries.ts`. */
+  beforeLongEntry(): void {
+    if (this.#stopped || this.raft.role !== "leader") return;
+    this.raft.announceCommit();
+    this.#send(this.raft.takeMessages());
+    this.#deps.transport.push();
+  }
+
+  afterLongEntry(took: Millis): void {
+    if (this.#stopped) return;
+    this.leaderMayBeBusyUntil = this.#deps.clock.now() + took;
+    this.raft.appliedSlowly(Math.ceil(took / TICK_INTERVAL), this.#ticks());
   }
 
   /** Durably records that entry `index` is committed, unless the disk is full. Throws FileFailed. */

@@ -248,7 +248,10 @@ export class Snapshotter {
     replica.doubt();
     this.wantedIndex = mark.index;
     // A failed flush may have dropped restored messages, so both steps are repeated.
-    const restore = () => replica.restore(snapshot.state, backfill).then(() => replica.settle());
+    const restore = async () => {
+      await replica.restore(snapshot.state, backfill);
+      await replica.settle();
+    };
     if (!await this.#untilDone(restore)) return this.#giveUp();
     transfer.finish();
     // A stopped node must not write its log. The next start resumes from the snapshot.

@@ -37,6 +37,31 @@ async function rollups(run: Run): Promise<void> {
   await rollUp("sub", run.size / 2 + 1);
 }
 
+async function purges(run: Run): Promise<void> {
+  const purge = (row: string, request: object, left: number) =>
+    removal(run, row, {}, left, () => run.client.api("STREAM.PURGE.S", request));
+  await purge("purge by a wildcard", { filter: "S.*", keep: 1 }, 1);
+  await purge("purge every other message", { filter: "S.half" }, run.size / 2);
+}
+
+/** Fails if a removal makes the leader step down. */
+async function replicatedRemovals(run: Run): Promise<void> {
+  const { servers: { nodes }, client } = run;
+  const stepdowns = () =>
+    nodes.flatMap(({ process }) => process.lines).filter((line) => /stepdown actions/.test(line)).length;
+  const withoutElection = (request: () => Promise<unknown>) => async () => {
+    const before = stepdowns();
+    await request();
+    // The election that a stall causes begins within a heartbeat timeout.
+    await new Promise((resolve) => setTimeout(resolve, 1_500));
+    if (stepdowns() > before) throw new Error("the removal has caused an election");
+  };
+  const purge = () => client.api("STREAM.PURGE.S", { filter: "S.*", keep: 1 });
+  await removal(run, "purge by a wildcard", {}, 1, withoutElection(purge));
+  const lower = () => client.updateStream("S", { max_msgs_per_subject: 1 });
+  await removal(run, "lower max_msgs_per_subject", {}, SUBJECTS + 1, withoutElection(lower));
+}
+
 async function lostInterest(run: Run): Promise<void> {
   const { client } = run;
   await removal(run, "delete the consumer", { retention: "interest" }, 0, () => client.api("CONSUMER.DELETE.S.C"));
@@ -54,5 +79,7 @@ export const REMOVAL_WORKLOADS: readonly Workload[] = [
   { name: "limits", unit: "messages", size: 100_000, run: lowerLimits },
   { name: "one subject", unit: "messages", size: 100_000, run: oneSubject },
   { name: "rollups", unit: "messages", size: 100_000, run: rollups },
+  { name: "filtered purges", unit: "messages", size: 100_000, run: purges },
+  { name: "replicated removals", unit: "messages", size: 100_000, nodes: 3, run: replicatedRemovals },
   { name: "interest", unit: "messages", size: 100_000, run: lostInterest },
 ];
