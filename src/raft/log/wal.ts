@@ -10,6 +10,7 @@ import type { WalIndex } from "./wal_index.ts";
 import { readRun } from "./wal_reader.ts";
 import { lossOf, recoverWal, type WalCorruption } from "./wal_recovery.ts";
 import { type Segment, WalSegments } from "./wal_segments.ts";
+import { assert } from "../../protocol/assert.ts";
 
 export type { WalEntry } from "./wal_cache.ts";
 
@@ -173,6 +174,7 @@ export class Wal {
     for (let i = 0; i < entries.length; i++) {
       const { index, term, kind } = entries[i]!;
       const payload = stored[i]!;
+      assert(index === first.index + i, "entries are written with consecutive indexes");
       const record = { type: ENTRY + kind, index, term, synced: this.#synced };
       chain = writeRecord(slab, at, record, payload, checksumOf(payload), chain);
       at += recordSize(payload.length);

@@ -22,6 +22,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { recordSchedules } from "./schedule_records.ts";
 import type { Channel, Stream } from "./state.ts";
+import { assert } from "../../protocol/assert.ts";
 
 const PREFIX = "removed/";
 const CONTINUED = "+";
@@ -166,6 +167,7 @@ function write(context: Context, channel: Channel, lists: readonly (readonly Seq
     }
   }
   const { last, first, bytes } = log.latest = stateOf(channel);
+  assert(isCheckpoint(log.latest), "a checkpoint is written with sequences and a size");
   const final = [last, first, bytes].map((number) => number.toString(RADIX)).join(" ") + (bodies.pop() ?? "");
   for (const text of [...bodies.map((body) => `${CONTINUED} 0 0${body}`), final]) append(context, channel, text);
   if (log.restating?.from !== Infinity) return;
@@ -182,7 +184,12 @@ function append(context: Context, { name, stream }: Channel, text: string): void
   log.weight += text.length + RECORD_OVERHEAD;
 }
 
+function isCheckpoint({ last, first, bytes }: Checkpoint): boolean {
+  return [last, first, bytes].every(Number.isSafeInteger) && last >= 0 && first >= 0;
+}
+
 function encodeRuns(runs: readonly Sequence[]): string {
+  assert(runs.every((each, i) => each >= (runs[i - 1] ?? 0)), "removed runs are written in ascending order");
   const words = [""];
   for (let i = 0; i < runs.length; i += 2) {
     words.push((runs[i]! - (runs[i - 1] ?? 0)).toString(RADIX), (runs[i + 1]! - runs[i]!).toString(RADIX));
@@ -233,11 +240,13 @@ export function readCheckpoints(log: CheckpointLog, metadata: ReadonlyMap<string
     for (let i = 3, at = 0; i < words.length; i += 2) {
       firsts.push(at += numberAt(i));
       lasts.push(at += numberAt(i + 1));
+      assert(numberAt(i) >= 0 && numberAt(i + 1) >= 0, "removed runs are read in ascending order");
     }
     isTorn = words[0] === CONTINUED;
     if (isTorn) continue;
     complete = firsts.length;
     log.latest = { last: numberAt(0), first: numberAt(1), bytes: numberAt(2) };
+    assert(isCheckpoint(log.latest), "a checkpoint is read with sequences and a size");
   }
   log.oldest = numbers[0] ?? 0;
   log.next = (numbers.at(-1) ?? -1) + 1;

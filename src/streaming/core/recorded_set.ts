@@ -33,6 +33,7 @@ export class RecordedSet implements Iterable<Sequence> {
   }
 
   add(sequence: Sequence): void {
+    assert(Number.isSafeInteger(sequence) && sequence >= 0, "a recorded set holds sequences");
     this.#sequences.add(sequence);
     this.#changedSpans.add(Math.floor(sequence / SPAN));
   }

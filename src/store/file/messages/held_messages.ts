@@ -7,6 +7,7 @@ import type { KnownSlice } from "../inventory.ts";
 import type { EntryFinder } from "./entry_finder.ts";
 import { OVERHEAD, type Slice } from "./slice.ts";
 import { FileFailed } from "../../../ports/files.ts";
+import { assert } from "../../../protocol/assert.ts";
 
 /** Reading this many index entries takes a fraction of a millisecond. */
 const MANY_ENTRIES = 1_024;
@@ -35,6 +36,8 @@ export class HeldMessages {
 
   /** Installs the recovered slices. `numbered` is the highest assigned sequence. Call {@link recount} afterwards. */
   adopt(slices: readonly Slice[], missing: readonly KnownSlice[], numbered: Sequence): void {
+    const isAscending = slices.every((each, i) => each.records === 0 || each.first > (slices[i - 1]?.last ?? 0));
+    assert(isAscending, "slices are recovered in the order of their sequences");
     this.slices = [...slices];
     this.#missing = missing;
     // The sequences of missing slices are not reused, because the operator may restore the files.

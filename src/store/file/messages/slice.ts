@@ -6,6 +6,7 @@ import { type FileContext, join } from "../context.ts";
 import { type Checksum, ENTRY_SIZE, entryBytes, entrySequence, HEADER_SIZE, VERSION_SIZE } from "../format/mod.ts";
 import type { FileHandle, Syncable, WriteSteps } from "../disk/mod.ts";
 import type { Append } from "../wal/mod.ts";
+import { assert } from "../../../protocol/assert.ts";
 
 /** Accounting: bytes that a message takes beyond its payload. */
 export const OVERHEAD = HEADER_SIZE + ENTRY_SIZE;
@@ -133,6 +134,7 @@ export class Slice implements Extent {
 
   /** Accounts for a record appended at {@link end}. `size` is its payload size. */
   extend(sequence: Sequence, time: Nanos, size: number): void {
+    assert(this.records === 0 || sequence > this.last, "records are written in the order of their sequences");
     if (this.records === 0) {
       this.first = sequence;
       this.firstTime = this.latest = time;

@@ -34,6 +34,7 @@ export abstract class RecordLog implements Flushable {
 
   /** Resets the log to a clean state whose valid records end at `end`. */
   protected setEnd(end: Offset): void {
+    assert(end >= VERSION_SIZE, "recovered records end after the file's version");
     this.buffer.clear();
     this.#end = this.#flushedEnd = end;
     this.#setDirty(false);
