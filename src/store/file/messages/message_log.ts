@@ -267,6 +267,8 @@ export class FileMessageLog implements MessageLog {
   erase(sequence: Sequence): Awaitable<void> {
     const flushed = this.flushNow();
     if (isLater(flushed)) return flushed.then(() => this.erase(sequence));
+    // Readers would find the content in the tail.
+    this.#tail.trim(true);
     this.#compactor.erased(sequence);
     this.#eraseStored(sequence);
   }
