@@ -16,6 +16,7 @@ import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts"
 import { copyKey, type Repair, type Subscription } from "../../streaming/mod.ts";
 import { CompressedLog, withCompression } from "./compressed_log.ts";
 import { noRemovals, type Removals } from "./removals.ts";
+import { StorePins } from "./store_pins.ts";
 import { type Committed, firstDifference } from "./stored_comparison.ts";
 import { isFatal, type PolicyDependencies, WritePolicy } from "./write_policy.ts";
 import { ChannelRecords, ClientRecords } from "./record_sources.ts";
@@ -33,6 +34,7 @@ export class Recorder {
   readonly #records = new WeakMap<ChannelStore, ChannelRecords>();
   readonly #clients: ClientRecords;
   readonly #limits = new WeakMap<ChannelStore, ChannelLimits>();
+  readonly pins = new StorePins();
   /** The channels whose appends have failed since the last flush. */
   #failures = new Map<string, StoreFailed>();
   /** A failure after which nothing can be stored. */
@@ -251,7 +253,7 @@ export class Recorder {
 
   #trim(store: ChannelStore, first: Sequence, durably: boolean): void {
     const { count } = store.messages;
-    store.messages.evictBefore(first, durably);
+    store.messages.evictBefore(this.pins.limit(store.messages, first, durably), durably);
     const { maxMessages = 0, maxBytes = 0 } = this.#limits.get(store) ?? {};
     if (maxMessages > 0 || maxBytes > 0) this.#pushedOut(store, count - store.messages.count);
   }

@@ -113,6 +113,7 @@ export class Replica implements ReplicaPort {
       arrivals,
       recent,
       published: (channels) => {
+        recorder.pins.published();
         this.#compactor.resume();
         published(channels);
       },

@@ -97,7 +97,8 @@ export class StreamCompactor {
     const { machine, recorder, clock } = this.#deps;
     const { name, last, stream } = channel;
     const live = stream!.contents.liveRecords();
-    const isLive = (sequence: Sequence) => sequence > last || live.has(sequence);
+    const isLive = (sequence: Sequence) =>
+      sequence > last || live.has(sequence) || recorder.pins.needs(messages, sequence);
     const { size } = stream!.contents;
     const { footprint: footprintBefore = 0 } = messages;
     this.#isRunning = true;
