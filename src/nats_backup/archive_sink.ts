@@ -13,6 +13,8 @@ export interface ArchiveEnd {
   readonly last: Sequence;
   readonly lastTimestamp: Nanos;
   readonly consumers: readonly LoadedConsumer[];
+  /** Whether nats-server has written the archive. */
+  readonly isForeign: boolean;
   /** A tar holds the records of deleted messages too, and says only at its end which these are. */
   readonly isLive?: (sequence: Sequence) => boolean;
 }

@@ -36,7 +36,7 @@ export async function readEntryArchive(input: ArchiveInput, sink: ArchiveSink): 
   while (consumers.length < consumerCount) consumers.push(parsed(await readEntry(input), budget, consumerOf));
   for (;;) {
     const entry = availableEntry(input) ?? await readEntry(input);
-    if (entry.subject.length === 0 && entry.sequence === 0) return { last, lastTimestamp, consumers };
+    if (entry.subject.length === 0 && entry.sequence === 0) return { last, lastTimestamp, consumers, isForeign: true };
     const added = sink.add(entry);
     if (added !== undefined) await added;
   }

@@ -45,6 +45,7 @@ class StreamFiles {
   readonly #consumers = new Map<string, { meta?: Meta; state?: ConsumerState }>();
   readonly #budget = new MetadataBudget();
   #hasMeta = false;
+  #isForeign = true;
   #index: StreamIndex | undefined;
   /** 2.9 writes each block's index before the block. */
   #blockIndex: { readonly number: number; readonly block: IndexedBlock } | undefined;
@@ -92,14 +93,16 @@ class StreamFiles {
       return { name, ...meta, state };
     });
     const isLive = (sequence: Sequence) => !this.#tombstones.has(sequence) && isIndexed(sequence);
-    return { last: this.#last, lastTimestamp: this.#lastTimestamp, consumers, isLive };
+    return { last: this.#last, lastTimestamp: this.#lastTimestamp, consumers, isLive, isForeign: this.#isForeign };
   }
 
   #takeMeta(bytes: Uint8Array): void {
     this.#budget.takeJson(bytes);
-    const { config: { name }, created } = readMeta(bytes);
+    const { config: { name, metadata }, created } = readMeta(bytes);
     if (name !== this.#stream) throw new CorruptFile(`it is of the stream ${JSON.stringify(name)}`);
     this.#hasMeta = true;
+    // nats-server adds its version only to replies, and this server to its backups too.
+    this.#isForeign = !Object.hasOwn(Object(metadata), "_nats.ver");
     if (created > 0n) this.#sink.created = created;
   }
 

@@ -27,9 +27,12 @@ export const ADMIN_COMMANDS = [
   "cluster.transfer",
   "backup.state",
   "backup.read",
+  "backup.ids",
+  "backup.release",
   "restore.channel",
   "restore.messages",
   "restore.durable",
+  "restore.stream",
 ] as const;
 export type AdminCommand = (typeof ADMIN_COMMANDS)[number];
 
@@ -137,6 +140,29 @@ export interface CopiedChannel {
   readonly last_seq: number;
   /** The JetStream API configuration, if the channel is a stream. */
   readonly stream?: { readonly name: string };
+  /** A stream's `StreamState`. Release 1.4.0 and earlier ones omit it. */
+  readonly state?: { readonly indexed: boolean; readonly messages: number };
+}
+
+/** A part of the JSON text of an item that is too large for one reply. */
+export interface CopiedPiece {
+  readonly kind: "piece";
+  readonly text: string;
+  readonly more: boolean;
+}
+
+/** What the requests of `restore.stream` carry. `messages` are consecutive, and `sparse` ones may have gaps. */
+export const RESTORE_RECORDS = ["head", "ids", "messages", "sparse", "end", "finish", "abort"] as const;
+export type RestoreRecord = (typeof RESTORE_RECORDS)[number];
+
+export interface RestoreReply {
+  /** The request is still being executed, and is to be repeated. */
+  readonly busy?: true;
+  /** This server does not know the restore, or has given it up. */
+  readonly lost?: true;
+  /** After an `end` record: the channel that stores the stream. */
+  readonly channel?: string;
+  readonly incarnation?: number;
 }
 
 /** A subscription of the preceding channel. A queue group is one entry that combines the state of its members. */

@@ -8,9 +8,10 @@
  */
 import { bool, bytes, int64, message, string, uint64 } from "./schema.ts";
 import { copyBytes } from "./bytes.ts";
+import type { StreamState } from "./jetstream/stream_state.ts";
 import { varintLength, VarintReader, writeVarint } from "./varint.ts";
 import { HEADERS_TAG } from "./message_headers.ts";
-import type { Millis, Nanos, Offset, Sequence } from "./units.ts";
+import type { Nanos, Offset, Sequence } from "./units.ts";
 
 /** Makes the channel that the same log entry has created a loading stream. */
 export interface BeginLoad {
@@ -20,7 +21,11 @@ export interface BeginLoad {
   readonly config: string;
   readonly created: Nanos;
   readonly indexed: boolean;
+  /** From `EXACT_STREAMS_VERSION` on: {@link BeginDetails} in JSON. Empty before. */
+  readonly details: string;
 }
+
+export type BeginDetails = Pick<StreamState, "sizing" | "omitsSubjects" | "purgedUnused" | "schedulesAfter">;
 
 /** Appends messages without checking conditions or limits. A log entry holds at most one. */
 export interface LoadMessages {
@@ -33,6 +38,8 @@ export interface LoadMessages {
   readonly idsSince: Nanos;
   /** Written by {@link LoadRecordWriter}. */
   readonly records: Uint8Array;
+  /** From `EXACT_STREAMS_VERSION` on: empty, or a list of `MessageIdRecord` in JSON, which precede the records. */
+  readonly ids: string;
 }
 
 /** Gives a loading stream its configuration and consumers, and so makes it visible. */
@@ -44,36 +51,31 @@ export interface FinishLoad {
   readonly config: string;
   /** In JSON: pairs of a mirror's or source's key and the last sequence that was copied from it. */
   readonly origins: string;
-  /** In JSON: a list of {@link ConsumerRecord}. */
+  /** In JSON: a list of `ConsumerRecord`. */
   readonly consumers: string;
+  /** From `EXACT_STREAMS_VERSION` on: {@link FinishDetails} in JSON. Empty before. */
+  readonly details: string;
 }
+
+export type FinishDetails = Pick<StreamState, "schedules" | "exhausted" | "inherited" | "lastId">;
 
 export type LoadOperation = BeginLoad | LoadMessages | FinishLoad;
 
-export interface ConsumerRecord {
-  readonly name: string;
-  readonly config: object;
-  /** Nanoseconds, in decimal. */
-  readonly created: string;
-  /** The last stream sequence that was delivered or passed; `"last"` starts as the deliver policy of that name does. */
-  readonly cursor: Sequence | "last";
-  /** The last consumer sequence. */
-  readonly delivered: number;
-  readonly floor: readonly [number: number, sequence: Sequence];
-  /** Ascending. `number` is the consumer sequence of the first delivery, and `wait` what is left of the ack wait. */
-  readonly pending: readonly (readonly [sequence: Sequence, number: number, redeliveries: number, wait: Millis])[];
-  /** Messages that reached `max_deliver`. */
-  readonly exhausted: readonly Sequence[];
-}
-
 export const LOAD_BODIES = {
-  "begin load": message({ channel: string(1), config: string(2), created: int64(3), indexed: bool(4) }),
+  "begin load": message({
+    channel: string(1),
+    config: string(2),
+    created: int64(3),
+    indexed: bool(4),
+    details: string(5),
+  }),
   "load messages": message({
     channel: string(1),
     incarnation: uint64(2),
     after: uint64(3),
     idsSince: int64(4),
     records: bytes(5),
+    ids: string(6),
   }),
   "finish load": message({
     channel: string(1),
@@ -81,6 +83,7 @@ export const LOAD_BODIES = {
     config: string(3),
     origins: string(4),
     consumers: string(5),
+    details: string(6),
   }),
 };
 
@@ -96,11 +99,12 @@ export function isLoading(stream: { readonly config: { readonly name: string } }
 }
 
 const SUBJECT_TAG = 2 << 3 | 2;
+const REPLY_TAG = 3 << 3 | 2;
 const DATA_TAG = 4 << 3 | 2;
 const TIME_BYTES = 8;
 const LENGTH_BYTES = 4;
 /** The most that a record takes besides subject, headers and payload. */
-const RECORD_OVERHEAD = 48;
+const RECORD_OVERHEAD = 56;
 
 /**
  * Packs messages as records. A record without a subject is a placeholder.
@@ -117,12 +121,20 @@ export class LoadRecordWriter {
   /** `capacity`: the bytes to allocate for each batch. */
   constructor(readonly capacity: number) {}
 
-  add(skipped: number, timestamp: Nanos, subject: Uint8Array, headers: Uint8Array, payload: Uint8Array): void {
-    this.#reserve(RECORD_OVERHEAD + subject.length + headers.length + payload.length);
+  add(
+    skipped: number,
+    timestamp: Nanos,
+    subject: Uint8Array,
+    headers: Uint8Array,
+    payload: Uint8Array,
+    reply?: Uint8Array,
+  ): void {
+    this.#reserve(RECORD_OVERHEAD + subject.length + headers.length + payload.length + (reply?.length ?? 0));
     const bytes = this.#bytes;
     const head = writeVarint(bytes, this.size, skipped);
     const start = head + TIME_BYTES + LENGTH_BYTES;
     let at = writeField(bytes, start, SUBJECT_TAG, subject);
+    if (reply !== undefined) at = writeField(bytes, at, REPLY_TAG, reply);
     if (headers.length > 0) at = writeField(bytes, at, HEADERS_TAG, headers);
     if (headers.length > 0 || payload.length > 0) at = writeField(bytes, at, DATA_TAG, payload);
     this.#view.setBigInt64(head, timestamp, true);
@@ -137,6 +149,12 @@ export class LoadRecordWriter {
     this.#view = new DataView(this.#bytes.buffer);
     this.size = 0;
     return records;
+  }
+
+  /** Frees the buffers. No batch may be in use. */
+  free(): void {
+    this.#bytes = this.#spare = new Uint8Array(0);
+    this.#view = new DataView(this.#bytes.buffer);
   }
 
   #reserve(length: number): void {

@@ -8,7 +8,15 @@ Deno.test("an operation that no Raft message can carry is refused, and later one
   await cluster.clock.advance(500);
   const records = new Uint8Array(65 * 1024 * 1024);
   let refusal: { code: string } | undefined;
-  leader.journal.commit([{ kind: "load messages", channel: "c", incarnation: 1, after: 0, idsSince: 0n, records }])
+  leader.journal.commit([{
+    kind: "load messages",
+    channel: "c",
+    incarnation: 1,
+    after: 0,
+    idsSince: 0n,
+    records,
+    ids: "",
+  }])
     .catch((error) => refusal = error);
   await Promise.resolve();
   assert.equal(refusal?.code, "too-large");

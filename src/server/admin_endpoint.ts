@@ -45,6 +45,7 @@ export class AdminEndpoint {
   readonly #load: () => Awaitable<AdminModule>;
   readonly #deps: AdministrationDependencies;
   #administration: Promise<Administration> | undefined;
+  #loaded: Administration | undefined;
   #inFlight = 0;
   #subscriptions: readonly BusSubscription[] | undefined;
 
@@ -76,6 +77,7 @@ export class AdminEndpoint {
   close(): void {
     for (const subscription of this.#subscriptions ?? []) subscription.unsubscribe();
     this.#subscriptions = undefined;
+    this.#loaded?.endSessions();
   }
 
   async #handle(command: string, message: Inbound, caller: AdminCaller): Promise<void> {
@@ -100,6 +102,6 @@ export class AdminEndpoint {
 
   async #make(): Promise<Administration> {
     const { Administration } = await this.#load();
-    return new Administration(this.#deps);
+    return this.#loaded = new Administration(this.#deps);
   }
 }

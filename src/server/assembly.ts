@@ -127,7 +127,11 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
       await jetstream?.ready;
       return await load();
     },
-    commands,
+    {
+      ...commands,
+      loaders: async () =>
+        jetstream?.loaderOf.bind(jetstream) ?? (await import("./jetstream/mod.ts")).detachedLoaders(commands),
+    },
   );
   const leaderRole = new LeaderRole({
     ...common,

@@ -1,16 +1,20 @@
 /** Applies the operations that load a stream: see `protocol/load_operations.ts`. */
+import { assert } from "../protocol/assert.ts";
 import { Text } from "../protocol/errors.ts";
 import { accountOfChannel } from "../protocol/jetstream/account_channels.ts";
 import {
   ApiErrors,
   type ConsumerConfig,
+  type ConsumerRecord,
+  type MessageIdRecord,
   readPublishConditions,
   STREAM_KEY,
   type StreamConfig,
 } from "../protocol/jetstream/mod.ts";
 import {
+  type BeginDetails,
   type BeginLoad,
-  type ConsumerRecord,
+  type FinishDetails,
   type FinishLoad,
   isLoading,
   type LoadMessages,
@@ -18,22 +22,30 @@ import {
   LoadRecordReader,
 } from "../protocol/load_operations.ts";
 import { MessageParts } from "../protocol/message_headers.ts";
-import { EXTENDED_STREAMS_VERSION, type Start } from "../protocol/operations.ts";
+import { EXACT_STREAMS_VERSION, EXTENDED_STREAMS_VERSION, type Start } from "../protocol/operations.ts";
 import { isRefusal, type Outcome, refused } from "../protocol/outcomes.ts";
 import { runAtOnce } from "../protocol/steps.ts";
 import { type Millis, millisFromNanos } from "../protocol/units.ts";
-import { consumerGroup, setConsumer } from "./consumers/mod.ts";
+import { consumerGroup, resumeKeyOrder, setConsumer } from "./consumers/mod.ts";
 import {
+  applyScheduleRecords,
   armAtMost,
+  awaitsFirstDelivery,
   type Channel,
   checkpoint,
   type Consumer,
   type Context,
   countUsage,
+  dropSelection,
+  ordersByKey,
+  queueRedelivery,
   recordRedeliveries,
+  recordSchedules,
   setDeadline,
   type State,
+  storeConsumer,
   storeDelivered,
+  type Stream,
   streamsOf,
   unregisterStream,
 } from "./core/mod.ts";
@@ -53,10 +65,13 @@ import {
   sizeOf,
   trim,
 } from "./streams/mod.ts";
-import { removeMessages } from "./retention/mod.ts";
+import { followRetention, removeMessages } from "./retention/mod.ts";
 
 const DONE: Outcome = { kind: "done" };
-const version = EXTENDED_STREAMS_VERSION;
+
+function versionOf({ details }: BeginLoad | FinishLoad): number {
+  return details === "" ? EXTENDED_STREAMS_VERSION : EXACT_STREAMS_VERSION;
+}
 
 export function applyLoad(context: Context, operation: LoadOperation, index: number, now: Millis): Outcome {
   if (operation.kind === "begin load") return begin(context, operation, index);
@@ -72,14 +87,23 @@ export function loadingChannel(state: State, operation: LoadMessages | FinishLoa
   return operation.kind === "finish load" || operation.after === channel.last ? channel : undefined;
 }
 
-function begin(context: Context, { channel: name, config: text, created, indexed }: BeginLoad, index: number): Outcome {
+function begin(context: Context, operation: BeginLoad, index: number): Outcome {
+  const { channel: name, config: text, created, indexed, details } = operation;
   const { state } = context;
   const channel = state.channels.get(name);
   // An unfinished load is deleted, so it must never take over a channel that a client has created in the meantime.
   if (channel?.incarnation !== index || channel.stream !== undefined) return refused(`channel "${name}" is in use`);
   const config = JSON.parse(text) as StreamConfig;
   if (isNameTaken(state, channel, config)) return refused(ApiErrors.streamExists.description);
-  const record = { config, created: String(created), apart: indexed, version, sizing: config.storage };
+  const { sizing = config.storage, omitsSubjects, purgedUnused, schedulesAfter } = JSON.parse(
+    details || "{}",
+  ) as Partial<BeginDetails>;
+  const record = {
+    ...{ config, created: String(created), apart: indexed, version: versionOf(operation), sizing },
+    ...(omitsSubjects && { omitsSubjects }),
+    ...(purgedUnused && { purgedUnused }),
+    ...(indexed && { schedulesAfter }),
+  };
   const stream = restoreStream(state, channel, JSON.stringify(record));
   enableSchedules(context, stream, channel.last);
   context.emit({ kind: "metadata", channel: name, key: STREAM_KEY, text: encodeStreamRecord(stream) });
@@ -99,6 +123,9 @@ function append(channel: Channel, operation: LoadMessages): Outcome {
   const { records: bytes, idsSince } = operation;
   const hasTtl = config.allow_msg_ttl === true && index !== undefined;
   const subject = { bytes, start: 0, end: 0 };
+  for (const [id, sequence, time] of JSON.parse(operation.ids || "[]") as MessageIdRecord[]) {
+    ids.add({ id, sequence, time });
+  }
   const record = new LoadRecordReader(operation);
   while (record.next()) {
     const { sequence, timestamp } = record;
@@ -132,6 +159,9 @@ function finish(context: Context, channel: Channel, operation: FinishLoad, now: 
   if (isNameTaken(state, channel, config)) return refused(ApiErrors.streamExists.description);
   const refusal = runAtOnce(refusalToCapture(state, config, channel.name));
   if (refusal !== undefined) return refusal;
+  if (operation.details !== "") {
+    restoreDetails(context, channel, stream, JSON.parse(operation.details) as FinishDetails);
+  }
   for (const record of JSON.parse(operation.consumers) as ConsumerRecord[]) {
     const outcome = addConsumer(context, channel, record, now);
     if (isRefusal(outcome)) return refused(`consumer ${JSON.stringify(record.name)}: ${outcome.text}`);
@@ -145,11 +175,34 @@ function finish(context: Context, channel: Channel, operation: FinishLoad, now: 
   stream.config = config;
   const outcome = setStream(
     context,
-    { kind: "set stream", channel: channel.name, config: operation.config, created: stream.created, version },
+    {
+      kind: "set stream",
+      channel: channel.name,
+      config: operation.config,
+      created: stream.created,
+      version: versionOf(operation),
+    },
     now,
   );
+  if (operation.details !== "") followRetention(context, channel);
   checkpoint(context, channel);
   return outcome;
+}
+
+function restoreDetails(context: Context, channel: Channel, stream: Stream, details: FinishDetails): void {
+  const { schedules, exhausted, inherited, lastId } = details;
+  if (inherited.length > 0) stream.inherited = inherited;
+  if (lastId !== "") stream.ids.newest = { id: lastId, sequence: channel.last };
+  applyScheduleRecords(stream, schedules);
+  for (let i = 0; i < schedules.length; i += 2) stream.schedules?.unrecorded?.add(schedules[i] ?? 0);
+  recordSchedules(context, channel);
+  retainExhausted(context, channel, exhausted.filter((sequence) => isRetained(stream, sequence)));
+}
+
+function retainExhausted(context: Context, { name, incarnation, stream }: Channel, sequences: readonly number[]): void {
+  if (sequences.length === 0 || stream?.index === undefined) return;
+  const exhausted = sequences.flatMap((sequence) => [sequence, sequence]);
+  removeMessages(context, { kind: "remove messages", channel: name, incarnation, removed: [], exhausted });
 }
 
 function addConsumer(context: Context, channel: Channel, record: ConsumerRecord, now: Millis): Outcome {
@@ -159,35 +212,47 @@ function addConsumer(context: Context, channel: Channel, record: ConsumerRecord,
   const set = (config: ConsumerConfig) =>
     setConsumer(context, {
       ...{ kind: "set consumer", channel: channel.name, consumer: name, start, config: JSON.stringify(config) },
-      ...{ group: consumerGroup(name, config.durable_name !== undefined), created: BigInt(record.created) },
+      ...{
+        group: record.group ?? consumerGroup(name, config.durable_name !== undefined),
+        created: BigInt(record.created),
+      },
     }, now);
   if (cursor === "last") return set(config);
   // A `last_per_subject` consumer that has a position gets every later message, not only the last of each subject.
   const outcome = set({ ...config, deliver_policy: "all" });
   if (isRefusal(outcome)) return outcome;
   set(config);
-  restoreDeliveries(context, channel.consumers.get(name)!, record, now);
+  const consumer = channel.consumers.get(name);
+  assert(consumer !== undefined, "the consumer was created");
+  if (record.lastOnlyUpTo) {
+    dropSelection(consumer);
+    consumer.lastOnlyUpTo = Math.min(record.lastOnlyUpTo, channel.last);
+    storeConsumer(context, consumer);
+  }
+  consumer.wasReset = record.wasReset === true;
+  restoreDeliveries(context, consumer, record, now);
+  if (context.leading) restoreDispatch(context, consumer, record, now);
   return DONE;
 }
 
 function restoreDeliveries(context: Context, consumer: Consumer, record: ConsumerRecord, now: Millis): void {
   const { sub, sub: { channel }, group } = consumer;
   const isHeld = (sequence: number) => sequence <= group.lastSent && isRetained(channel.stream!, sequence);
-  const pending = record.pending.filter(([sequence]) => isHeld(sequence));
+  // With ordering by key, even a pending message that has left the stream stands for the undelivered ones of its key.
+  const isByKey = record.queued !== undefined && ordersByKey(consumer);
+  const pending = record.pending.filter(([sequence]) => isByKey ? sequence <= group.lastSent : isHeld(sequence));
   const counts: number[] = [];
+  const queued = new Set(context.leading ? record.queued : []);
   for (const [sequence, number, redeliveries, wait] of pending) {
-    setDeadline(sub, sequence, now + wait);
-    consumer.numbers.set(sequence, number);
+    if (queued.has(sequence)) sub.pending.set(sequence, now);
+    else setDeadline(sub, sequence, now + wait);
+    if (number > 0 || record.queued === undefined) consumer.numbers.set(sequence, number);
     recordRedeliveries(sub, sequence, redeliveries);
     if (redeliveries > 0) counts.push(sequence, redeliveries);
   }
   consumer.delivered = record.delivered;
   storeDelivered(context, consumer);
-  const exhausted = record.exhausted.filter(isHeld).flatMap((sequence) => [sequence, sequence]);
-  if (exhausted.length > 0 && channel.stream!.config.retention !== "limits") {
-    const { name, incarnation } = channel;
-    removeMessages(context, { kind: "remove messages", channel: name, incarnation, removed: [], exhausted });
-  }
+  if (channel.stream!.config.retention !== "limits") retainExhausted(context, channel, record.exhausted.filter(isHeld));
   if (pending.length === 0) return;
   const [number, sequence] = record.floor;
   const [lowestPending] = pending[0]!;
@@ -195,4 +260,19 @@ function restoreDeliveries(context: Context, consumer: Consumer, record: Consume
   context.emit({ kind: "sent", subscription: sub, sequences: pending.map(([sequence]) => sequence) });
   if (counts.length > 0) context.emit({ kind: "repeated", subscription: sub, counts });
   armAtMost(context, sub, consumer.dispatch.deadlines.next);
+}
+
+/** Restores what only the leader knows of a consumer. */
+function restoreDispatch(context: Context, consumer: Consumer, record: ConsumerRecord, now: Millis): void {
+  const { dispatch, sub: { pending, channel } } = consumer;
+  dispatch.purgedUpTo = Math.min(record.purgedUpTo ?? 0, channel.last);
+  for (const sequence of record.undeliverable ?? []) {
+    if (channel.stream?.contents.has(sequence) && !pending.has(sequence)) dispatch.undeliverable.add(sequence);
+  }
+  resumeKeyOrder(context, consumer);
+  for (const sequence of record.queued ?? []) {
+    if (!pending.has(sequence)) continue;
+    if (awaitsFirstDelivery(consumer, sequence)) dispatch.keys?.unsent.add(sequence);
+    queueRedelivery(consumer, sequence, now);
+  }
 }

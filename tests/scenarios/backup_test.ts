@@ -140,7 +140,7 @@ scenario("what cannot be restored is refused with the reason, and changes nothin
   const flipped = whole.slice();
   flipped[whole.length - 100]! ^= 1;
   const future = whole.slice();
-  future["NATS Streaming backup ".length] = "2".charCodeAt(0);
+  future["NATS Streaming backup ".length] = "3".charCodeAt(0);
   const refusals: [string[], RegExp][] = [
     [["backup", file], /backup exists already/],
     [["backup", `${file}2`, "--channels", "a,nowhere.*"], /there is no channel nowhere\.\*/],
@@ -170,7 +170,7 @@ scenario("what cannot be restored is refused with the reason, and changes nothin
   assert.deepEqual(left.filter((name) => /unfinished|backup2/.test(name)), []);
 });
 
-scenario("data that NATS cannot carry is reported, with the remedy", async (fixture) => {
+scenario("a durable whose pending list exceeds max_payload is backed up and restored", async (fixture) => {
   Deno.writeTextFileSync(`${fixture.folder}/small.conf`, "max_payload: 4096");
   const { url } = await fixture.server(["-c", "small.conf"]);
   const client = await fixture.client(url, "me");
@@ -180,12 +180,11 @@ scenario("data that NATS cannot carry is reported, with the remedy", async (fixt
   });
   const messages = await subscription.take(1_200);
   for (const message of messages) if (message.sequence % 2 === 0) message.ack();
-  let attempts = 0;
-  const { code, errors } = await eventually(async () => {
-    const done = await order(["backup", `${fixture.folder}/backup${++attempts}`, "-nats_server", url]);
-    // Acks are in flight until then.
-    return done.code === 0 ? undefined : done;
-  }, "a durable with many gaps");
-  assert.equal(code, 1);
-  assert.match(errors, /an entry of the reply has \d+ bytes, NATS takes \d+: raise its max_payload/);
+  const run = adminClientOf(url);
+  const durables = async () => (await run("sub", "ls", "--json")).output.match(/"pending_count": 600/g)?.length;
+  // Acks are in flight until then.
+  await eventually(durables, "a durable with many gaps");
+  await run("backup", `${fixture.folder}/backup`);
+  await run("restore", `${fixture.folder}/backup`, "--as", "copy");
+  assert.equal(await durables(), 2);
 });

@@ -4,6 +4,7 @@ import { AckPolicy, jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { takeAll } from "../support/jetstream_restart.ts";
 import { adminClientOf, order } from "../support/admin_client.ts";
+import { ApiClient, continueSamples, describeStreams, fillSamples } from "../support/backup_samples.ts";
 import { scenario } from "../support/scenario.ts";
 
 scenario(
@@ -55,5 +56,75 @@ scenario(
     await other.server.kill();
     const again = await fixture.server(args);
     assert.deepEqual(await look(again.url), before);
+  },
+);
+
+scenario("restored streams equal the originals and go on where they were, without erased text", async (fixture) => {
+  const [origin, target] = await Promise.all(["a", "b"].map((folder) => fixture.server(["-js", "-sd", folder])));
+  const file = `${fixture.folder}/copy`;
+  const describe = async (client: ApiClient) => {
+    const { delivered, ack_floor: floor, num_pending: waiting } = await client.api("CONSUMER.INFO.kept.c");
+    return [await describeStreams(client), delivered.stream_seq, floor.stream_seq, waiting];
+  };
+  const before = await ApiClient.use(origin!.url, async (client) => {
+    await fillSamples(client, 256 * 1024);
+    await client.create("kept", { subjects: ["kept.*"], retention: "interest" });
+    await client.consumer("kept", "c", { ack_wait: 500_000_000 });
+    await client.publish(3, () => "kept.a");
+    await client.publish(3, () => "single", (i) => i === 1 ? "top secret" : "plain");
+    await client.api("STREAM.MSG.DELETE.single", { seq: 11 });
+    await adminClientOf(origin!.url)("backup", file, "--fast");
+    return await describe(client);
+  });
+  assert.doesNotMatch(Deno.readTextFileSync(file), /top secret/);
+  await adminClientOf(target!.url)("restore", file);
+  await ApiClient.use(target!.url, async (client) => {
+    assert.deepEqual(await describe(client), before);
+    await continueSamples(client);
+  });
+});
+
+scenario("a consumer with 100,000 non-consecutive pending messages is backed up and restored", async (fixture) => {
+  const [origin, target] = await Promise.all([0, 1].map(() => fixture.server(["-js"])));
+  const count = 100_000;
+  await ApiClient.use(origin!.url, async (client) => {
+    const { connection } = client;
+    await client.create("S", { subjects: ["s.*"] });
+    await client.consumer("S", "c", { filter_subject: "s.0", max_ack_pending: -1, ack_wait: 3_600e9 });
+    for (let i = 1; i <= 2 * count; i++) {
+      if (i % 5_000 === 0) await client.request(`s.${i % 2}`, "");
+      else connection.publish(`s.${i % 2}`);
+    }
+    const deliveries = connection.subscribe("got", { max: count, callback: () => {} });
+    connection.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", JSON.stringify({ batch: count }), { reply: "got" });
+    await deliveries.closed;
+  });
+  await adminClientOf(origin!.url)("backup", `${fixture.folder}/copy`, "--fast");
+  await adminClientOf(target!.url)("restore", `${fixture.folder}/copy`);
+  const info = await ApiClient.use(target!.url, (client) => client.api("CONSUMER.INFO.S.c"));
+  assert.deepEqual([info.num_ack_pending, info.delivered.consumer_seq, info.num_pending], [count, count, 0]);
+});
+
+scenario(
+  "a restored interest stream keeps its pending and exhausted messages, and removes acknowledged ones",
+  async (fixture) => {
+    const [origin, target] = await Promise.all([0, 1].map(() => fixture.server(["-js"])));
+    await ApiClient.use(origin!.url, async (client) => {
+      await client.create("S", { subjects: ["s.*"], retention: "interest" });
+      await client.consumer("S", "c", { ack_wait: 3_600e9, max_deliver: 1 });
+      await client.publish(4, () => "s.a");
+      await client.next("S", "c");
+      await client.ack(await client.next("S", "c"), "-NAK");
+      await client.ack(await client.next("S", "c"));
+    });
+    await adminClientOf(origin!.url)("backup", `${fixture.folder}/copy`);
+    await adminClientOf(target!.url)("restore", `${fixture.folder}/copy`);
+    await ApiClient.use(target!.url, async (client) => {
+      const next = await client.next("S", "c");
+      assert.equal(next.string(), "m3");
+      await client.ack(next);
+      const { state } = await client.api("STREAM.INFO.S", { deleted_details: true });
+      assert.deepEqual([state.messages, state.first_seq, state.deleted], [2, 1, [3, 4]]);
+    });
   },
 );

@@ -113,6 +113,11 @@ export class AdminClient {
     return this.#denials;
   }
 
+  /** Returns an id that no other client uses. */
+  newId(): string {
+    return this.#nuid.next();
+  }
+
   close(): Promise<void> {
     return this.#bus.close();
   }

@@ -11,6 +11,7 @@ export interface BackedUpChannel {
   readonly first: Sequence;
   readonly subscriptions: readonly CopiedSubscription[];
   readonly stream: CopiedChannel["stream"];
+  readonly state: CopiedChannel["state"];
   /** The size of the largest message, including its length prefix. */
   readonly largest: number;
 }
@@ -32,19 +33,21 @@ class Reading implements BackedUpChannel {
   readonly last: Sequence;
   readonly subscriptions: CopiedSubscription[] = [];
   readonly stream: CopiedChannel["stream"];
+  readonly state: CopiedChannel["state"];
   largest = 0;
   #first: Sequence;
   #next: Sequence;
 
-  constructor({ name, first_seq, last_seq, stream }: CopiedChannel) {
+  constructor({ name, first_seq, last_seq, stream, state }: CopiedChannel) {
     this.name = name;
     this.stream = stream;
+    this.state = state;
     this.last = last_seq;
     this.#first = this.#next = first_seq;
   }
 
   get first(): Sequence {
-    return this.#next > this.last ? this.#first : this.last + 1;
+    return this.#next > this.last || this.state?.indexed ? this.#first : this.last + 1;
   }
 
   add({ first, bytes }: { readonly first: Sequence; readonly bytes: Uint8Array }): void {

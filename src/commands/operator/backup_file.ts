@@ -7,6 +7,9 @@
  * The checksum, the CRC-32 of zlib, is that of all records so far, so that none can be missing. The last one says how much
  * there is. All but messages are JSON; messages follow the sequence of the first one (u64), each in stored form
  * (MsgProto) after its length (u32). Between two records of a channel's messages others may have been removed.
+ *
+ * Version 2 is written if the backup has a stream. Its channel record then has the stream's state, and `ids` records precede
+ * its messages. An indexed stream has `sparse` records, whose messages are not preceded by a sequence and may have gaps.
  */
 import { crc32 } from "node:zlib";
 import type { CopiedChannel, CopiedSubscription } from "../../protocol/administration.ts";
@@ -14,11 +17,11 @@ import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 
 const TITLE = "NATS Streaming backup ";
-const VERSION = 1;
+const VERSIONS = [1, 2] as const;
 const TITLE_LENGTH = TITLE.length + 2;
 const HEAD = 9;
 const SEQUENCE = 8;
-const KINDS = ["head", "channel", "subscription", "messages", "removed", "end"] as const;
+const KINDS = ["head", "channel", "subscription", "messages", "removed", "end", "ids", "sparse"] as const;
 /** The maximum size of a record. */
 const CONTENT_MAX = 256 * 1024 * 1024;
 
@@ -46,6 +49,8 @@ export type BackupRecord =
   | { readonly kind: "channel"; readonly value: CopiedChannel }
   | { readonly kind: "subscription"; readonly value: CopiedSubscription }
   | { readonly kind: "messages"; readonly value: CopiedMessages }
+  | { readonly kind: "ids"; readonly value: Uint8Array }
+  | { readonly kind: "sparse"; readonly value: Uint8Array }
   | { readonly kind: "removed"; readonly value: Record<string, never> }
   | { readonly kind: "end"; readonly value: BackupEnd };
 
@@ -54,13 +59,14 @@ export class BackupWriter {
   #sum = 0;
   bytes = 0;
 
-  constructor(write: (bytes: Uint8Array) => void) {
+  constructor(write: (bytes: Uint8Array) => void, version: (typeof VERSIONS)[number] = 1) {
     this.#write = write;
-    this.#put(new TextEncoder().encode(`${TITLE}${VERSION}\n`));
+    this.#put(new TextEncoder().encode(`${TITLE}${version}\n`));
   }
 
   add(record: BackupRecord): void {
-    const content = record.kind === "messages" ? messagesContent(record.value) : jsonContent(record.value);
+    const content = contentOf(record);
+    if (content.length > CONTENT_MAX) throw new CommandFailed(`a ${record.kind} record exceeds ${CONTENT_MAX} bytes`);
     const head = new Uint8Array(HEAD);
     const view = new DataView(head.buffer);
     view.setUint8(0, KINDS.indexOf(record.kind));
@@ -77,8 +83,9 @@ export class BackupWriter {
   }
 }
 
-function jsonContent(value: object): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(value));
+export function contentOf({ kind, value }: BackupRecord): Uint8Array {
+  if (kind === "ids" || kind === "sparse") return value;
+  return kind === "messages" ? messagesContent(value) : new TextEncoder().encode(JSON.stringify(value));
 }
 
 function messagesContent({ first, bytes }: CopiedMessages): Uint8Array {
@@ -132,12 +139,13 @@ function checkTitle(bytes: Uint8Array): void {
   if (!title.startsWith(TITLE.slice(0, title.length))) {
     throw new CommandFailed("this file is not a backup made by this program");
   }
-  if (bytes.length === TITLE_LENGTH && title !== `${TITLE}${VERSION}\n`) {
+  if (bytes.length === TITLE_LENGTH && !VERSIONS.some((version) => title === `${TITLE}${version}\n`)) {
     throw new CommandFailed("this backup was made by a later release; restore it with that release");
   }
 }
 
 function recordOf(kind: BackupRecord["kind"], content: Uint8Array): BackupRecord {
+  if (kind === "ids" || kind === "sparse") return { kind, value: content };
   if (kind !== "messages") return { kind, value: JSON.parse(new TextDecoder().decode(content)) } as BackupRecord;
   const first = Number(new DataView(content.buffer, content.byteOffset).getBigUint64(0, true));
   return { kind, value: { first, bytes: content.subarray(SEQUENCE) } };

@@ -7,16 +7,20 @@ export function emptyMessages(count: number): Uint8Array {
   return new Uint8Array(count * COPIED_HEAD);
 }
 
-/** Returns the statistics of a batch. */
-export function measure(bytes: Uint8Array): { readonly count: number; readonly largest: number } {
+/** Returns the statistics of a batch. `filled` counts the messages that are not empty. */
+export function measure(
+  bytes: Uint8Array,
+): { readonly count: number; readonly filled: number; readonly largest: number } {
   let count = 0;
+  let filled = 0;
   let largest = 0;
   for (let at = 0, end; at < bytes.length; at = end) {
     end = endOfMessage(bytes, at);
     count++;
+    if (end - at > COPIED_HEAD) filled++;
     if (end - at > largest) largest = end - at;
   }
-  return { count, largest };
+  return { count, filled, largest };
 }
 
 /** Splits a batch into batches of at most `size` bytes, or of one message, and counts the messages in each. */

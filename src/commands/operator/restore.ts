@@ -2,20 +2,26 @@
 import type { ChannelView, CopiedSubscription } from "../../protocol/administration.ts";
 import { FileFailed } from "../../ports/files.ts";
 import { STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/mod.ts";
+import { isLoading } from "../../protocol/load_operations.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 import { type BackedUpChannel, contentsOf } from "./backup_contents.ts";
 import { type CopiedMessages, readBackup } from "./backup_file.ts";
 import { checkChoice, choiceOf, isChosen } from "./channel_choice.ts";
-import { emptyMessages, rowsOf } from "./copied_messages.ts";
+import { emptyMessages, measure, rowsOf } from "./copied_messages.ts";
 import { interruption, type Invocation, singleCommand } from "./operator_command.ts";
 import { NO_REPLY } from "./admin_client.ts";
 import { Progress } from "./progress.ts";
+import { RestoreLost, StreamSender } from "./restore_streams.ts";
 import { shown } from "./table.ts";
 
 /** The maximum size of one batch of messages. */
 const ROW_BYTES = 512 * 1024;
+/** The attempts to load the streams, each of which a leader change ends. */
+const STREAM_ATTEMPTS = 3;
+/** A run of pending messages takes at most this many bytes in a request. */
+const RUN_BYTES = 34;
 
 export const restore = singleCommand({
   name: "restore",
@@ -34,7 +40,7 @@ export const restore = singleCommand({
       await checkRestorable(call, plan);
       const restoring = new Restoring(call, plan);
       void call.io.interrupted().then(() => restoring.interrupt());
-      await restoring.run(source.reader());
+      await restoring.run(() => source.reader());
     } finally {
       source.close();
     }
@@ -57,7 +63,7 @@ function planOf(call: Invocation, channels: readonly BackedUpChannel[]): Readonl
   for (const channel of channels) {
     if (!isChosen(channel.name, choice)) continue;
     const target = as.replaceAll("*", () => channel.name);
-    if (target !== channel.name && channel.name.startsWith(STREAM_CHANNEL_PREFIX)) {
+    if (target !== channel.name && (channel.name.startsWith(STREAM_CHANNEL_PREFIX) || channel.state?.indexed)) {
       const stream = shown(channel.stream?.name ?? channel.name);
       throw new CommandFailed(`stream ${stream} cannot be restored under another name: exclude it with --channels`);
     }
@@ -71,21 +77,31 @@ function planOf(call: Invocation, channels: readonly BackedUpChannel[]): Readonl
   return plan;
 }
 
-function properties({ name, last, first, subscriptions, stream, largest }: BackedUpChannel): BackedUpChannel {
-  return { name, last, first, subscriptions, stream, largest };
+function properties({ name, last, first, subscriptions, stream, state, largest }: BackedUpChannel): BackedUpChannel {
+  return { name, last, first, subscriptions, stream, state, largest };
+}
+
+/** A renamed copy is a plain channel, because two streams cannot share a name. */
+function isStream({ stream, target, name }: Planned): boolean {
+  return stream !== undefined && target === name;
 }
 
 /** Throws CommandFailed if a channel already exists or a message exceeds `max_payload`. */
 async function checkRestorable({ admin }: Invocation, plan: ReadonlyMap<string, Planned>): Promise<void> {
   const targets = [...plan.values()].map(({ target }) => target);
   const responses = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {}, targets);
-  const present = new Set(responses.flatMap(({ channels }) => channels.map(({ name }) => name)));
-  const taken = [...plan.values()].filter(({ target }) => present.has(target)).map(({ target }) => shown(target));
+  const present = new Map(responses.flatMap(({ channels }) => channels.map((channel) => [channel.name, channel])));
+  // The server deletes what an interrupted restore has left of a stream.
+  const isTaken = (planned: Planned) => {
+    const { name, stream: config } = present.get(planned.target) ?? {};
+    return name !== undefined && !(isStream(planned) && isLoading(config && { config }));
+  };
+  const taken = [...plan.values()].filter(isTaken).map(({ target }) => shown(target));
   if (taken.length > 0) {
     const those = taken.length > 5 ? `${taken.slice(0, 5).join(", ")} and ${taken.length - 5} more` : taken.join(", ");
     throw new CommandFailed(`there already: ${those}; give others with --as, or choose with --channels`);
   }
-  for (const { name, largest, last, target } of plan.values()) {
+  for (const { name, largest, last, target } of plan.values().filter((planned) => !isStream(planned))) {
     const lack = largest -
       admin.maxPayloadFor({ channel: target, incarnation: Number.MAX_SAFE_INTEGER, last_seq: last });
     if (lack <= 0) continue;
@@ -113,6 +129,7 @@ export class Restoring {
   readonly #begun: Filling[] = [];
   /** The channel whose creation is in flight. It may exist although no server has replied. */
   #beginning: string | undefined;
+  #sender: StreamSender | undefined;
   #durables = 0;
   #ended = 0;
   #isInterrupted = false;
@@ -120,7 +137,7 @@ export class Restoring {
   constructor(call: Invocation, plan: ReadonlyMap<string, Planned>) {
     this.#call = call;
     this.#plan = plan;
-    const counts = [...plan.values()].map(({ first, last }) => last - first + 1);
+    const counts = [...plan.values()].map(({ first, last, state }) => state?.messages ?? last - first + 1);
     this.#progress = new Progress(call, counts.reduce((sum, count) => sum + count, 0));
   }
 
@@ -129,14 +146,21 @@ export class Restoring {
     this.#isInterrupted = true;
   }
 
-  async run(read: (into: Uint8Array) => number): Promise<void> {
+  /** `open` returns a reader of the backup from its beginning. */
+  async run(open: () => (into: Uint8Array) => number): Promise<void> {
     try {
-      await this.#restoreAll(read);
+      const hasStreams = this.#plan.values().some(isStream);
+      if (!this.#plan.values().every(isStream)) await this.#restoreChannels(open());
+      for (let attempt = 1; hasStreams && !await this.#tryStreams(open(), attempt);) attempt++;
     } catch (error) {
       if (!(error instanceof CommandFailed || error instanceof FileFailed)) throw error;
       const code = error instanceof CommandFailed ? error.code : 1;
       const unsure = code === NO_REPLY && this.#beginning !== undefined ? [this.#beginning] : [];
-      throw new CommandFailed(`${error.message}; ${await this.#undone(unsure)}`, false, code);
+      throw new CommandFailed(
+        `${error.message}; ${await this.#undone(unsure, code !== NO_REPLY || this.#sender === undefined)}`,
+        false,
+        code,
+      );
     }
     const { done: messages } = this.#progress;
     const restored = { channels: this.#plan.size, messages, durables: this.#durables };
@@ -147,28 +171,80 @@ export class Restoring {
     );
   }
 
-  async #restoreAll(read: (into: Uint8Array) => number): Promise<void> {
+  async #restoreChannels(read: (into: Uint8Array) => number): Promise<void> {
     let present: Filling | undefined;
     for (const record of readBackup(read)) {
       if (record.kind === "messages" && present !== undefined) await this.#append(present, record.value);
       if (record.kind !== "channel" && record.kind !== "end") continue;
       if (present !== undefined) await this.#finish(present);
       const planned = record.kind === "channel" ? this.#plan.get(record.value.name) : undefined;
-      present = planned === undefined ? undefined : await this.#begin(planned);
+      present = planned === undefined || isStream(planned) ? undefined : await this.#begin(planned);
+    }
+  }
+
+  /** Returns `false` if a leader change has interrupted the attempt and nothing is left of it. */
+  async #tryStreams(read: (into: Uint8Array) => number, attempt: number): Promise<boolean> {
+    const [channels, messages, durables, ended] = [
+      this.#begun.length,
+      this.#progress.done,
+      this.#durables,
+      this.#ended,
+    ];
+    try {
+      await this.#restoreStreams(read);
+      return true;
+    } catch (error) {
+      if (!(error instanceof RestoreLost) || attempt === STREAM_ATTEMPTS) throw error;
+      if ((await this.#remove(this.#begun.slice(channels), true)).length > 0) throw error;
+      this.#call.report(`${error.message}: loading the streams again\n`);
+      [this.#begun.length, this.#progress.done, this.#durables, this.#ended] = [channels, messages, durables, ended];
+      return false;
+    }
+  }
+
+  async #restoreStreams(read: (into: Uint8Array) => number): Promise<void> {
+    const { admin, clock } = this.#call;
+    const sender = this.#sender = new StreamSender(admin, admin.newId(), () => {
+      if (this.#isInterrupted) throw interruption();
+    });
+    let present: Planned | undefined;
+    for (const record of readBackup(read)) {
+      if (record.kind === "channel" || record.kind === "end") {
+        if (present !== undefined) await this.#endStream(sender, present);
+        const planned = record.kind === "channel" ? this.#plan.get(record.value.name) : undefined;
+        present = planned !== undefined && isStream(planned) ? planned : undefined;
+        if (present !== undefined) await sender.begin(present, clock.wall());
+      } else if (present === undefined) continue;
+      else if (record.kind === "ids") await sender.add(present, record);
+      else if (record.kind === "sparse" || (record.kind === "messages" && record.value.first >= present.first)) {
+        await sender.add(present, record);
+        this.#progress.add(measure(record.kind === "sparse" ? record.value : record.value.bytes).filled);
+      }
+    }
+    await sender.finish();
+  }
+
+  /** The loader has restored the consumers. The STAN durables join them before the stream becomes visible. */
+  async #endStream(sender: StreamSender, plan: Planned): Promise<void> {
+    const { channel: target, incarnation } = await sender.end(plan);
+    const filling = { plan: { ...plan, target }, incarnation, last: plan.last, next: plan.last, isShared: false };
+    this.#begun.push(filling);
+    for (const subscription of plan.subscriptions) {
+      if (subscription.consumer !== undefined) this.#durables += Number(subscription.is_durable);
+      else if (subscription.is_durable) await this.#restoreDurable(filling, subscription);
+      else this.#ended++;
     }
   }
 
   async #begin(plan: Planned): Promise<Filling> {
     if (this.#isInterrupted) throw interruption();
-    const { first, last, target, name, stream } = plan;
+    const { first, last, target } = plan;
     // A store derives a channel's last sequence from its messages.
     const after = first > last ? Math.max(0, last - 1) : first - 1;
     this.#beginning = target;
     const { incarnation } = await this.#call.admin.ask<{ incarnation: number }>("restore.channel", {
       channel: target,
       after,
-      // A renamed copy is a plain channel, because two streams cannot share a name.
-      ...(stream !== undefined && target === name ? { stream: JSON.stringify(stream) } : {}),
     });
     this.#beginning = undefined;
     const filling = { plan, incarnation, last: after, next: after, isShared: false };
@@ -202,20 +278,23 @@ export class Restoring {
     }
   }
 
-  async #restoreDurable(
-    filling: Filling,
-    { client_id, queue_name, consumer, ...rest }: CopiedSubscription,
-  ): Promise<void> {
-    const { name, target, stream } = filling.plan;
-    const hasConsumer = consumer !== undefined && stream !== undefined && target === name;
-    await this.#ask(filling, "restore.durable", {
+  /** A long list of pending messages takes several commands, each of which leaves a position that skips nothing. */
+  async #restoreDurable(filling: Filling, subscription: CopiedSubscription): Promise<void> {
+    const { client_id, queue_name, consumer: _consumer, pending, ...rest } = subscription;
+    const durable = {
       ...rest,
-      ...(hasConsumer
-        ? { consumer: consumer.name, group: consumer.group, config: JSON.stringify(consumer.config) }
-        : {}),
       ...(client_id === "" ? {} : { client_id }),
       ...(queue_name === "" ? {} : { queue_name }),
-    });
+    };
+    const space = pending.length === 0
+      ? 0
+      : this.#call.admin.maxPayloadFor({ ...durable, ...this.#seen(filling), pending: [] });
+    const most = 2 * Math.max(1, Math.floor(space / RUN_BYTES));
+    for (let at = 0; at === 0 || at < pending.length; at += most) {
+      const runs = pending.slice(at, at + most);
+      const last_sent = at + most < pending.length ? runs.at(-1) : rest.last_sent;
+      await this.#ask(filling, "restore.durable", { ...durable, pending: runs, last_sent });
+    }
     this.#durables++;
   }
 
@@ -236,16 +315,29 @@ export class Restoring {
       bytes,
     );
     const name = `channel ${shown(filling.plan.target)}`;
-    if (response.gone === true) throw new CommandFailed(`${name} was removed meanwhile`);
+    if (response.gone === true) {
+      throw isStream(filling.plan) ? new RestoreLost() : new CommandFailed(`${name} was removed meanwhile`);
+    }
     filling.isShared = response.shared_since !== undefined;
     if (filling.isShared) throw new CommandFailed(`somebody else publishes to ${name}`);
   }
 
-  /** Deletes the partly restored channels that no client uses, for as long as a server replies. */
-  async #undone(unsure: readonly string[]): Promise<string> {
+  async #undone(unsure: readonly string[], hasReply: boolean): Promise<string> {
+    try {
+      if (hasReply) await this.#sender?.abort();
+    } catch (error) {
+      if (!(error instanceof CommandFailed)) throw error;
+      hasReply = error.code !== NO_REPLY;
+    }
+    const left = [...await this.#remove(this.#begun, hasReply), ...unsure];
+    if (left.length === 0) return "nothing was changed";
+    return `what there is of ${left.map(shown).join(", ")} stays: remove it with "channel rm"`;
+  }
+
+  /** Deletes the channels that no client uses, for as long as a server replies. Returns the names of the others. */
+  async #remove(fillings: readonly Filling[], hasReply: boolean): Promise<string[]> {
     const left: string[] = [];
-    let hasReply = true;
-    for (const filling of this.#begun) {
+    for (const filling of fillings) {
       try {
         if (hasReply && await this.#isOurs(filling)) await this.#call.admin.ask("channel.rm", this.#seen(filling));
         else left.push(filling.plan.target);
@@ -255,9 +347,7 @@ export class Restoring {
         left.push(filling.plan.target);
       }
     }
-    left.push(...unsure);
-    if (left.length === 0) return "nothing was changed";
-    return `what there is of ${left.map(shown).join(", ")} stays: remove it with "channel rm"`;
+    return left;
   }
 
   /** Returns whether no other client has published to the channel. */

@@ -34,7 +34,16 @@ async function failing(
     },
   };
   const plan = new Map(NAMES.map((name) => {
-    return [name, { name, target: name, first: 1, last: 0, subscriptions: [], stream: undefined, largest: 0 }];
+    return [name, {
+      name,
+      target: name,
+      first: 1,
+      last: 0,
+      subscriptions: [],
+      stream: undefined,
+      state: undefined,
+      largest: 0,
+    }];
   }));
   const backup = backupOfEmptyChannels();
   let at = 0;
@@ -45,7 +54,7 @@ async function failing(
     return piece.length;
   };
   const restoring = new Restoring({ admin, clock: new VirtualClock() } as unknown as Invocation, plan);
-  const error = await restoring.run(read).then(() => undefined, (error: unknown) => error);
+  const error = await restoring.run(() => read).then(() => undefined, (error: unknown) => error);
   assert.ok(error instanceof CommandFailed);
   return { asked, error };
 }

@@ -6,6 +6,7 @@ import { consumerNamesProblem, readConsumerConfig } from "./consumer_request.ts"
 import { JsonFields, WrongField } from "./json_fields.ts";
 import type { StreamConfig } from "./stream_config.ts";
 import { readStreamConfig } from "./stream_request.ts";
+import type { ConsumerRecord } from "./stream_state.ts";
 
 export interface LoadedMessage {
   readonly sequence: Sequence;
@@ -14,6 +15,8 @@ export interface LoadedMessage {
   /** As on the wire; empty if there are none. */
   readonly headers: Uint8Array;
   readonly payload: Uint8Array;
+  /** Only a STAN message stores its reply subject. */
+  readonly reply?: Uint8Array | undefined;
 }
 
 interface SequencePair {
@@ -41,6 +44,28 @@ export interface LoadedConsumer<Config = unknown> {
   readonly created: Nanos;
   /** Absent: the consumer starts as its deliver policy says. */
   readonly state?: LoadedConsumerState | undefined;
+  /** This server's own description, which takes the place of `state`. */
+  readonly record?: ConsumerRecord | undefined;
+}
+
+/** What a stream has besides its configuration and its messages. */
+export interface LoadEnd {
+  /** The last sequence that was assigned, even if its message is gone. */
+  readonly last: Sequence;
+  readonly lastTimestamp: Nanos;
+  readonly consumers: readonly LoadedConsumer[];
+  /** Whether a message that was added belongs to the stream. Absent: all do. */
+  readonly isLive?: ((sequence: Sequence) => boolean) | undefined;
+  /** Whether nats-server has written the stream. */
+  readonly isForeign?: boolean | undefined;
+}
+
+/** The load cannot go on. */
+export class LoadRefused extends Error {
+  override readonly name = "LoadRefused";
+  constructor(readonly refusal: ApiError) {
+    super(refusal.description);
+  }
 }
 
 export interface LoadedStream {

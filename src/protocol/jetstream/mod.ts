@@ -5,6 +5,7 @@
  */
 export * from "./api_error.ts";
 export * from "./loaded_stream.ts";
+export * from "./stream_state.ts";
 export { parseApiTime } from "./api_time.ts";
 export {
   type ConsumerConfig,

@@ -9,6 +9,7 @@ import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
 import { replyTo } from "../requests/mod.ts";
+import { BackupSnapshots } from "./backup_snapshots.ts";
 import { backupCommands } from "./backups.ts";
 import { channelCommands } from "./channels.ts";
 import { clientCommands } from "./clients.ts";
@@ -19,10 +20,11 @@ import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
 import { deadLetterCommands } from "./letters.ts";
 import { moveCommands } from "./moves.ts";
 import { restoreCommands } from "./restorations.ts";
+import { type RestoreDependencies, StreamRestores } from "./stream_restores.ts";
 import { subscriptionCommands } from "./subscriptions.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
-export interface AdministrationDependencies extends AdminDependencies {
+export interface AdministrationDependencies extends AdminDependencies, RestoreDependencies {
   readonly log: Log;
   readonly serverId: string;
   /** Whether another server can take over when this one cannot commit. */
@@ -46,20 +48,31 @@ const encoder = new TextEncoder();
 export class Administration {
   readonly #deps: AdministrationDependencies;
   readonly #commands: ReadonlyMap<string, AdminHandler>;
+  readonly #snapshots: BackupSnapshots;
+  readonly #restores: StreamRestores;
 
   constructor(deps: AdministrationDependencies) {
     this.#deps = deps;
+    this.#snapshots = new BackupSnapshots(deps);
+    this.#restores = new StreamRestores(deps);
     const commands: AdminHandlers = {
       ...channelCommands(deps),
       ...deadLetterCommands(deps),
       ...subscriptionCommands(deps),
       ...clientCommands(deps),
       ...clusterCommands(deps),
-      ...backupCommands(deps),
+      ...backupCommands(deps, this.#snapshots),
+      "restore.stream": (request) => this.#restores.take(request),
       ...restoreCommands(deps),
       ...moveCommands(deps),
     };
     this.#commands = new Map(Object.entries(commands));
+  }
+
+  /** Ends the backups and restores in progress. Called when this server stops leading. */
+  endSessions(): void {
+    this.#snapshots.releaseAll();
+    this.#restores.abortAll();
   }
 
   /** `message` must be a copy that the server owns. */

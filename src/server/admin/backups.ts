@@ -1,15 +1,34 @@
 /**
  * The admin commands with which `backup` copies live channels: first a consistent snapshot of their state, then the
- * messages up to that point, in chunks. `channel messages` reads the same way. The commands are stateless, so any
- * leader can continue a backup.
+ * messages up to that point, in chunks. `channel messages` reads the same way. Any leader can continue a backup, but only
+ * the first one still has the messages that an indexed stream has removed since.
  */
-import { COPIED_HEAD, type CopiedChannel, type CopiedSubscription } from "../../protocol/administration.ts";
+import { Pauses } from "../../ports/clock.ts";
+import {
+  COPIED_HEAD,
+  type CopiedChannel,
+  type CopiedPiece,
+  type CopiedSubscription,
+} from "../../protocol/administration.ts";
+import { eraseContent } from "../../protocol/erased_message.ts";
 import { isLoading } from "../../protocol/load_operations.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
+import { storedFields } from "../../protocol/stored_fields.ts";
 import { matches } from "../../protocol/subjects.ts";
 import { isLater, type Sequence } from "../../protocol/units.ts";
-import { type Channel, durableOf, ownerOf, shapeOf, type Subscription } from "../../streaming/mod.ts";
+import {
+  type Channel,
+  durableOf,
+  isIndexed,
+  messageIds,
+  ownerOf,
+  shapeOf,
+  streamState,
+  type Subscription,
+} from "../../streaming/mod.ts";
+import { type PinnedStream, whenUnstaged } from "../replica/mod.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
+import type { BackupSnapshots } from "./backup_snapshots.ts";
 import { browse } from "./browse.ts";
 import { findChannel } from "./channels.ts";
 import type { AdminDependencies } from "./dependencies.ts";
@@ -17,24 +36,89 @@ import type { AdminRequest } from "./admin_request.ts";
 
 /** The size of a chunk, which is read in one turn and returned by one command. */
 const PIECE_BYTES = 256 * 1024;
+const IDS_BYTES = 2 * 1024 * 1024;
+/** A character of a text takes at most six bytes in JSON, and the other fields of a reply take a few. */
+const CHARACTERS_PER_BYTE = 1 / 8;
 
-export function backupCommands(deps: AdminDependencies): AdminHandlers {
+type BackupDependencies = AdminDependencies & { readonly maxPayload: () => number };
+
+export function backupCommands(deps: BackupDependencies, snapshots: BackupSnapshots): AdminHandlers {
   return {
-    "backup.state": (request) => {
-      const patterns = request.texts("channels");
-      const { channels, accounts } = deps.machine.state;
-      const items = [...channels.values()]
-        .filter(({ name }) => request.mayAccess(name))
-        .filter(({ stream }) => !isLoading(stream))
-        .filter(({ name }) => patterns.length === 0 || patterns.some((pattern) => matches(pattern, name)))
-        .flatMap((channel) => [channelCopy(deps, channel), ...subscriptionCopies(channel)]);
-      const isPartial = patterns.length === 0 && !request.isSystem && accounts.size > 1;
-      return Promise.resolve({ kind: "list", name: "items", items, what: isPartial ? { omits_accounts: true } : {} });
+    "backup.state": (request) => describe(deps, snapshots, request),
+    "backup.read": (request) => {
+      const channel = findChannel(deps, request);
+      if ("kind" in channel) return Promise.resolve(channel);
+      const pinned = request.has("snapshot") ? snapshots.use(request.text("snapshot"), channel) : undefined;
+      return request.flag("sparse") ? readSparse(deps, request, channel, pinned) : read(deps, request);
     },
-    "backup.read": (request) => read(deps, request),
+    "backup.ids": async (request) => {
+      const channel = findChannel(deps, request);
+      if ("kind" in channel) return channel;
+      const [after, last] = [request.whole("after"), request.whole("last_seq")];
+      const ids = channel.stream === undefined ? [] : messageIds(channel.stream, after, last, IDS_BYTES);
+      const what = { next: ids.at(-1)?.[1] ?? last };
+      return { kind: "bytes", what, bytes: new TextEncoder().encode(JSON.stringify(ids)) };
+    },
+    "backup.release": async (request) => {
+      snapshots.release(request.text("snapshot"));
+      return { kind: "done" };
+    },
     // The same read under another name, so that permissions can allow viewing messages without allowing backups.
     "channel.messages": (request) => request.has("view") ? browse(deps, request) : read(deps, request),
   };
+}
+
+/** With `exact`, streams have their whole state, and large items come in pieces. */
+async function describe(deps: BackupDependencies, snapshots: BackupSnapshots, request: AdminRequest): Promise<Result> {
+  const { machine, clock } = deps;
+  const [patterns, isExact] = [request.texts("channels"), request.flag("exact")];
+  const chosen = () =>
+    machine.state.channels.values()
+      .filter(({ name, stream }) => request.mayAccess(name) && !isLoading(stream))
+      .filter(({ name }) => patterns.length === 0 || patterns.some((pattern) => matches(pattern, name)));
+  const isPartial = patterns.length === 0 && !request.isSystem && machine.state.accounts.size > 1;
+  const what = isPartial ? { omits_accounts: true } : {};
+  if (!isExact) {
+    const items = [...chosen()].flatMap((channel) => [channelCopy(deps, channel), ...subscriptionCopies(channel)]);
+    return { kind: "list", name: "items", items, what };
+  }
+  const taken = await whenUnstaged(deps, chosen, () => {
+    if (!machine.leading) return undefined;
+    const isUnread = ({ stream }: Channel) => stream?.contents.knowsSequences === false;
+    const channels = [...chosen()].filter((channel) => !isUnread(channel));
+    const [now, wall] = [clock.now(), clock.wall()];
+    const items = channels.flatMap((channel) => [
+      { ...channelCopy(deps, channel), ...(channel.stream && { state: streamState(channel, now, wall) }) },
+      ...subscriptionCopies(channel),
+    ]);
+    const indexed = channels.filter(isIndexed);
+    const unread = [...chosen()].filter(isUnread).map(({ name }) => ({ kind: "unread", name }));
+    return { items: [...items, ...unread], snapshot: indexed.length === 0 ? undefined : snapshots.take(indexed) };
+  });
+  if (taken === undefined) return { kind: "elsewhere" };
+  return {
+    kind: "list",
+    name: "items",
+    items: await inPieces(deps, taken.items),
+    what: { ...what, snapshot: taken.snapshot },
+  };
+}
+
+async function inPieces({ clock, maxPayload }: BackupDependencies, items: readonly object[]): Promise<object[]> {
+  const length = Math.max(1, Math.floor(Math.min(maxPayload(), PIECE_BYTES) * CHARACTERS_PER_BYTE));
+  const pauses = new Pauses(clock);
+  const pieces: object[] = [];
+  for (const item of items) {
+    const text = JSON.stringify(item);
+    if (text.length <= length) pieces.push(item);
+    for (let at = 0; text.length > length && at < text.length; at += length) {
+      pieces.push(
+        { kind: "piece", text: text.slice(at, at + length), more: at + length < text.length } satisfies CopiedPiece,
+      );
+    }
+    if (pauses.isDue) await pauses.pause();
+  }
+  return pieces;
 }
 
 function channelCopy(deps: AdminDependencies, channel: Channel): CopiedChannel {
@@ -46,8 +130,8 @@ function channelCopy(deps: AdminDependencies, channel: Channel): CopiedChannel {
   };
 }
 
-function firstOf({ recorder }: AdminDependencies, { name, expiredBefore }: Channel): Sequence {
-  return Math.max(recorder.channels.get(name)?.messages.first ?? 0, expiredBefore, 1);
+function firstOf({ recorder }: AdminDependencies, { name, expiredBefore, stream }: Channel): Sequence {
+  return Math.max(recorder.channels.get(name)?.messages.first ?? 0, expiredBefore, stream?.contents.first ?? 0, 1);
 }
 
 /** All channels are described in one turn, so that the copy is consistent. This avoids lists for each subscription. */
@@ -100,12 +184,18 @@ async function read(deps: AdminDependencies, request: AdminRequest): Promise<Res
   if ("kind" in channel) return channel;
   const from = request.whole("from", 1);
   const to = Math.min(request.whole("to", 1), channel.last);
+  const isExact = request.flag("exact");
   const row = new Row();
   const begun = deps.clock.now();
   const reading = deps.reader.read(channel.name, from, to, PIECE_BYTES, (sequence, buffer, start, end) => {
-    // A message that an indexed stream has removed is returned empty, so that it keeps its sequence.
-    const isNeeded = channel.stream?.contents.needsRecord(sequence) ?? true;
-    return row.add(sequence, buffer, start, isNeeded ? end : start);
+    const contents = channel.stream?.contents;
+    if (contents?.retains(sequence) ?? true) return row.add(sequence, buffer, start, end);
+    // A message that its stream has removed is returned empty, so that it keeps its sequence.
+    if (isExact || contents?.needsRecord(sequence) === false) return row.add(sequence, buffer, start, start);
+    // The store may not have erased it yet.
+    const erased = buffer.slice(start, end);
+    eraseContent(erased, 0, erased.length);
+    return row.add(sequence, erased, 0, erased.length);
   });
   const until = isLater(reading) ? await reading : reading;
   if (isLater(reading)) {
@@ -117,7 +207,45 @@ async function read(deps: AdminDependencies, request: AdminRequest): Promise<Res
   return { kind: "bytes", what: { first, next, begins: firstOf(deps, channel), busy }, bytes: row.bytes };
 }
 
-/** A contiguous run of length-prefixed messages. */
+/**
+ * Returns the messages of an indexed stream from `from` up to `next` - 1, without the removed ones. `lost` is the number of
+ * those that the store could not read, and `is_pinned` says whether it still had all that a backup can keep.
+ */
+async function readSparse(
+  deps: AdminDependencies,
+  request: AdminRequest,
+  channel: Channel,
+  pinned: PinnedStream | undefined,
+): Promise<Result> {
+  const from = request.whole("from", 1);
+  const to = Math.min(request.whole("to", 1), channel.last);
+  const contents = channel.stream?.contents;
+  if (contents === undefined) return { kind: "gone" };
+  if (pinned !== undefined) pinned.pin.from = Math.max(pinned.pin.from, from);
+  const row = new Row();
+  const sequences = new Set<Sequence>();
+  const begun = deps.clock.now();
+  const next = await deps.reader.read(channel.name, from, to, PIECE_BYTES, (sequence, buffer, start, end) => {
+    if (!(pinned?.had(sequence) ?? contents.has(sequence))) return true;
+    const isErased = !contents.has(sequence) && storedFields(buffer.subarray(start, end)).subject.length === 0;
+    if (!isErased) row.append(buffer, start, end);
+    sequences.add(sequence);
+    return true;
+  });
+  if (deps.machine.state.channels.get(channel.name) !== channel) return findAgain(deps, request);
+  let lost = 0;
+  contents.visitSequences(from, (sequence) => sequence < next && (sequences.has(sequence) || ++lost > 0));
+  const what = { next, lost, is_pinned: pinned?.pin.isHeld === true, busy: deps.clock.now() - begun };
+  return { kind: "bytes", what, bytes: row.bytes };
+}
+
+/** A snapshot of the cluster's state replaces a channel's object, and the command can then be repeated. */
+function findAgain(deps: AdminDependencies, request: AdminRequest): Result {
+  const channel = findChannel(deps, request);
+  return "kind" in channel ? channel : { kind: "elsewhere" };
+}
+
+/** Length-prefixed messages. */
 class Row {
   first: Sequence = 0;
   next: Sequence = 0;
@@ -132,6 +260,12 @@ class Row {
   add(sequence: Sequence, buffer: Uint8Array, start: number, end: number): boolean {
     if (this.#length === 0) this.first = sequence;
     else if (sequence !== this.next) return false;
+    this.append(buffer, start, end);
+    this.next = sequence + 1;
+    return true;
+  }
+
+  append(buffer: Uint8Array, start: number, end: number): void {
     const at = this.#length;
     const size = end - start;
     this.#length += COPIED_HEAD + size;
@@ -143,8 +277,6 @@ class Row {
     into[at + 2] = size >> 16;
     into[at + 3] = size >>> 24;
     into.set(buffer.subarray(start, end), at + COPIED_HEAD);
-    this.next = sequence + 1;
-    return true;
   }
 
   #grow(): void {

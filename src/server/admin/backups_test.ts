@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { backupCommands } from "./backups.ts";
-import type { AdminDependencies } from "./dependencies.ts";
+import type { BackupSnapshots } from "./backup_snapshots.ts";
 import { AdminRequest } from "./admin_request.ts";
 
 Deno.test("a channel that is removed while it is read is gone, not empty", async () => {
@@ -18,7 +18,10 @@ Deno.test("a channel that is removed while it is read is gone, not empty", async
   }]]);
   const reader = { read: (name: string, from: number, to: number) => stores.get(name)!.messages.read(from, to) };
   const parts = { machine: { state: { channels } }, recorder: { channels: stores }, reader, clock: { now: () => 0 } };
-  const read = backupCommands(parts as unknown as AdminDependencies)["backup.read"]!;
+  const read = backupCommands(
+    parts as unknown as Parameters<typeof backupCommands>[0],
+    {} as BackupSnapshots,
+  )["backup.read"]!;
   assert.deepEqual(await read(new AdminRequest({ channel: "foo", incarnation: 1, last_seq: 3, from: 1, to: 3 })), {
     kind: "gone",
   });

@@ -47,6 +47,8 @@ export interface AccountDependencies
   readonly log: Log;
   /** The name of the NATS cluster; empty if it has none. */
   readonly clusterName: string;
+  /** Returns the account's name; empty if the server has no accounts. */
+  readonly accountName?: () => string;
   /** Whether this server is a node of a Raft cluster. */
   readonly clustered: boolean;
   /** Buffers a publish to a stream while another server leads; absent on a standalone server. */

@@ -27,6 +27,7 @@ import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
 import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } from "./mirror_reader.ts";
 import { Republishing } from "./republishing.ts";
+import { resumedOrigin } from "./source_positions.ts";
 import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
 
 const MESSAGES_PER_COMMIT = 1_000;
@@ -76,7 +77,7 @@ export class MirrorWriter implements MessageSink {
     this.#created = stream.created;
     this.position = stream.origins.get(sourceKey(origin)) ?? 0;
     this.consumerName = identity.name;
-    this.#reader = new MirrorReader(deps, copy, this);
+    this.#reader = new MirrorReader(deps, { ...copy, origin: resumedOrigin(stream, origin) }, this);
   }
 
   start(): void {
@@ -217,17 +218,18 @@ export class MirrorWriter implements MessageSink {
  * creation time too: the origin's other mirrors may have the same stream name and no domain.
  */
 export function consumerIdentities(
-  { config, created }: Stream,
+  { config, created, inherited = [] }: Stream,
   domain: string,
 ): (origin: StreamSource) => ConsumerIdentity {
   const [prefix, kind] = config.mirror === undefined ? ["JS_SRC", "src"] : ["JS_MIRROR", "mirror"];
   const metadata = { [`_nats.${kind}.stream`]: config.name, ...(domain && { [`_nats.${kind}.domain`]: domain }) };
   const common = `${prefix}_${created.toString(36)}_`;
+  const names = new Map(inherited.map(({ key, consumer }) => [key, consumer]));
   return (origin) => {
     const id = checksum(`${domain} ${config.name} ${sourceKey(origin)}`).toString(36);
     // A consumer that the user created is not renamed, but a new deliver subject needs a new writer.
     const suffix = origin.consumer === undefined ? "" : ` ${origin.consumer.deliver_subject}`;
-    return { name: common + id + suffix, metadata };
+    return { name: (names.get(sourceKey(origin)) ?? common + id) + suffix, metadata };
   };
 }
 

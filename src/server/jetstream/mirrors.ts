@@ -12,7 +12,7 @@ import { RequestThrottle } from "./request_throttle.ts";
 /** Starting or ending a writer costs as much as this many cheap items of a step. */
 const WRITER_COST = 4;
 
-/** The origins to copy from, by consumer name. */
+/** The origins to copy from, by {@link copyId}. */
 type WantedOrigins = Map<string, { readonly origin: StreamSource; readonly identity: ConsumerIdentity }>;
 
 /** The mirror or the sources of one stream. */
@@ -24,11 +24,16 @@ interface Copies {
   update: Steps | undefined;
 }
 
+/** nats-server gives the consumers on different origins the same name. */
+function copyId(originKey: string, consumerName: string): string {
+  return `${originKey} ${consumerName}`;
+}
+
 export class Mirrors {
   readonly #deps: WriterDependencies;
   /** By channel. */
   readonly #copies = new Map<string, Copies>();
-  /** Writers that are deleting their consumer on the origin, by consumer name. */
+  /** Writers that are deleting their consumer on the origin, by {@link copyId}. */
   readonly #removing = new Map<string, MirrorWriter>();
   readonly #timers = new Set<Cancel>();
   #isLeading = false;
@@ -72,16 +77,17 @@ export class Mirrors {
     const budget = new StepBudget();
     const wanted = yield* this.#wantedOrigins(channel, budget);
     for (const [key, writer] of writers) {
-      if (!wanted.delete(writer.consumerName)) {
+      const id = copyId(key, writer.consumerName);
+      if (!wanted.delete(id)) {
         writers.delete(key);
-        this.#removing.set(writer.consumerName, writer);
-        writer.retire(() => this.#removing.delete(writer.consumerName));
+        this.#removing.set(id, writer);
+        writer.retire(() => this.#removing.delete(id));
       }
       if (budget.spend(WRITER_COST)) yield;
     }
-    for (const [consumerName, { origin, identity }] of wanted) {
-      this.#removing.get(consumerName)?.stop();
-      this.#removing.delete(consumerName);
+    for (const [id, { origin, identity }] of wanted) {
+      this.#removing.get(id)?.stop();
+      this.#removing.delete(id);
       const writer = new MirrorWriter(this.#deps, { channel, origin, identity, throttle });
       writers.set(sourceKey(origin), writer);
       writer.start();
@@ -128,7 +134,7 @@ export class Mirrors {
     const identityOf = consumerIdentities(this.#streamOf(channel)!, this.#deps.domain);
     for (const origin of origins) {
       const identity = identityOf(origin);
-      wanted.set(identity.name, { origin, identity });
+      wanted.set(copyId(sourceKey(origin), identity.name), { origin, identity });
       if (budget.spend()) yield;
     }
     return wanted;

@@ -10,6 +10,7 @@ import {
   type ApiError,
   internalError,
   type LoadedMessage,
+  LoadRefused,
   restoreFailed,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
@@ -18,7 +19,7 @@ import { replyTo } from "../requests/mod.ts";
 import { refusalOfRestored } from "./account_quota.ts";
 import type { ConsumerDependencies } from "./consumer_commits.ts";
 import { type StreamChannel, streamInfo } from "./stream_info.ts";
-import { LoadRefused, type StreamLoad } from "./stream_load.ts";
+import type { StreamLoad } from "./stream_load.ts";
 import type { LoaderDependencies, StreamLoader } from "./stream_loader.ts";
 import { TransferAborted, TransferWait } from "./transfer_wait.ts";
 
@@ -88,7 +89,7 @@ export class RestoreTransfer {
     };
     try {
       const end = await readArchive(() => this.#next(), this.#config.name, sink);
-      await load.finish({ ...end, admit: (consumers) => refusalOfRestored(this.#deps, this.#config, consumers) });
+      await load.prepare(end, (consumers) => refusalOfRestored(this.#deps, this.#config, consumers));
     } catch (error) {
       throw error instanceof BadArchive ? new LoadRefused(restoreFailed(error.message)) : error;
     }

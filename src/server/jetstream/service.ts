@@ -269,6 +269,7 @@ export class JetStream {
       ...this.#deps,
       ...own,
       ...this.#scopeOf(account),
+      accountName: () => this.#nameOf(account),
       unstored: this.#deps.publisher,
     });
     this.#services.set(account, service);

@@ -125,7 +125,11 @@ export class SnapshotTransfer {
     await this.#send(compressed(writer.endMessages(messages.last, messages.lastTimestamp)));
     for (const { name, config, created, state } of this.#consumers) {
       // A work queue retains the messages before a reset. nats-server ignores the field.
-      const stored = { ...shownConsumerConfig(config), reset_seq: config.reset_seq };
+      const stored = {
+        ...{ ...shownConsumerConfig(config), reset_seq: config.reset_seq },
+        // nats-server refuses an ack wait with this policy, and the loader adds it again.
+        ...(config.ack_policy === "flow_control" && { ack_wait: undefined }),
+      };
       await this.#send(compressed(writer.consumer(name, stored, apiTime(created), state)));
     }
     await this.#send(compressed(writer.end()));

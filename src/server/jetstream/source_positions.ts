@@ -1,7 +1,17 @@
 /** The source headers of messages say how far each source has been copied. This server's differ from nats-server's. */
 import { createHash } from "node:crypto";
-import { readPublishConditions, SOURCE_HEADER, sourceKey, type StreamSource } from "../../protocol/jetstream/mod.ts";
-import type { Sequence } from "../../protocol/units.ts";
+import {
+  type InheritedOrigin,
+  parseApiTime,
+  readPublishConditions,
+  SOURCE_HEADER,
+  sourceKey,
+  type StreamConfig,
+  type StreamSource,
+} from "../../protocol/jetstream/mod.ts";
+import type { Nanos, Sequence } from "../../protocol/units.ts";
+import type { Stream } from "../../streaming/mod.ts";
+import { apiTime } from "./stored_copy.ts";
 
 const HASH_DIGITS = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 const HASH_LENGTH = 8;
@@ -11,12 +21,67 @@ const decoder = new TextDecoder();
 
 /** How nats-server names a source in a header: the stream, the filters and the destinations. */
 export function natsSourceName(source: StreamSource): readonly [name: string, filters: string, destinations: string] {
-  const { name, external } = source;
+  const { name, external, consumer } = source;
   const rules = source.subject_transforms ?? [{ src: source.filter_subject ?? "", dest: "" }];
-  const digest = external && createHash("sha256").update(external.api).digest().subarray(0, HASH_LENGTH);
-  const hash = digest && Array.from(digest, (byte) => HASH_DIGITS[byte % HASH_DIGITS.length]).join("");
+  const place = [name, external && natsHash(external.api), consumer && `C=${natsHash(consumer.name)}`];
   const joined = (part: "src" | "dest") => rules.map((rule) => rule[part] || ">").join("\f");
-  return [hash === undefined ? name : `${name}:${hash}`, joined("src"), joined("dest")];
+  return [place.filter((part) => part !== undefined).join(":"), joined("src"), joined("dest")];
+}
+
+function natsHash(text: string): string {
+  const digest = createHash("sha256").update(text).digest().subarray(0, HASH_LENGTH);
+  return Array.from(digest, (byte) => HASH_DIGITS[byte % HASH_DIGITS.length]).join("");
+}
+
+/** Where a stream is. `account` is empty on a server without accounts. */
+export interface StreamPlace {
+  readonly account: string;
+  readonly domain: string;
+}
+
+/** Returns nats-server's names for the durable consumers through which a stream reads its origins. */
+export function natsConsumerNames(
+  { name, mirror, sources = [] }: StreamConfig,
+  { account, domain }: StreamPlace,
+): (origin: StreamSource) => string {
+  const id = natsHash([name, account || "$G", ...domain === "" ? [] : [domain]].join(" "));
+  if (mirror !== undefined) return () => `JS_MIRROR_${id}`;
+  const byName = Map.groupBy(sources, (source) => source.name);
+  return (origin) => {
+    const isRepeated = (byName.get(origin.name)?.length ?? 0) > 1;
+    return `JS_SRC_${natsHash(isRepeated ? [id, ...natsSourceName(origin)].join(" ") : id)}`;
+  };
+}
+
+/**
+ * Returns how the mirror or the sources of a stream from nats-server continue. Like nats-server, a source without a known
+ * position continues at `lastTime`, the time of the stream's last message. It is 0 if the stream still has its first one.
+ */
+export function inheritedOrigins(
+  config: StreamConfig,
+  place: StreamPlace,
+  positions: ReadonlyMap<string, Sequence>,
+  lastTime: Nanos,
+): InheritedOrigin[] {
+  const { mirror, sources = [], subjects } = config;
+  const nameOf = natsConsumerNames(config, place);
+  // Only then does a message prove that the source has reached its start sequence.
+  const isSole = sources.length === 1 && subjects.length === 0;
+  return (mirror === undefined ? sources : [mirror]).map((origin) => {
+    const key = sourceKey(origin);
+    const hasBegun = lastTime > (parseApiTime(origin.opt_start_time ?? "") ?? 0n) &&
+      (origin.opt_start_seq === undefined || isSole);
+    return { key, consumer: nameOf(origin), ...(hasBegun && !positions.has(key) && { since: apiTime(lastTime) }) };
+  });
+}
+
+/** Returns the origin with the start that applies while the stream has no position in it. */
+export function resumedOrigin({ inherited }: Stream, origin: StreamSource): StreamSource {
+  const key = inherited && sourceKey(origin);
+  const since = inherited?.find((each) => each.key === key)?.since;
+  if (since === undefined) return origin;
+  const { opt_start_seq: _sequence, ...rest } = origin;
+  return { ...rest, opt_start_time: since };
 }
 
 export class SourcePositions {
@@ -41,7 +106,7 @@ export class SourcePositions {
     if (this.#keys.size === 0) return;
     const [name, text, ...rest] = readPublishConditions(headers, 0, headers.length)?.source?.split(" ") ?? [];
     const sequence = Number(text);
-    if (!Number.isSafeInteger(sequence)) return;
+    if (!Number.isSafeInteger(sequence) || sequence <= 0) return;
     for (const key of this.#keys.get([name, ...rest.slice(0, 2)].join(" ")) ?? []) this.positions.set(key, sequence);
   }
 }

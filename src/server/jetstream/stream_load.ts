@@ -1,29 +1,49 @@
 /** One load of a stream: batches its messages into log entries, and then makes the stream visible. */
+import { Pauses } from "../../ports/clock.ts";
+import type { Log } from "../../ports/log.ts";
+import { assert } from "../../protocol/assert.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
 import {
   type ApiError,
   channelOf,
   checkLoad,
   type ConsumerConfig,
+  type ConsumerRecord,
   isChannel,
   type LoadedConsumer,
   type LoadedMessage,
-  MILLISECOND,
-  parseApiTime,
+  type LoadEnd,
+  LoadRefused,
+  type MessageIdRecord,
+  readStoredConsumerConfig,
   restoreFailed,
   sourceKey,
   type StreamConfig,
+  type StreamState,
 } from "../../protocol/jetstream/mod.ts";
-import { type ConsumerRecord, loadingName, LoadRecordWriter, SKIPPED_GAP_MIN } from "../../protocol/load_operations.ts";
-import { EXTENDED_STREAMS_VERSION, type Operation } from "../../protocol/operations.ts";
+import {
+  type BeginDetails,
+  type FinishDetails,
+  type FinishLoad,
+  loadingName,
+  LoadRecordWriter,
+  SKIPPED_GAP_MIN,
+} from "../../protocol/load_operations.ts";
+import {
+  EXACT_STREAMS_VERSION,
+  EXTENDED_STREAMS_VERSION,
+  type Operation,
+  OPERATIONS_VERSION,
+} from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
-import { runsOf } from "../../protocol/sequence_runs.ts";
-import { millisFromNanos, type Nanos, type Sequence } from "../../protocol/units.ts";
-import { commit } from "../requests/mod.ts";
+import type { Nanos, Sequence } from "../../protocol/units.ts";
+import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { refusalOfConsumers } from "./account_quota.ts";
 import { errorOf } from "./errors.ts";
-import { SourcePositions } from "./source_positions.ts";
-import { refusalToGrow, refusalToReserve } from "./stream_capacity.ts";
+import { consumerRecordOf, withoutExactFields } from "./loaded_consumers.ts";
+import { removals, unexpired } from "./loaded_removals.ts";
+import { inheritedOrigins, SourcePositions } from "./source_positions.ts";
+import { type CapacityDependencies, refusalToGrow, refusalToReserve } from "./stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
 import type { StreamChannel } from "./stream_info.ts";
 import { messagesOf, serialized, type StreamDependencies } from "./streams.ts";
@@ -33,7 +53,11 @@ const BATCH_BYTES = 1024 * 1024;
 const PLACEHOLDER_BYTES = 16;
 /** A channel-backed stream deletes messages one by one. With more gaps than this it is loaded as an indexed stream. */
 const CHANNEL_GAPS_MAX = 1_000;
-const REMOVED_AT_ONCE = 50_000;
+/** The limit of a stream that must stay channel-backed. No stream of this server has more deleted messages. */
+const KEPT_GAPS_MAX = 1_000_000;
+/** The limit of the message ids that wait for the first message, in characters of JSON. */
+const IDS_LENGTH_MAX = 256 * 1024 * 1024;
+const IDS_AT_ONCE = 10_000;
 /** Another 2^52 messages can follow before sequences stop being exact. */
 const SEQUENCE_MAX = 2 ** 52;
 /** Timestamps never decrease within a stream, unless a clock was ahead by more than this. */
@@ -45,31 +69,37 @@ const MESSAGE_BYTES_MAX = 32 * 1024 * 1024;
 const CONSUMERS_BYTES_MAX = 60 * 1024 * 1024;
 const NONE = new Uint8Array(0);
 
-/** The load cannot go on. */
-export class LoadRefused extends Error {
-  override readonly name = "LoadRefused";
-  constructor(readonly refusal: ApiError) {
-    super(refusal.description);
-  }
-}
+export type LoadDependencies =
+  & CommitDependencies
+  & CapacityDependencies
+  & Pick<StreamDependencies, "machine" | "recorder" | "mutations" | "domain">
+  & { readonly log: Log; readonly accountName?: () => string };
 
-export interface LoadEnd {
-  /** The last sequence that was assigned, even if its message is gone. */
-  readonly last: Sequence;
-  readonly lastTimestamp: Nanos;
-  readonly consumers: readonly LoadedConsumer[];
-  /** Whether a message that was added belongs to the stream. Absent: all do. */
-  readonly isLive?: ((sequence: Sequence) => boolean) | undefined;
-  /** Called when the messages are stored. Returns why the stream must not become visible. */
-  readonly admit?: ((consumers: readonly ConsumerConfig[]) => ApiError | undefined) | undefined;
+export interface LoadOptions {
+  /**
+   * An operator restores what this server has stored. The limits of the account and of the server do not apply, and
+   * configurations need not be ones that a request could create today.
+   */
+  readonly isTrusted?: boolean;
+  /** Whether the stream is indexed or channel-backed. Absent: its configuration and its gaps decide. */
+  readonly indexed?: boolean | undefined;
 }
 
 /** Every method rejects with LoadRefused or NotCommitted, and must have resolved before the next one is called. */
 export class StreamLoad {
   /** Wall time. It may be set until the first message is added. */
   created: Nanos;
-  readonly #deps: StreamDependencies;
-  readonly #config: StreamConfig;
+  readonly config: StreamConfig;
+  readonly #deps: LoadDependencies;
+  readonly #isTrusted: boolean;
+  /** Whether every node applies the details of the load operations. */
+  readonly #isExact: boolean;
+  #indexed: boolean | undefined;
+  #state: StreamState | undefined;
+  /** Batches of message ids in JSON; `undefined` if the ids come from the messages. */
+  #ids: string[] | undefined;
+  #idsLength = 0;
+  #prepared: FinishLoad | undefined;
   readonly #writer = new LoadRecordWriter(BATCH_BYTES + BATCH_BYTES / 8);
   readonly #sources: SourcePositions;
   /** Set with the first message. */
@@ -86,11 +116,41 @@ export class StreamLoad {
   /** The previous batch is committed while the next one is written. */
   #inFlight: Promise<void> | undefined;
 
-  constructor(deps: StreamDependencies, config: StreamConfig) {
+  constructor(deps: LoadDependencies, config: StreamConfig, { isTrusted = false, indexed }: LoadOptions) {
     this.#deps = deps;
-    this.#config = config;
+    this.#isTrusted = isTrusted;
+    this.#indexed = indexed;
+    this.#isExact = (deps.journal.operationsVersion ?? OPERATIONS_VERSION) >= EXACT_STREAMS_VERSION;
+    this.config = config;
     this.created = deps.clock.wall();
     this.#sources = new SourcePositions(config.sources ?? []);
+  }
+
+  /** The channel that stores the stream. It exists once a message was added or the load is prepared. */
+  get channel(): StreamChannel {
+    assert(this.#channel !== undefined, "the load has begun");
+    return this.#channel;
+  }
+
+  /** Takes this server's own description of the stream. It has no effect after the first message. */
+  setState(state: StreamState): void {
+    if (this.#channel !== undefined) return;
+    this.#state = state;
+    this.created = BigInt(state.created);
+    if (state.indexed) this.#indexed = true;
+  }
+
+  /** Takes the ids within the duplicate window, ascending and before the first message. Throws LoadRefused. */
+  addIds(ids: readonly MessageIdRecord[]): void {
+    if (!this.#isExact || this.#channel !== undefined) return;
+    this.#ids ??= [];
+    for (let i = 0; i < ids.length; i += IDS_AT_ONCE) {
+      const text = JSON.stringify(ids.slice(i, i + IDS_AT_ONCE));
+      if ((this.#idsLength += text.length) > IDS_LENGTH_MAX) {
+        throw new LoadRefused(restoreFailed(`the message ids have more than ${IDS_LENGTH_MAX} bytes`));
+      }
+      this.#ids.push(text);
+    }
   }
 
   /** Copies the message. Returns a promise if the caller has to wait before it adds the next one. */
@@ -105,38 +165,88 @@ export class StreamLoad {
     return this.#write(message);
   }
 
-  /** Makes the stream whole, durable and visible. */
-  async finish({ last, lastTimestamp, consumers, isLive = () => true, admit }: LoadEnd): Promise<void> {
-    const checked = checkLoad(this.#config, consumers);
-    if ("err_code" in checked) throw new LoadRefused(checked);
-    const configs = checked.consumers.map(({ config }) => config);
-    const refusal = refusalOfConsumers(this.#deps, this.#config, configs);
-    if (refusal !== undefined) throw new LoadRefused(refusal);
+  /** Stores everything but the last step. `admit` returns why the stored stream must not become visible. */
+  async prepare(end: LoadEnd, admit?: (consumers: readonly ConsumerConfig[]) => ApiError | undefined): Promise<void> {
+    const { last, lastTimestamp, isLive = () => true } = end;
+    const consumers = this.#checked(end.consumers);
+    const configs = consumers.map(({ config }) => config);
     // A store knows its last sequence only from a record.
     if (last > this.#last) {
       await this.add({ sequence: last, timestamp: lastTimestamp, subject: NONE, headers: NONE, payload: NONE });
     }
-    if (this.#channel === undefined) await this.#begin(Math.max(1, this.#config.first_seq ?? 1));
+    if (this.#channel === undefined) await this.#begin(this.#state ? 1 : Math.max(1, this.config.first_seq ?? 1));
     if (this.#subject !== undefined && configs.some((each) => each.order_by !== undefined)) await this.#addIndex();
     await this.#drain();
+    this.#writer.free();
     await this.#removeAllBut((sequence) => !this.#fillers.has(sequence) && isLive(sequence));
     const overLimit = admit?.(configs);
     if (overLimit !== undefined) throw new LoadRefused(overLimit);
+    const [messages, now] = [messagesOf(this.#deps, this.channel), this.#deps.clock.wall()];
+    const context = { messages, now, takenAt: BigInt(this.#state?.takenAt ?? now) };
     const records: ConsumerRecord[] = [];
-    for (const consumer of checked.consumers) records.push(await this.#recordOf(consumer));
-    const text = JSON.stringify(records);
-    if (new TextEncoder().encode(text).length > CONSUMERS_BYTES_MAX) {
+    for (const consumer of consumers) records.push(await consumerRecordOf(consumer, context));
+    const { name: channel, incarnation } = this.channel;
+    const prepared = this.#prepared = {
+      ...{ kind: "finish load" as const, channel, incarnation, config: JSON.stringify(this.config) },
+      ...this.#originsAndDetails(end),
+      consumers: JSON.stringify(this.#isExact ? records : records.map(withoutExactFields)),
+    };
+    if (new TextEncoder().encode(prepared.consumers + prepared.details).length > CONSUMERS_BYTES_MAX) {
       throw new LoadRefused(restoreFailed(`the consumers have more than ${CONSUMERS_BYTES_MAX} bytes of state`));
     }
-    const { name: channel, incarnation } = this.#channel!;
-    const { mirror } = this.#config;
-    const origins = mirror === undefined ? [...this.#sources.positions] : [[sourceKey(mirror), this.#last]];
-    await this.#deps.recorder.syncAll();
-    await this.#commit([{
-      ...{ kind: "finish load", channel, incarnation, config: JSON.stringify(this.#config) },
-      ...{ origins: JSON.stringify(this.#last === 0 ? [] : origins), consumers: text },
-    }]);
-    await this.#deps.recorder.syncAll();
+  }
+
+  /** Makes the prepared stream durable and visible, without the messages that have expired. */
+  async publish(): Promise<void> {
+    assert(this.#prepared !== undefined, "the load is prepared");
+    const { machine, recorder, clock } = this.#deps;
+    const { channel } = this;
+    if (machine.state.channels.get(channel.name) !== channel) throw deleted(channel.name);
+    const isYoung = await unexpired(channel, this.config, messagesOf(this.#deps, channel), clock.wall());
+    if (isYoung !== undefined) await this.#removeAllBut(isYoung);
+    await recorder.syncAll();
+    await this.#commit([this.#prepared]);
+    await recorder.syncAll();
+  }
+
+  #checked(given: readonly LoadedConsumer[]): readonly LoadedConsumer<ConsumerConfig>[] {
+    if (this.#isTrusted) {
+      if (new Set(given.map(({ name }) => name)).size < given.length) {
+        throw new LoadRefused(restoreFailed("two consumers have the same name"));
+      }
+      return given.map((consumer) => {
+        const config = readStoredConsumerConfig(consumer.config);
+        if (!("err_code" in config)) return { ...consumer, config };
+        throw new LoadRefused(restoreFailed(`consumer ${JSON.stringify(consumer.name)}: ${config.description}`));
+      });
+    }
+    const checked = checkLoad(this.config, given);
+    if ("err_code" in checked) throw new LoadRefused(checked);
+    const refusal = refusalOfConsumers(this.#deps, this.config, checked.consumers.map(({ config }) => config));
+    if (refusal !== undefined) throw new LoadRefused(refusal);
+    return checked.consumers;
+  }
+
+  #originsAndDetails({ last, isForeign }: LoadEnd): Pick<FinishLoad, "origins" | "details"> {
+    const { config } = this;
+    const state = this.#state;
+    const positions = new Map(state?.origins);
+    // The state is exact, unless the backup went on to newer messages.
+    if (state === undefined || this.#lastTimestamp > BigInt(state.lastTime)) {
+      for (const [key, position] of this.#sources.positions) positions.set(key, position);
+      if (config.mirror !== undefined && this.#last > 0) positions.set(sourceKey(config.mirror), this.#last);
+    }
+    const origins = JSON.stringify([...positions]);
+    if (!this.#isExact) return { origins, details: "" };
+    const { domain, accountName } = this.#deps;
+    const place = { account: accountName?.() ?? "", domain };
+    const lastTime = last > 0 && this.channel.stream.contents.first !== 1 ? this.#lastTimestamp : 0n;
+    const details: FinishDetails = {
+      ...{ schedules: state?.schedules ?? [], exhausted: state?.exhausted ?? [] },
+      lastId: state !== undefined && this.#lastTimestamp <= BigInt(state.lastTime) ? state.lastId : "",
+      inherited: state?.inherited ?? (isForeign ? inheritedOrigins(config, place, positions, lastTime) : []),
+    };
+    return { origins, details: JSON.stringify(details) };
   }
 
   /** Resolves when no commit of this load is in flight. */
@@ -144,9 +254,12 @@ export class StreamLoad {
     await this.#inFlight?.catch(() => {});
   }
 
-  #write({ sequence, timestamp, subject, headers, payload }: LoadedMessage): Promise<void> | undefined {
+  #write({ sequence, timestamp, subject, headers, payload, reply }: LoadedMessage): Promise<void> | undefined {
     const previous = this.#lastTimestamp;
-    if (timestamp > previous || (subject.length > 0 && previous - timestamp > CLOCK_STEP_MIN)) {
+    if (
+      timestamp > previous || (this.#isTrusted && timestamp > 0n) ||
+      (subject.length > 0 && previous - timestamp > CLOCK_STEP_MIN)
+    ) {
       this.#lastTimestamp = timestamp;
     }
     if (this.#subject !== undefined) {
@@ -158,7 +271,7 @@ export class StreamLoad {
     }
     if (sequence > this.#last) {
       const skipped = sequence - this.#last - 1;
-      this.#writer.add(skipped, this.#lastTimestamp, subject, headers, payload);
+      this.#writer.add(skipped, this.#lastTimestamp, subject, headers, payload, reply);
       this.#gapWeight += Math.min(skipped, SKIPPED_GAP_MIN) * PLACEHOLDER_BYTES;
       this.#last = sequence;
     }
@@ -172,38 +285,66 @@ export class StreamLoad {
     const own = this.#subject;
     if (own === undefined) return;
     const isOther = subject.length > 0 && !sameBytes(own, 0, own.length, subject, 0, subject.length);
-    if (isOther || this.#fillers.size + sequence - this.#last - 1 > CHANNEL_GAPS_MAX) await this.#addIndex();
+    if (isOther || this.#fillers.size + sequence - this.#last - 1 > this.#gapsMax) await this.#addIndex();
+  }
+
+  get #gapsMax(): number {
+    return this.#indexed === false ? KEPT_GAPS_MAX + 1 : CHANNEL_GAPS_MAX;
   }
 
   async #begin(first: Sequence): Promise<void> {
     const { machine: { state } } = this.#deps;
-    const { mirror: _mirror, sources: _sources, republish: _republish, ...config } = this.#config;
-    const stored = storedAs(this.#config);
+    const { mirror: _mirror, sources: _sources, republish: _republish, ...config } = this.config;
+    const stored = storedAs(this.config, this.#indexed);
     const channel = channelNameFor(state, stored);
     const indexed = !isChannel(stored) || channel !== channelOf(stored);
     const loading: StreamConfig = {
       ...config,
       ...{ name: loadingName(config.name), subjects: [], sealed: true, allow_direct: false, mirror_direct: false },
+      // An update may have lowered the limit below the number of consumers.
+      max_consumers: -1,
     };
+    const { sizing = config.storage, omitsSubjects = _mirror !== undefined, purgedUnused = false, schedulesAfter } =
+      this.#state ?? {};
+    const details: BeginDetails = { sizing, omitsSubjects, purgedUnused, schedulesAfter };
     await serialized(this.#deps, async () => {
       // Other streams may have been created since the load was admitted. From here on it counts as one of them.
-      const refusal = refusalToReserve(this.#deps, this.#config);
+      const refusal = this.#isTrusted ? undefined : refusalToReserve(this.#deps, this.config);
       if (refusal !== undefined) throw new LoadRefused(refusal);
       await this.#commit([
         { kind: "create channel", channel, last: first - 1 },
-        { kind: "begin load", channel, config: JSON.stringify(loading), created: this.created, indexed },
+        {
+          kind: "begin load",
+          channel,
+          config: JSON.stringify(loading),
+          created: this.created,
+          indexed,
+          details: this.#isExact ? JSON.stringify(details) : "",
+        },
       ]);
     });
     this.#channel = state.channels.get(channel) as StreamChannel | undefined;
-    if (this.#channel === undefined) throw new LoadRefused(restoreFailed(`channel "${channel}" was deleted`));
+    if (this.#channel === undefined) throw deleted(channel);
     this.#subject = indexed ? undefined : new TextEncoder().encode(channel);
     this.#last = this.#after = first - 1;
+    const { incarnation } = this.#channel;
+    for (const ids of this.#ids?.splice(0) ?? []) {
+      await this.#commit([{
+        kind: "load messages",
+        channel,
+        incarnation,
+        after: first - 1,
+        idsSince: 0n,
+        records: NONE,
+        ids,
+      }]);
+    }
   }
 
   /** A loading stream has no subjects, so any update gives it an index. */
   async #addIndex(): Promise<void> {
     await this.#drain();
-    const { name: channel, last, stream: { contents: { first, size, bytes } } } = this.#channel!;
+    const { name: channel, last, stream: { contents: { first, size, bytes } } } = this.channel;
     await this.#commit([{
       ...{ kind: "set stream", channel, config: "", created: 0n, version: EXTENDED_STREAMS_VERSION },
       ...{ first: first || last + 1, size: size === 0 ? 0 : Math.ceil(bytes / size) },
@@ -215,10 +356,12 @@ export class StreamLoad {
   async #flush(): Promise<void> {
     await this.#inFlight;
     if (this.#writer.size === 0) return;
-    const { name: channel, incarnation, stream } = this.#channel!;
+    const { name: channel, incarnation, stream } = this.channel;
     const refusal = refusalToGrow(this.#deps, { ...stream, config: { ...stream.config, max_bytes: -1 } }, 1);
-    if (refusal !== undefined) throw new LoadRefused(refusal);
-    const idsSince = this.#deps.clock.wall() - BigInt(this.#config.duplicate_window);
+    if (refusal !== undefined && !this.#isTrusted) throw new LoadRefused(refusal);
+    const idsSince = this.#ids !== undefined && this.#state !== undefined
+      ? BigInt(this.#state.lastTime) + 1n
+      : this.#deps.clock.wall() - BigInt(this.config.duplicate_window);
     const records = this.#writer.take();
     this.#inFlight = this.#commit([{
       kind: "load messages",
@@ -227,6 +370,7 @@ export class StreamLoad {
       after: this.#after,
       idsSince,
       records,
+      ids: "",
     }]);
     // The next call reports a failure.
     this.#inFlight.catch(() => {});
@@ -240,82 +384,10 @@ export class StreamLoad {
   }
 
   async #removeAllBut(isLive: (sequence: Sequence) => boolean): Promise<void> {
-    const { name: channel, incarnation } = this.#channel!;
-    let first = this.#last + 1;
-    this.#channel!.stream.contents.visitSequences(0, (sequence) => {
-      if (isLive(sequence)) first = sequence;
-      return first > this.#last;
-    });
-    if (first > 1) await this.#commit([{ kind: "expire", channel, incarnation, first, byOperator: true }]);
-    for (let next = first; next <= this.#last;) {
-      const dead: Sequence[] = [];
-      this.#channel!.stream.contents.visitSequences(next, (sequence) => {
-        if (!isLive(sequence)) dead.push(sequence);
-        return dead.length < REMOVED_AT_ONCE;
-      });
-      if (dead.length === 0) return;
-      if (this.#subject !== undefined && dead.length > CHANNEL_GAPS_MAX) await this.#addIndex();
-      await this.#commit(
-        this.#subject === undefined
-          ? [{ kind: "remove messages", channel, incarnation, removed: runsOf(dead), exhausted: [] }]
-          : dead.map((sequence) => ({ kind: "delete message", channel, incarnation, sequence })),
-      );
-      next = dead.at(-1)! + 1;
-    }
-  }
-
-  async #recordOf({ name, config, created, state }: LoadedConsumer<ConsumerConfig>): Promise<ConsumerRecord> {
-    const fresh = {
-      name,
-      config,
-      created: String(created || this.#deps.clock.wall()),
-      delivered: 0,
-      floor: [0, 0],
-      pending: [],
-      exhausted: [],
-    } as const;
-    const hasPosition = state !== undefined && (state.delivered.consumer > 0 || state.delivered.stream > 0);
-    if (!hasPosition) {
-      // A state of zeros can mean the first message. The creation time tells only if it is known and no filter applies.
-      const { deliver_policy: policy, filter_subject: filter, filter_subjects: filters } = config;
-      const isAtStart = (policy === "new" && created === 0n) ||
-        (policy === "last" && state !== undefined && (filter ?? filters) !== undefined);
-      return { ...fresh, cursor: isAtStart ? 0 : await this.#cursorOf(config, created) };
-    }
-    const { delivered, ackFloor } = state;
-    if (delivered.consumer === 0 && config.deliver_policy === "last_per_subject") return { ...fresh, cursor: "last" };
-    const counts = new Map(state.redelivered.map(({ sequence, count }) => [sequence, count]));
-    const now = this.#deps.clock.wall();
-    const pending = state.pending.toSorted((a, b) => a.sequence - b.sequence).map((each) => {
-      const count = counts.get(each.sequence) ?? 0;
-      const { backoff = [], ack_wait: ackWait = 0 } = config;
-      const wait = (backoff[count] ?? backoff.at(-1) ?? ackWait) / MILLISECOND;
-      const left = Math.min(wait, Math.max(0, wait - millisFromNanos(now - each.timestamp)));
-      return [each.sequence, each.consumerSequence, count, Math.ceil(left)] as const;
-    });
-    for (const [sequence] of pending) counts.delete(sequence);
-    const floor = [ackFloor.consumer, ackFloor.stream] as const;
-    const exhausted = [...counts.keys()];
-    return { ...fresh, cursor: delivered.stream, delivered: delivered.consumer, floor, pending, exhausted };
-  }
-
-  /** Returns the position of a consumer that has delivered nothing since it was created. */
-  async #cursorOf(config: ConsumerConfig, created: Nanos): Promise<ConsumerRecord["cursor"]> {
-    const before = async (time: Nanos) =>
-      Math.max(0, await messagesOf(this.#deps, this.#channel!).sequenceAt(time) - 1);
-    switch (config.deliver_policy) {
-      case "all":
-        return 0;
-      case "by_start_sequence":
-        return config.opt_start_seq! - 1;
-      case "by_start_time":
-        return await before(parseApiTime(config.opt_start_time!)!);
-      case "new":
-        return await before(created);
-      case "last":
-        return Math.max(0, await before(created) - 1);
-      case "last_per_subject":
-        return "last";
+    const pauses = new Pauses(this.#deps.clock);
+    for (const step of removals(this.channel, isLive, this.#gapsMax)) {
+      await (step === "needs index" ? this.#addIndex() : this.#commit(step));
+      if (pauses.isDue) await pauses.pause();
     }
   }
 
@@ -325,8 +397,12 @@ export class StreamLoad {
   }
 }
 
+function deleted(channel: string): LoadRefused {
+  return new LoadRefused(restoreFailed(`channel "${channel}" was deleted`));
+}
+
 /** Returns why the message cannot be loaded after the sequence `last`. */
-function problemOf({ sequence, subject, headers, payload }: LoadedMessage, last: Sequence): string | undefined {
+function problemOf({ sequence, subject, headers, payload, reply }: LoadedMessage, last: Sequence): string | undefined {
   if (!Number.isInteger(sequence) || sequence <= last || sequence > SEQUENCE_MAX) {
     return `sequence ${sequence} cannot follow ${last}`;
   }
@@ -334,7 +410,7 @@ function problemOf({ sequence, subject, headers, payload }: LoadedMessage, last:
   if (subject.length > SUBJECT_BYTES_MAX || subject.some(isWhiteSpace)) {
     return `message ${sequence} has an invalid subject`;
   }
-  const size = subject.length + headers.length + payload.length;
+  const size = subject.length + headers.length + payload.length + (reply?.length ?? 0);
   if (size > MESSAGE_BYTES_MAX) return `message ${sequence} has ${size} bytes, and the maximum is ${MESSAGE_BYTES_MAX}`;
   return undefined;
 }
@@ -344,6 +420,7 @@ function isWhiteSpace(byte: number): boolean {
 }
 
 /** Returns the configuration that decides how a stream is stored. Sealing sets `discard: new`, which has no effect. */
-export function storedAs(config: StreamConfig): StreamConfig {
-  return config.sealed ? { ...config, discard: "old" } : config;
+export function storedAs(config: StreamConfig, indexed = false): StreamConfig {
+  // A stream with `discard: new` is always indexed.
+  return indexed ? { ...config, discard: "new" } : config.sealed ? { ...config, discard: "old" } : config;
 }

@@ -4,13 +4,13 @@
  */
 import { Pauses } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
-import type { Log } from "../../ports/log.ts";
 import {
   type ApiError,
   checkLoad,
   invalidStream,
   type LoadedMessage,
   type LoadedStream,
+  LoadRefused,
   NAME_IN_USE,
   restoreFailed,
   type StreamConfig,
@@ -21,13 +21,27 @@ import { runAtOnce } from "../../protocol/steps.ts";
 import { type Channel, refusalToCapture } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { errorOf, refusalByAge, refusalByVersion } from "./errors.ts";
+import { KeyedQueue } from "./keyed_queue.ts";
 import { formsCycle } from "./mirrors.ts";
 import { refusalToReserve } from "./stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
-import { LoadRefused, storedAs, StreamLoad } from "./stream_load.ts";
+import { type LoadDependencies, type LoadOptions, storedAs, StreamLoad } from "./stream_load.ts";
 import type { StreamDependencies } from "./streams.ts";
 
-export type LoaderDependencies = StreamDependencies & { readonly log: Log };
+export type LoaderDependencies = LoadDependencies & Partial<Pick<StreamDependencies, "advisories" | "whenSubscribed">>;
+
+/** Returns the loader of each account on a server that does not serve JetStream. */
+export function detachedLoaders(
+  deps: Omit<LoadDependencies, "mutations" | "domain">,
+): (account: string) => StreamLoader {
+  const loaders = new Map<string, StreamLoader>();
+  return (account) => {
+    const own = { ...deps, machine: deps.machine.forAccount(account), mutations: new KeyedQueue(), domain: "" };
+    const loader = loaders.get(account) ?? new StreamLoader(own);
+    loaders.set(account, loader);
+    return loader;
+  };
+}
 
 export class StreamLoader {
   readonly #deps: LoaderDependencies;
@@ -40,13 +54,13 @@ export class StreamLoader {
   }
 
   /** Returns why the stream cannot be loaded now. Changes nothing. */
-  refusalOf(config: StreamConfig): ApiError | undefined {
+  refusalOf(config: StreamConfig, { isTrusted, indexed }: LoadOptions = {}): ApiError | undefined {
     const { machine: { state }, journal, recorder } = this.#deps;
     const outdated = refusalByAge(journal) ?? refusalByVersion(journal, EXTENDED_STREAMS_VERSION, "a restore");
     if (outdated !== undefined) return outdated;
     if (state.streams.has(config.name) || this.#active.has(loadingName(config.name))) return NAME_IN_USE;
     if (formsCycle(state, config)) return invalidStream("detected cycle");
-    const name = channelNameFor(state, storedAs(config));
+    const name = channelNameFor(state, storedAs(config, indexed));
     const overlapping = runAtOnce(refusalToCapture(state, config, name));
     if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
     const channel = state.channels.get(name);
@@ -54,7 +68,8 @@ export class StreamLoader {
       return restoreFailed(`channel "${name}" has messages or subscriptions: remove it, or name other subjects`);
     }
     const obstacle = channel === undefined ? recorder.obstacleTo(name) : undefined;
-    return obstacle === undefined ? refusalToReserve(this.#deps, config) : invalidStream(obstacle);
+    if (obstacle !== undefined) return invalidStream(obstacle);
+    return isTrusted ? undefined : refusalToReserve(this.#deps, config);
   }
 
   /**
@@ -78,37 +93,58 @@ export class StreamLoader {
           if (added !== undefined) await added;
         }
       }
-      await load.finish(stream);
+      await load.prepare({ ...stream, isForeign: true });
     });
   }
 
-  /** As {@link load}, for a validated configuration. `fill` adds the messages and finishes the load. */
+  /** As {@link load}, for a validated configuration. `fill` adds the messages and prepares the load. */
   async run(
     config: StreamConfig,
     fill: (load: StreamLoad) => Promise<void>,
   ): Promise<ApiError | undefined> {
-    const { machine: { state }, advisories } = this.#deps;
-    await this.deleteAbandoned();
-    const refusal = this.refusalOf(config);
-    if (refusal !== undefined) return refusal;
-    const name = loadingName(config.name);
-    const load = new StreamLoad(this.#deps, config);
-    this.#active.add(name);
+    let load: StreamLoad | undefined;
     try {
-      const unused = state.channels.get(channelNameFor(state, storedAs(config)));
-      if (unused !== undefined) await this.#delete(unused);
-      await fill(load);
-      await this.#deps.whenSubscribed(state.streams.get(config.name)?.name ?? "");
-      advisories.stream(config.name, "create");
+      await fill(load = await this.open(config));
+      await this.publish(load);
       return undefined;
     } catch (error) {
       if (error instanceof LoadRefused) return error.refusal;
       throw error;
     } finally {
-      await load.drain();
-      this.#active.delete(name);
-      await this.deleteAbandoned();
+      if (load !== undefined) await this.close(load);
     }
+  }
+
+  /** Begins a load, which the caller must {@link close}. Rejects with LoadRefused or NotCommitted. */
+  async open(config: StreamConfig, options: LoadOptions = {}): Promise<StreamLoad> {
+    const { state } = this.#deps.machine;
+    await this.deleteAbandoned();
+    const refusal = this.refusalOf(config, options);
+    if (refusal !== undefined) throw new LoadRefused(refusal);
+    this.#active.add(loadingName(config.name));
+    try {
+      const unused = state.channels.get(channelNameFor(state, storedAs(config, options.indexed)));
+      if (unused !== undefined) await this.#delete(unused);
+    } catch (error) {
+      this.#active.delete(loadingName(config.name));
+      throw error;
+    }
+    return new StreamLoad(this.#deps, config, options);
+  }
+
+  /** Makes a prepared stream visible. Rejects with LoadRefused or NotCommitted. */
+  async publish(load: StreamLoad): Promise<void> {
+    await load.publish();
+    await this.#deps.whenSubscribed?.(load.channel.name);
+    this.#deps.advisories?.stream(load.config.name, "create");
+  }
+
+  /** Deletes what was loaded, unless the stream has become visible. */
+  async close(load: StreamLoad): Promise<void> {
+    const name = loadingName(load.config.name);
+    await load.drain();
+    this.#active.delete(name);
+    if (this.#deps.machine.state.streams.has(name)) await this.deleteAbandoned();
   }
 
   /** Deletes the loading streams that this server is not loading. The leader calls it about once a second. */

@@ -278,7 +278,10 @@ function set(
 }
 
 /** In an account with limits, runs the tasks that reserve space for streams one at a time. */
-export function serialized<T>(deps: StreamDependencies, task: () => Promise<T>): Promise<T> {
+export function serialized<T>(
+  deps: CapacityDependencies & Pick<StreamDependencies, "mutations">,
+  task: () => Promise<T>,
+): Promise<T> {
   return limitsOf(deps) === UNLIMITED_ACCOUNT ? task() : deps.mutations.run(ALL_STREAMS, task);
 }
 

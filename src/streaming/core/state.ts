@@ -3,7 +3,7 @@
  * Leader-only fields are marked, and are rebuilt when a server becomes leader.
  */
 import { type ChannelLimits, DEFAULT_LIMITS, type ResolvedLimits } from "../../protocol/limits.ts";
-import type { ConsumerConfig, Counter, StreamConfig } from "../../protocol/jetstream/mod.ts";
+import type { ConsumerConfig, Counter, InheritedOrigin, StreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import type { AckState } from "./ack_state.ts";
 import type { PinnedAckFloor } from "./consumer_position.ts";
@@ -91,7 +91,7 @@ export interface Consumer {
    */
   readonly numbers: Map<Sequence, number>;
   /** Among the messages up to this sequence, only the last of each subject is delivered. */
-  readonly lastOnlyUpTo: Sequence;
+  lastOnlyUpTo: Sequence;
   /** The messages that belong to the consumer; built on first use by {@link selectionOf}. */
   selection: Selection | undefined;
 }
@@ -121,6 +121,8 @@ export interface Stream {
   readonly exhausted: RecordedSet;
   /** The last sequence copied from each mirror or source, by its key. */
   readonly origins: Map<string, Sequence>;
+  /** Set if the stream was loaded from nats-server, which has run its mirror or sources. */
+  inherited?: readonly InheritedOrigin[];
   /** Set once the configuration allows message schedules. */
   schedules?: MessageSchedules;
   /** In a counter stream: each subject's counter, by the sequence of its last message. */

@@ -212,6 +212,7 @@ interface StreamRecord {
   readonly purgedUnused?: true;
   /** The last sequence before the stream allowed schedules. */
   readonly schedulesAfter?: number;
+  readonly inherited?: Stream["inherited"];
 }
 
 export function encodeStreamRecord(stream: Stream): string {
@@ -226,6 +227,7 @@ export function encodeStreamRecord(stream: Stream): string {
     ...(omitsSubjects && { omitsSubjects }),
     ...(purgedUnused && { purgedUnused }),
     ...(schedules && { schedulesAfter: schedules.enabledAfter }),
+    ...(stream.inherited && { inherited: stream.inherited }),
   };
   return JSON.stringify(record);
 }
@@ -237,6 +239,7 @@ export function restoreStream(state: State, channel: Channel, text: string): Str
   const { schedulesAfter, omitsSubjects } = record;
   channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing, omitsSubjects }, indexed);
   if (record.purgedUnused) channel.stream.purgedUnused = true;
+  if (record.inherited) channel.stream.inherited = record.inherited;
   if (schedulesAfter !== undefined) {
     channel.stream.schedules = new MessageSchedules(channel.stream.index!, schedulesAfter);
   }
