@@ -26,7 +26,7 @@ import { EXACT_STREAMS_VERSION, EXTENDED_STREAMS_VERSION, type Start } from "../
 import { isRefusal, type Outcome, refused } from "../protocol/outcomes.ts";
 import { runAtOnce } from "../protocol/steps.ts";
 import { type Millis, millisFromNanos } from "../protocol/units.ts";
-import { consumerGroup, resumeKeyOrder, setConsumer } from "./consumers/mod.ts";
+import { consumerGroup, numberPending, resumeKeyOrder, resumeUnfinished, setConsumer } from "./consumers/mod.ts";
 import {
   applyScheduleRecords,
   armAtMost,
@@ -65,7 +65,7 @@ import {
   sizeOf,
   trim,
 } from "./streams/mod.ts";
-import { followRetention, removeMessages } from "./retention/mod.ts";
+import { followRetention, loadAcks, removeMessages } from "./retention/mod.ts";
 
 const DONE: Outcome = { kind: "done" };
 
@@ -162,7 +162,8 @@ function finish(context: Context, channel: Channel, operation: FinishLoad, now: 
   if (operation.details !== "") {
     restoreDetails(context, channel, stream, JSON.parse(operation.details) as FinishDetails);
   }
-  for (const record of JSON.parse(operation.consumers) as ConsumerRecord[]) {
+  const records = JSON.parse(operation.consumers) as ConsumerRecord[];
+  for (const record of records) {
     const outcome = addConsumer(context, channel, record, now);
     if (isRefusal(outcome)) return refused(`consumer ${JSON.stringify(record.name)}: ${outcome.text}`);
   }
@@ -185,6 +186,10 @@ function finish(context: Context, channel: Channel, operation: FinishLoad, now: 
     now,
   );
   if (operation.details !== "") followRetention(context, channel);
+  for (const record of context.leading ? records : []) {
+    const consumer = channel.consumers.get(record.name);
+    if (consumer !== undefined && record.cursor !== "last") restoreDispatch(context, consumer, record, now);
+  }
   checkpoint(context, channel);
   return outcome;
 }
@@ -230,8 +235,12 @@ function addConsumer(context: Context, channel: Channel, record: ConsumerRecord,
     storeConsumer(context, consumer);
   }
   consumer.wasReset = record.wasReset === true;
+  if (
+    record.acks !== undefined && channel.stream?.index !== undefined && channel.stream.config.retention !== "limits"
+  ) {
+    loadAcks(context, consumer, record.acks);
+  }
   restoreDeliveries(context, consumer, record, now);
-  if (context.leading) restoreDispatch(context, consumer, record, now);
   return DONE;
 }
 
@@ -269,6 +278,8 @@ function restoreDispatch(context: Context, consumer: Consumer, record: ConsumerR
   for (const sequence of record.undeliverable ?? []) {
     if (channel.stream?.contents.has(sequence) && !pending.has(sequence)) dispatch.undeliverable.add(sequence);
   }
+  // An ack that was not committed when the backup was taken is lost, as it is in a leader change.
+  if (resumeUnfinished(context, consumer)) runAtOnce(numberPending(consumer));
   resumeKeyOrder(context, consumer);
   for (const sequence of record.queued ?? []) {
     if (!pending.has(sequence)) continue;

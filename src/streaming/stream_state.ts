@@ -3,7 +3,8 @@ import { assert } from "../protocol/assert.ts";
 import type { ConsumerRecord, MessageIdRecord, StreamState } from "../protocol/jetstream/mod.ts";
 import { decodeText } from "../protocol/text.ts";
 import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
-import { ackFloorOf, type Channel, type Consumer, selectionOf, type Stream } from "./core/mod.ts";
+import { SubjectPatterns } from "./contents/mod.ts";
+import { ackFloorOf, type Channel, type Consumer, filtersOf, selectionOf, type Stream } from "./core/mod.ts";
 
 const SCHEDULE_BYTES = 17;
 
@@ -47,6 +48,7 @@ function advancedSchedules({ schedules }: Stream): number[] {
 }
 
 function exhaustedBy(consumer: Consumer, { index }: Stream, exhausted: readonly Sequence[]): Sequence[] {
+  if (consumer.committedAcks !== undefined) return [];
   return exhausted.filter((sequence) => {
     const subject = index?.subjectAt(sequence);
     return subject !== undefined && sequence <= consumer.group.lastSent && !consumer.sub.pending.has(sequence) &&
@@ -56,6 +58,8 @@ function exhaustedBy(consumer: Consumer, { index }: Stream, exhausted: readonly 
 
 function consumerRecord(consumer: Consumer, exhausted: readonly Sequence[], now: Millis): ConsumerRecord {
   const { name, config, created, delivered, group, sub, numbers, dispatch, lastOnlyUpTo, wasReset } = consumer;
+  const { committedAcks: acks, sub: { channel: { stream } } } = consumer;
+  const held = (set: Iterable<Sequence>) => [...set].filter((each) => stream?.contents.has(each)).sort((a, b) => a - b);
   const floor = ackFloorOf(consumer);
   const deadlines = group.members.length === 1
     ? sub.pending
@@ -69,7 +73,34 @@ function consumerRecord(consumer: Consumer, exhausted: readonly Sequence[], now:
     ...{ floor: [floor.number, floor.sequence], pending, exhausted, lastOnlyUpTo, wasReset },
     queued: [...new Set([...dispatch.redeliveryQueue, ...dispatch.keys?.unsent ?? []])],
     ...{ undeliverable: [...dispatch.undeliverable], purgedUpTo: dispatch.purgedUpTo },
+    acks: acks && { upTo: acks.upTo, unacknowledged: held(acks.unacknowledged), exhausted: held(acks.exhausted) },
   };
+}
+
+/**
+ * A backup of release 1.4.0 does not list exhausted messages. They are the ones that an interest stream or a work queue still
+ * has although no consumer waits for them, and count for each consumer with `max_deliver` that has passed them.
+ */
+export function withPresumedExhausted({ stream }: Channel, records: readonly ConsumerRecord[]): ConsumerRecord[] {
+  const consumers = records.map(({ config, cursor, pending }) => ({
+    patterns: new SubjectPatterns(filtersOf(config as Consumer["config"])),
+    cursor: cursor === "last" ? 0 : cursor,
+    pending: new Set(pending.map(([sequence]) => sequence)),
+    mayExhaust: (config as Consumer["config"]).max_deliver > 0,
+    exhausted: [] as Sequence[],
+  }));
+  const index = stream?.config.retention !== "limits" && consumers.some(({ mayExhaust }) => mayExhaust)
+    ? stream?.index
+    : undefined;
+  for (const sequence of index?.sequences() ?? []) {
+    const subject = index?.subjectAt(sequence)?.bytes;
+    const interested = consumers.filter(({ patterns }) =>
+      subject !== undefined && (patterns.matchesAll || patterns.matches(subject))
+    );
+    if (interested.some(({ cursor, pending }) => sequence > cursor || pending.has(sequence))) continue;
+    for (const { mayExhaust, exhausted } of interested) if (mayExhaust) exhausted.push(sequence);
+  }
+  return records.map((record, i) => ({ ...record, exhausted: consumers[i]?.exhausted ?? [] }));
 }
 
 /** Returns the ids of the first messages in `(after, last]`, ascending. They take about `bytesMax`, unless they are all. */

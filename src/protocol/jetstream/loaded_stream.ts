@@ -56,6 +56,8 @@ export interface LoadEnd {
   readonly consumers: readonly LoadedConsumer[];
   /** Whether a message that was added belongs to the stream. Absent: all do. */
   readonly isLive?: ((sequence: Sequence) => boolean) | undefined;
+  /** The consumers do not say which messages have reached `max_deliver`. */
+  readonly omitsExhausted?: boolean | undefined;
   /** Whether nats-server has written the stream. */
   readonly isForeign?: boolean | undefined;
 }

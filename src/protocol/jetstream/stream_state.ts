@@ -40,6 +40,15 @@ export interface ConsumerRecord {
   /** Consumer info reports no lower position. */
   readonly purgedUpTo?: Sequence | undefined;
   readonly wasReset?: boolean | undefined;
+  /** In an interest stream or a work queue. Absent: the position and the pending messages are the only evidence. */
+  readonly acks?: AcksRecord | undefined;
+}
+
+/** A consumer's `CommittedAcks`. The lists are ascending. */
+export interface AcksRecord {
+  readonly upTo: Sequence;
+  readonly unacknowledged: readonly Sequence[];
+  readonly exhausted: readonly Sequence[];
 }
 
 export interface StreamState {
@@ -99,6 +108,8 @@ const INHERITED: Checks<InheritedOrigin> = {
   since: optional((value) => typeof value === "string" && parseApiTime(value) !== undefined),
 };
 
+const ACKS: Checks<AcksRecord> = { upTo: isCount, unacknowledged: list(isCount), exhausted: list(isCount) };
+
 const CONSUMER: Checks<ConsumerRecord> = {
   name: text(/^[^.*>\s]+$/u),
   config: isObject,
@@ -116,6 +127,7 @@ const CONSUMER: Checks<ConsumerRecord> = {
   lastOnlyUpTo: optional(isCount),
   purgedUpTo: optional(isCount),
   wasReset: optional(isFlag),
+  acks: optional(isObject),
 };
 
 const STREAM: Checks<StreamState> = {
@@ -159,7 +171,8 @@ export function readStreamState(value: unknown): StreamState {
 
 /** Throws BadStreamState. */
 export function readConsumerRecord(value: unknown): ConsumerRecord {
-  return checked<ConsumerRecord>(value, CONSUMER, "a consumer");
+  const record = checked<ConsumerRecord>(value, CONSUMER, "a consumer");
+  return { ...record, acks: record.acks && checked<AcksRecord>(record.acks, ACKS, "a consumer's acks") };
 }
 
 /** Throws BadStreamState. */

@@ -1,16 +1,31 @@
 /**
- * The admin commands that restore a plain channel: its numbering, its messages in batches, and its durables. Each command is
- * idempotent, also across a change of leader. Streams are loaded by `stream_restores.ts`.
+ * The admin commands that restore a backup: a channel with its numbering, its messages in batches, and its durables. Each
+ * command is idempotent, also across a change of leader.
  */
 import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { assert } from "../../protocol/assert.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import {
+  type ApiError,
+  extendedPublishOption,
+  extendedSettingOf,
+  readStoredConsumerConfig,
+  readStoredStreamConfig,
+  settingOfNewerRelease,
+  STREAM_CHANNEL_PREFIX,
+  type StreamConfig,
+} from "../../protocol/jetstream/mod.ts";
+import {
+  EXTENDED_STREAMS_VERSION,
+  type Operation,
+  OPERATIONS_VERSION,
+  STRICT_STREAMS_VERSION,
+} from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
-import { type Channel, durableRestoration, isIndexed } from "../../streaming/mod.ts";
+import { type Channel, copyMark, durableRestoration, rebuildProblem } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
@@ -20,10 +35,6 @@ import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 /** Another 2^52 messages can follow before sequences stop being exact. */
 const LAST_MAX = 2 ** 52;
-const NO_STREAMS: Result = {
-  kind: "refused",
-  text: "streams are restored by the restore command of this server's release: upgrade the program that sends this",
-};
 
 export function restoreCommands(deps: AdminDependencies): AdminHandlers {
   const busy = new Set<string>();
@@ -53,26 +64,78 @@ async function create(deps: AdminDependencies, request: AdminRequest): Promise<R
   const last = request.whole("after");
   if (!isChannelName(name)) return { kind: "refused", text: `${JSON.stringify(name)} is no channel's name` };
   if (last > LAST_MAX) return { kind: "refused", text: `no channel's messages are numbered up to ${last}` };
-  if (request.has("stream")) return NO_STREAMS;
-  if (isAccountChannel(name)) {
-    return { kind: "refused", text: `${JSON.stringify(name)} is the name of an account's stream` };
+  const [outdated] = request.has("stream") ? deps.journal.outdatedMembers ?? [] : [];
+  if (outdated !== undefined) {
+    return { kind: "refused", text: `node ${JSON.stringify(outdated)} is of an older release, which has no streams` };
+  }
+  const config = request.has("stream") ? valid(readStoredStreamConfig(request.json("stream"))) : undefined;
+  const strictSetting = config && versionOf(deps) < STRICT_STREAMS_VERSION
+    ? settingOfNewerRelease(config, undefined)
+    : undefined;
+  const setting = strictSetting ??
+    (config && versionOf(deps) < EXTENDED_STREAMS_VERSION ? extendedPublishOption(config) : undefined);
+  if (setting !== undefined) {
+    return { kind: "refused", text: `${setting} needs every node of the cluster to be upgraded` };
+  }
+  if (isAccountChannel(name) && (config === undefined || versionOf(deps) < EXTENDED_STREAMS_VERSION)) {
+    const need = config === undefined ? "a stream's configuration" : "every node of the cluster to be upgraded";
+    return { kind: "refused", text: `${JSON.stringify(name)} is the name of an account's stream, and needs ${need}` };
   }
   const obstacle = state.channels.has(name) ? undefined : recorder.obstacleTo(name);
   if (obstacle !== undefined) return { kind: "refused", text: obstacle };
   if (!state.channels.has(name)) {
-    const outcomes = await commit(deps, [{ kind: "create channel", channel: name, ...last > 0 ? { last } : {} }]);
+    const outcomes = await commit(deps, [
+      { kind: "create channel", channel: name, ...last > 0 ? { last } : {} },
+      ...config === undefined ? [] : streamCreation(deps, name, config),
+    ]);
     const refusal = outcomes.find(isRefusal);
     if (refusal !== undefined) return refusal;
   }
   const channel = state.channels.get(name);
   // A repeated command finds the channel that it created.
-  if (
-    channel !== undefined && channel.stream === undefined && channel.last === last &&
-    channel.subscriptions.size === 0 && isEmpty(deps, channel)
-  ) {
+  if (channel !== undefined && channel.last === last && channel.subscriptions.size === 0 && isEmpty(deps, channel)) {
     return { kind: "done", what: { incarnation: channel.incarnation } };
   }
   return { kind: "refused", text: `there is a channel ${JSON.stringify(name)} already` };
+}
+
+/** A configuration is validated before it is committed, because applying it must not throw. Throws BadAdminRequest. */
+function valid<T extends object>(config: T | ApiError): T {
+  if ("err_code" in config) {
+    throw new BadAdminRequest(`the configuration in the backup is invalid: ${config.description}`);
+  }
+  return config;
+}
+
+function versionOf({ journal }: AdminDependencies): number {
+  return journal.operationsVersion ?? OPERATIONS_VERSION;
+}
+
+function setStream(deps: AdminDependencies, channel: string, config: StreamConfig): Operation {
+  const version = versionOf(deps);
+  return { kind: "set stream", channel, config: JSON.stringify(config), created: deps.clock.wall(), version };
+}
+
+/** Sealing sets `discard: new`, with which a new stream would not be the channel that it was. */
+function streamCreation(deps: AdminDependencies, channel: string, config: StreamConfig): Operation[] {
+  const isSealedChannel = config.sealed && !channel.startsWith(STREAM_CHANNEL_PREFIX) &&
+    versionOf(deps) >= STRICT_STREAMS_VERSION;
+  return [...isSealedChannel ? [unsealed(config)] : [], config].map((each) => setStream(deps, channel, each));
+}
+
+/** A sealed stream may hold more than its limits allow. */
+function unsealed(config: StreamConfig): StreamConfig {
+  return { ...config, sealed: false, discard: "old", max_msgs: -1, max_bytes: -1, max_msgs_per_subject: -1 };
+}
+
+/** A sealed stream refuses every message, so one log entry unseals it, appends and seals it again. */
+function despiteSeal(
+  deps: AdminDependencies,
+  { name, stream }: Channel,
+  operations: readonly Operation[],
+): readonly Operation[] {
+  if (stream?.config.sealed !== true || stream.version < STRICT_STREAMS_VERSION) return operations;
+  return [setStream(deps, name, unsealed(stream.config)), ...operations, setStream(deps, name, stream.config)];
 }
 
 function isEmpty({ recorder }: AdminDependencies, { name }: Channel): boolean {
@@ -83,16 +146,19 @@ function isEmpty({ recorder }: AdminDependencies, { name }: Channel): boolean {
 async function append(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
-  if (channel.stream !== undefined) return NO_STREAMS;
+  const problem = rebuildProblem(channel);
+  if (problem !== undefined) return { kind: "refused", text: problem };
   const after = request.whole("last_seq");
   const copied = messagesIn(request.bytes);
   const present = channel.last - after;
-  // An earlier attempt left the time of its last message. Lost messages have none.
+  // An earlier attempt left the time of its last message, give or take a nanosecond per message. Lost messages have none.
   const time = timeOf(copied, present);
-  const isOurs = present <= copied.length && (time === 0n || time === channel.lastTimestamp);
+  const drift = Math.abs(Number(channel.lastTimestamp - time));
+  const isOurs = present <= copied.length &&
+    (time === 0n || drift <= (channel.stream === undefined ? 0 : channel.last));
   if (!isOurs) return { kind: "done", what: { shared_since: after } };
   const operations = publishes(channel, copied.slice(present));
-  const outcomes = operations.length === 0 ? [] : await commit(deps, operations);
+  const outcomes = operations.length === 0 ? [] : await commit(deps, despiteSeal(deps, channel, operations));
   const refusal = outcomes.find(isRefusal);
   if (refusal !== undefined) return refusal;
   const first = outcomes.find((outcome) => outcome.kind === "published");
@@ -129,27 +195,41 @@ function messagesIn(bytes: Uint8Array): CopiedMessage[] {
   return messages;
 }
 
-/** Messages that were published together share an operation. */
-function publishes({ name: channel }: Channel, messages: readonly CopiedMessage[]): Operation[] {
+/** Messages that were published together share an operation. In a stream their times differ by a nanosecond each. */
+function publishes({ name: channel, last, stream }: Channel, messages: readonly CopiedMessage[]): Operation[] {
   const subject = new TextEncoder().encode(channel);
   const operations: Operation[] = [];
+  // In an indexed stream messages keep their subjects, and the mark keeps their publish conditions from being checked again.
+  const hasSubjects = stream !== undefined && stream.contents.fixedSubject === undefined;
+  const markOf = (i: number) => copyMark({ origin: "backup", after: last + i, sequence: last + i + 1 });
   for (let i = 0; i < messages.length;) {
     const { timestamp: time } = messages[i]!;
     const first = i;
-    while (messages[i]?.timestamp === time) i++;
-    const packed = packStored(messages.slice(first, i).map(({ fields }) => fieldsUnder(subject, fields)));
+    const isNext = (step: Nanos) => step === 0n || (step === 1n && stream !== undefined);
+    for (i++; i < messages.length && isNext(messages[i]!.timestamp - messages[i - 1]!.timestamp);) i++;
+    const same = messages.slice(first, i);
+    const packed = hasSubjects
+      ? packStored(same.map(({ fields }) => fields), same.map((_, place) => markOf(first + place)))
+      : packStored(same.map(({ fields }) => fieldsUnder(subject, fields)));
     operations.push({ kind: "publish", channel, time, messages: packed });
   }
   return operations;
 }
 
-/** Restores an offline durable with its unacknowledged messages. A further command adds later ones. */
+/** Restores an offline durable with its unacknowledged messages. */
 async function subscribe(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
   const lastSent = Math.min(request.whole("last_sent"), channel.last);
-  if (request.has("consumer") || isIndexed(channel)) return NO_STREAMS;
-  const pending = request.runs("pending").filter((each) => each >= channel.expiredBefore && each <= lastSent);
+  const config = request.has("consumer") ? valid(readStoredConsumerConfig(request.json("config"))) : undefined;
+  const setting = config && versionOf(deps) < EXTENDED_STREAMS_VERSION ? extendedSettingOf(config) : undefined;
+  // Earlier releases restore the consumers of mirrors too.
+  if (setting !== undefined && config!.ack_policy !== "flow_control") {
+    return { kind: "refused", text: `${setting} needs every node of the cluster to be upgraded` };
+  }
+  // With ordering by key, even a pending message that has left the stream stands for the undelivered ones of its key.
+  const first = config?.order_by === undefined ? channel.expiredBefore : 0;
+  const pending = request.runs("pending").filter((each) => each >= first && each <= lastSent);
   const shape = {
     channel: channel.name,
     durableName: request.text("durable_name"),
@@ -161,7 +241,13 @@ async function subscribe(deps: AdminDependencies, request: AdminRequest): Promis
   // If this leader fails before it has reported the rest, the durable gets duplicates rather than gaps.
   const start = { kind: "sequence", sequence: pending[0] ?? lastSent + 1 } as const;
   const operations = durableRestoration(deps.machine.state, clientId, shape, start, newInbox(deps));
-  return await placeDurable(deps, channel, operations, { lastSent, pending });
+  const placed = await placeDurable(deps, channel, operations, { lastSent, pending });
+  if (placed.kind !== "done" || config === undefined) return placed;
+  const consumer: Operation = {
+    ...{ kind: "set consumer", channel: channel.name, consumer: request.text("consumer") },
+    ...{ group: request.text("group"), config: JSON.stringify(config), start, created: deps.clock.wall() },
+  };
+  return (await commit(deps, [consumer])).find(isRefusal) ?? placed;
 }
 
 /** Commits the operations that create an offline durable, and then sets its position and its pending messages. */

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import type { AdminDependencies } from "./dependencies.ts";
 import { restoreCommands } from "./restorations.ts";
-import { readHead } from "./restored_stream.ts";
-import { AdminRequest } from "./admin_request.ts";
+import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 Deno.test("a restored channel must leave safe integers for future sequences", async () => {
   const commands = restoreCommands({ machine: {} } as AdminDependencies);
@@ -20,10 +19,20 @@ Deno.test("a repeated restore command recognises the lost messages that it alrea
   assert.deepEqual(await restoreCommands(parts)["restore.messages"]!(command), { kind: "done", what: {} });
 });
 
-Deno.test("a stream's configuration or state that could not be applied is refused before anything is committed", () => {
-  const config = { name: "S" };
-  const heads = [{ config: { name: "S", subjects: ["a b"] } }, { config, state: {} }, { config, consumers: [{}] }];
-  for (const text of ["{", "[".repeat(9_000), ...heads.map((head) => JSON.stringify({ ...head, last_seq: 0 }))]) {
-    assert.throws(() => readHead(new TextEncoder().encode(text)), /not valid JSON|invalid/);
+Deno.test("a configuration that could not be applied is refused before anything is committed", async () => {
+  const channel = { name: "foo", incarnation: 1, last: 0 };
+  const parts = {
+    journal: {},
+    machine: { state: { channels: new Map([["foo", channel]]) } },
+  } as unknown as AdminDependencies;
+  const commands = restoreCommands(parts);
+  const durable = { channel: "foo", incarnation: 1, last_sent: 0, pending: [], durable_name: "d", max_inflight: 1 };
+  for (
+    const text of ["{", "[".repeat(9_000), '{"name":"S","subjects":["a b"],"filter_subject":"a b"}', '{"backoff":1}']
+  ) {
+    const stream = new AdminRequest({ channel: "bar", after: 0, stream: text });
+    await assert.rejects(async () => await commands["restore.channel"]!(stream), BadAdminRequest);
+    const consumer = new AdminRequest({ ...durable, ack_wait: 1, consumer: "c", group: "c", config: text });
+    await assert.rejects(async () => await commands["restore.durable"]!(consumer), /not valid JSON|is invalid/);
   }
 });

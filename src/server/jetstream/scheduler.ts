@@ -29,6 +29,9 @@ const INTERVAL_MIN: Millis = 1;
 /** The longest time between two rounds. Timers do not follow a step of the wall clock. */
 const INTERVAL_MAX: Millis = 1_000;
 const RETRY_INTERVAL: Millis = 250;
+/** A restore appends at fixed sequences and has no final command. It counts as finished after a pause of this length. */
+const RESTORE_PAUSE: Millis = 30_000;
+const RESTORE_ORIGIN = "backup";
 
 export type SchedulerDependencies = StreamDependencies & { readonly timers: Timers; readonly log: Log };
 
@@ -49,6 +52,8 @@ export class Scheduler {
   readonly #deps: SchedulerDependencies;
   /** The names of the channels with waiting schedules, least recently served first. */
   readonly #waiting = new Set<string>();
+  /** The last sequence of each stream that a restore has written last, and since when it has been unchanged. */
+  readonly #restores = new WeakMap<Channel, { readonly last: Sequence; readonly since: Millis }>();
   #log: LimitedLog | undefined;
   #isLeading = false;
   #isRunning = false;
@@ -123,9 +128,18 @@ export class Scheduler {
       const own = this.#nextOf(name);
       // A staged publish that has removed the last schedule may be rolled back.
       if (own === Infinity && !machine.state.channels.get(name)?.stream?.staged) this.#waiting.delete(name);
-      else next = Math.min(next, own);
+      else if (!this.#isBeingRestored(name)) next = Math.min(next, own);
     }
     return next - millisOf(clock.wall());
+  }
+
+  #isBeingRestored(name: string): boolean {
+    const { clock, machine } = this.#deps;
+    const channel = machine.state.channels.get(name)!;
+    const { last, stream } = channel;
+    if ((stream!.origins.get(RESTORE_ORIGIN) ?? -1) < last) return false;
+    if (this.#restores.get(channel)?.last !== last) this.#restores.set(channel, { last, since: clock.now() });
+    return clock.now() < this.#restores.get(channel)!.since + RESTORE_PAUSE;
   }
 
   async #round(time: Nanos): Promise<void> {
@@ -135,7 +149,7 @@ export class Scheduler {
     const prepared: Firing[] = [];
     for (const name of [...this.#waiting]) {
       if (!this.#isLeading || budget.schedules === 0 || budget.bytes <= 0) break;
-      if (this.#nextOf(name) > now) continue;
+      if (this.#nextOf(name) > now || this.#isBeingRestored(name)) continue;
       this.#waiting.delete(name);
       this.#waiting.add(name);
       prepared.push(await this.#prepare(machine.state.channels.get(name)!, now, budget));

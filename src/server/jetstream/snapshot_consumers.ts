@@ -91,7 +91,8 @@ async function stateOf(
 function exhaustedBy({ stream, consumers }: StreamChannel, { name, config }: ShownConsumer): Sequence[] {
   const consumer = consumers.get(name);
   if (consumer === undefined || config.max_deliver <= 0) return [];
-  return [...stream.exhausted].filter((sequence) =>
+  const own = stream.config.retention === "interest" ? consumer.committedAcks?.exhausted : undefined;
+  return [...own ?? stream.exhausted].filter((sequence) =>
     isRetained(stream, sequence) && selectionOf(consumer)!.takes(sequence, stream.index!.subjectAt(sequence)!)
   );
 }

@@ -37,6 +37,7 @@ import {
 } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
+import { withPresumedExhausted } from "../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { refusalOfConsumers } from "./account_quota.ts";
 import { errorOf } from "./errors.ts";
@@ -183,8 +184,9 @@ export class StreamLoad {
     if (overLimit !== undefined) throw new LoadRefused(overLimit);
     const [messages, now] = [messagesOf(this.#deps, this.channel), this.#deps.clock.wall()];
     const context = { messages, now, takenAt: BigInt(this.#state?.takenAt ?? now) };
-    const records: ConsumerRecord[] = [];
-    for (const consumer of consumers) records.push(await consumerRecordOf(consumer, context));
+    const given: ConsumerRecord[] = [];
+    for (const consumer of consumers) given.push(await consumerRecordOf(consumer, context));
+    const records = end.omitsExhausted ? withPresumedExhausted(this.channel, given) : given;
     const { name: channel, incarnation } = this.channel;
     const prepared = this.#prepared = {
       ...{ kind: "finish load" as const, channel, incarnation, config: JSON.stringify(this.config) },

@@ -1,5 +1,6 @@
 /** Applies the operations that state a consumer's acks. */
 import { assert } from "../../protocol/assert.ts";
+import type { AcksRecord } from "../../protocol/jetstream/mod.ts";
 import type { ImportAcks } from "../../protocol/operations.ts";
 import { sequencesIn } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -71,6 +72,16 @@ export function importAcks(context: Context, channel: IndexedChannel, operation:
   storeExhausted(context, channel);
   storeAcks(context, consumer);
   if (!channel.consumers.values().some(lacksAcks)) removeUnneeded(context, channel);
+}
+
+/** Gives the consumer of a loading stream the acks of its backup. It removes nothing. */
+export function loadAcks(context: Context, consumer: Consumer, record: AcksRecord): void {
+  if (!retains(consumer)) return;
+  const acks = consumer.committedAcks = new CommittedAcks(record.upTo);
+  const isStored = (sequence: Sequence) => consumer.sub.channel.stream?.contents.has(sequence) === true;
+  for (const sequence of record.unacknowledged.filter(isStored)) acks.unacknowledged.add(sequence);
+  for (const sequence of record.exhausted.filter(isStored)) acks.exhausted.add(sequence);
+  storeAcks(context, consumer);
 }
 
 /** Whether the consumer of an interest stream waits for an `import acks` operation. */

@@ -4,7 +4,7 @@
  * Knows what the log says about each consumer's acks.
  * Must not know how messages are delivered.
  */
-export { commitAcks, importAcks, retainingConsumer } from "./acks.ts";
+export { commitAcks, importAcks, loadAcks, retainingConsumer } from "./acks.ts";
 export { beginAcks, followRetention, withChangedInterest } from "./consumer_changes.ts";
 export { commitsAcks, hasAcknowledged, hasExhausted, unfinishedUpTo } from "./evidence.ts";
 export { type FinishedMessages, legacyAcks, retentionOperations } from "./proposals.ts";
