@@ -60,6 +60,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/operators_test.ts",
   "tests/scenarios/page_login_test.ts",
   "tests/scenarios/partitioning_test.ts",
+  "tests/scenarios/released_backups_test.ts",
   "tests/scenarios/released_stores_test.ts",
   "tests/scenarios/restart_test.ts",
   "tests/scenarios/rolling_upgrade_test.ts",

@@ -29,6 +29,7 @@ export const ADMIN_COMMANDS = [
   "backup.read",
   "backup.ids",
   "backup.release",
+  "restore.job",
   "restore.channel",
   "restore.messages",
   "restore.durable",
@@ -149,6 +150,14 @@ export interface CopiedPiece {
   readonly kind: "piece";
   readonly text: string;
   readonly more: boolean;
+}
+
+/** The reply to a `restore.job` that does not end the job. */
+export interface RestoreTarget {
+  /** Whether every node can load streams. */
+  readonly loads: boolean;
+  /** The channels of restores that have not ended. A new restore replaces them. */
+  readonly unfinished: readonly { readonly name: string }[];
 }
 
 /** What the requests of `restore.stream` carry. `messages` are consecutive, and `sparse` ones may have gaps. */

@@ -7,32 +7,14 @@ import { configuration } from "../../scripts/cluster.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePorts } from "../support/ports.ts";
 import { checkAll, readAll } from "../support/publishing_load.ts";
+import { hasRelease, unpackRelease } from "../support/releases.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { isOwnServer, type ServerProcess } from "../support/server_process.ts";
 import type { StanClient } from "../support/stan_client.ts";
 
 const RELEASE = "f103c8db";
-const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
 /** A request that a restart has lost is repeated after this many milliseconds. */
 const TIMEOUT = 2_000;
-
-function succeeds(program: string, ...args: string[]): boolean {
-  try {
-    return new Deno.Command(program, { args, cwd: root }).outputSync().success;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return false;
-    throw error;
-  }
-}
-
-/** Returns the command that runs the release. */
-function unpackRelease({ folder }: Scenario): string[] {
-  const files = ["src", "cli.ts", "mod.ts", "deno.json", "deno.lock", "package.json"];
-  assert.ok(succeeds("git", "archive", "--prefix=release/", "-o", `${folder}/release.tar`, RELEASE, ...files));
-  assert.ok(succeeds("tar", "-xf", `${folder}/release.tar`, "-C", folder));
-  const release = `${folder}/release`;
-  return [Deno.execPath(), "run", "-qA", "--no-check", "--config", `${release}/deno.json`, `${release}/cli.ts`];
-}
 
 /** Repeats a request until it succeeds. */
 function retry<T>(request: () => Promise<T>, what: string): Promise<T> {
@@ -138,7 +120,7 @@ async function assertComplete(nc: NatsConnection, stan: StanClient, load: Load):
 }
 
 scenario(`a cluster of ${RELEASE} is upgraded node by node without losing a message`, async (fixture) => {
-  const nodes = new Nodes(fixture, unpackRelease(fixture));
+  const nodes = new Nodes(fixture, unpackRelease(fixture, RELEASE));
   const reconnecting = { maxReconnectAttempts: -1, reconnectTimeWait: 100 };
   const nc = await connect({ servers: [...nodes.urls], waitOnFirstConnect: true, ...reconnecting });
   fixture.finally(() => nc.close());
@@ -197,4 +179,4 @@ scenario(`a cluster of ${RELEASE} is upgraded node by node without losing a mess
     fixture.servers.flatMap(({ lines }) => lines.filter((line) => /\[FTL\]|differs from|a bug/i.test(line))),
     [],
   );
-}, { ignore: !isOwnServer || !succeeds("git", "cat-file", "-e", `${RELEASE}^{commit}`) });
+}, { ignore: !isOwnServer || !hasRelease(RELEASE) });

@@ -48,6 +48,11 @@ export interface Present<T> {
   readonly missing: readonly ChannelServer[];
 }
 
+/** Whether the server is of a release that does not have the admin command. */
+export function isUnknownCommand(error: unknown): boolean {
+  return error instanceof CommandFailed && error.message.startsWith("there is no admin command");
+}
+
 function codeOf({ cause }: StartFailed): unknown {
   return (cause as { code?: unknown }).code;
 }

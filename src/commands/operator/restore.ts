@@ -1,18 +1,15 @@
 /** `restore`: recreates channels from a backup, under their own names or new ones. */
 import type { ChannelView, CopiedSubscription } from "../../protocol/administration.ts";
 import { FileFailed } from "../../ports/files.ts";
-import { STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/mod.ts";
-import { isLoading } from "../../protocol/load_operations.ts";
-import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
-import { type BackedUpChannel, contentsOf } from "./backup_contents.ts";
+import { contentsOf } from "./backup_contents.ts";
 import { type CopiedMessages, readBackup } from "./backup_file.ts";
-import { checkChoice, choiceOf, isChosen } from "./channel_choice.ts";
 import { emptyMessages, measure, rowsOf } from "./copied_messages.ts";
 import { interruption, type Invocation, singleCommand } from "./operator_command.ts";
-import { NO_REPLY } from "./admin_client.ts";
+import { isUnknownCommand, NO_REPLY } from "./admin_client.ts";
 import { Progress } from "./progress.ts";
+import { isLoaded, type Planned, planRestore } from "./restore_plan.ts";
 import { RestoreLost, StreamSender } from "./restore_streams.ts";
 import { shown } from "./table.ts";
 
@@ -36,9 +33,8 @@ export const restore = singleCommand({
   async run(call) {
     const source = call.source(call.words[0]!);
     try {
-      const plan = planOf(call, contentsOf(source.reader()));
-      await checkRestorable(call, plan);
-      const restoring = new Restoring(call, plan);
+      const plan = await planRestore(call, contentsOf(source.reader()));
+      const restoring = new Restoring(call, plan, call.admin.newId());
       void call.io.interrupted().then(() => restoring.interrupt());
       await restoring.run(() => source.reader());
     } finally {
@@ -46,70 +42,6 @@ export const restore = singleCommand({
     }
   },
 });
-
-/** A channel of the backup with the name that it is restored under. */
-interface Planned extends BackedUpChannel {
-  readonly target: string;
-}
-
-/** Returns the plan by source channel name. Throws CommandFailed. */
-function planOf(call: Invocation, channels: readonly BackedUpChannel[]): ReadonlyMap<string, Planned> {
-  const choice = choiceOf(call.option("channels"));
-  checkChoice(choice, channels.map(({ name }) => name));
-  const as = call.option("as") ?? "*";
-  if (as === "") throw new CommandFailed("--as needs a name, in which * may stand for the channel's own", true);
-  const plan = new Map<string, Planned>();
-  const targets = new Set<string>();
-  for (const channel of channels) {
-    if (!isChosen(channel.name, choice)) continue;
-    const target = as.replaceAll("*", () => channel.name);
-    if (target !== channel.name && (channel.name.startsWith(STREAM_CHANNEL_PREFIX) || channel.state?.indexed)) {
-      const stream = shown(channel.stream?.name ?? channel.name);
-      throw new CommandFailed(`stream ${stream} cannot be restored under another name: exclude it with --channels`);
-    }
-    if (!isChannelName(target)) throw new CommandFailed(`${shown(target)} is not a valid channel name`);
-    if (targets.has(target)) {
-      throw new CommandFailed(`several channels would become ${shown(target)}: put a * into --as for their names`);
-    }
-    targets.add(target);
-    plan.set(channel.name, { ...properties(channel), target });
-  }
-  return plan;
-}
-
-function properties({ name, last, first, subscriptions, stream, state, largest }: BackedUpChannel): BackedUpChannel {
-  return { name, last, first, subscriptions, stream, state, largest };
-}
-
-/** A renamed copy is a plain channel, because two streams cannot share a name. */
-function isStream({ stream, target, name }: Planned): boolean {
-  return stream !== undefined && target === name;
-}
-
-/** Throws CommandFailed if a channel already exists or a message exceeds `max_payload`. */
-async function checkRestorable({ admin }: Invocation, plan: ReadonlyMap<string, Planned>): Promise<void> {
-  const targets = [...plan.values()].map(({ target }) => target);
-  const responses = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {}, targets);
-  const present = new Map(responses.flatMap(({ channels }) => channels.map((channel) => [channel.name, channel])));
-  // The server deletes what an interrupted restore has left of a stream.
-  const isTaken = (planned: Planned) => {
-    const { name, stream: config } = present.get(planned.target) ?? {};
-    return name !== undefined && !(isStream(planned) && isLoading(config && { config }));
-  };
-  const taken = [...plan.values()].filter(isTaken).map(({ target }) => shown(target));
-  if (taken.length > 0) {
-    const those = taken.length > 5 ? `${taken.slice(0, 5).join(", ")} and ${taken.length - 5} more` : taken.join(", ");
-    throw new CommandFailed(`there already: ${those}; give others with --as, or choose with --channels`);
-  }
-  for (const { name, largest, last, target } of plan.values().filter((planned) => !isStream(planned))) {
-    const lack = largest -
-      admin.maxPayloadFor({ channel: target, incarnation: Number.MAX_SAFE_INTEGER, last_seq: last });
-    if (lack <= 0) continue;
-    throw new CommandFailed(
-      `channel ${shown(name)} has a message that is too large for NATS: raise its max_payload by ${lack} bytes`,
-    );
-  }
-}
 
 /** A channel that is being restored. */
 interface Filling {
@@ -126,6 +58,8 @@ export class Restoring {
   readonly #call: Invocation;
   readonly #plan: ReadonlyMap<string, Planned>;
   readonly #progress: Progress;
+  /** The server deletes the plain channels of a job that stalls before its end. */
+  readonly #job: string;
   readonly #begun: Filling[] = [];
   /** The channel whose creation is in flight. It may exist although no server has replied. */
   #beginning: string | undefined;
@@ -134,7 +68,8 @@ export class Restoring {
   #ended = 0;
   #isInterrupted = false;
 
-  constructor(call: Invocation, plan: ReadonlyMap<string, Planned>) {
+  constructor(call: Invocation, plan: ReadonlyMap<string, Planned>, job: string) {
+    this.#job = job;
     this.#call = call;
     this.#plan = plan;
     const counts = [...plan.values()].map(({ first, last, state }) => state?.messages ?? last - first + 1);
@@ -149,9 +84,10 @@ export class Restoring {
   /** `open` returns a reader of the backup from its beginning. */
   async run(open: () => (into: Uint8Array) => number): Promise<void> {
     try {
-      const hasStreams = this.#plan.values().some(isStream);
-      if (!this.#plan.values().every(isStream)) await this.#restoreChannels(open());
+      const hasStreams = this.#plan.values().some(isLoaded);
+      if (!this.#plan.values().every(isLoaded)) await this.#restoreChannels(open());
       for (let attempt = 1; hasStreams && !await this.#tryStreams(open(), attempt);) attempt++;
+      if (!hasStreams) await this.#endJob();
     } catch (error) {
       if (!(error instanceof CommandFailed || error instanceof FileFailed)) throw error;
       const code = error instanceof CommandFailed ? error.code : 1;
@@ -178,7 +114,7 @@ export class Restoring {
       if (record.kind !== "channel" && record.kind !== "end") continue;
       if (present !== undefined) await this.#finish(present);
       const planned = record.kind === "channel" ? this.#plan.get(record.value.name) : undefined;
-      present = planned === undefined || isStream(planned) ? undefined : await this.#begin(planned);
+      present = planned === undefined || isLoaded(planned) ? undefined : await this.#begin(planned);
     }
   }
 
@@ -204,7 +140,7 @@ export class Restoring {
 
   async #restoreStreams(read: (into: Uint8Array) => number): Promise<void> {
     const { admin, clock } = this.#call;
-    const sender = this.#sender = new StreamSender(admin, admin.newId(), () => {
+    const sender = this.#sender = new StreamSender(admin, { job: this.#job, restore: admin.newId() }, () => {
       if (this.#isInterrupted) throw interruption();
     });
     let present: Planned | undefined;
@@ -212,7 +148,7 @@ export class Restoring {
       if (record.kind === "channel" || record.kind === "end") {
         if (present !== undefined) await this.#endStream(sender, present);
         const planned = record.kind === "channel" ? this.#plan.get(record.value.name) : undefined;
-        present = planned !== undefined && isStream(planned) ? planned : undefined;
+        present = planned !== undefined && isLoaded(planned) ? planned : undefined;
         if (present !== undefined) await sender.begin(present, clock.wall());
       } else if (present === undefined) continue;
       else if (record.kind === "ids") await sender.add(present, record);
@@ -221,7 +157,23 @@ export class Restoring {
         this.#progress.add(measure(record.kind === "sparse" ? record.value : record.value.bytes).filled);
       }
     }
+    await this.#endJob();
     await sender.finish();
+  }
+
+  async #endJob(): Promise<void> {
+    const { admin } = this.#call;
+    const plain = this.#begun.filter(({ plan }) => !isLoaded(plan)).map(({ plan }) => plan.target);
+    if (plain.length === 0) return;
+    try {
+      await admin.ask("restore.job", { job: this.#job, end: true });
+    } catch (error) {
+      if (!isUnknownCommand(error)) throw error;
+    }
+    const responses = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {}, plain);
+    const present = new Set(responses.flatMap(({ channels }) => channels.map(({ name }) => name)));
+    const missing = plain.find((name) => !present.has(name));
+    if (missing !== undefined) throw new CommandFailed(`channel ${shown(missing)} was removed meanwhile`);
   }
 
   /** The loader has restored the consumers. The STAN durables join them before the stream becomes visible. */
@@ -238,13 +190,13 @@ export class Restoring {
 
   async #begin(plan: Planned): Promise<Filling> {
     if (this.#isInterrupted) throw interruption();
-    const { first, last, target } = plan;
+    const { first, last, target, method, stream } = plan;
     // A store derives a channel's last sequence from its messages.
     const after = first > last ? Math.max(0, last - 1) : first - 1;
     this.#beginning = target;
     const { incarnation } = await this.#call.admin.ask<{ incarnation: number }>("restore.channel", {
-      channel: target,
-      after,
+      ...{ channel: target, after, job: this.#job },
+      ...(method === "replay" && { stream: JSON.stringify(stream) }),
     });
     this.#beginning = undefined;
     const filling = { plan, incarnation, last: after, next: after, isShared: false };
@@ -280,26 +232,28 @@ export class Restoring {
 
   /** A long list of pending messages takes several commands, each of which leaves a position that skips nothing. */
   async #restoreDurable(filling: Filling, subscription: CopiedSubscription): Promise<void> {
-    const { client_id, queue_name, consumer: _consumer, pending, ...rest } = subscription;
+    const { client_id, queue_name, consumer, pending, ...rest } = subscription;
     const durable = {
       ...rest,
       ...(client_id === "" ? {} : { client_id }),
       ...(queue_name === "" ? {} : { queue_name }),
     };
+    const attached = consumer !== undefined && filling.plan.method === "replay" &&
+      { consumer: consumer.name, group: consumer.group, config: JSON.stringify(consumer.config) };
     const space = pending.length === 0
       ? 0
-      : this.#call.admin.maxPayloadFor({ ...durable, ...this.#seen(filling), pending: [] });
+      : this.#call.admin.maxPayloadFor({ ...durable, ...attached, ...this.#seen(filling), pending: [] });
     const most = 2 * Math.max(1, Math.floor(space / RUN_BYTES));
     for (let at = 0; at === 0 || at < pending.length; at += most) {
       const runs = pending.slice(at, at + most);
-      const last_sent = at + most < pending.length ? runs.at(-1) : rest.last_sent;
-      await this.#ask(filling, "restore.durable", { ...durable, pending: runs, last_sent });
+      const end = at + most < pending.length ? { last_sent: runs.at(-1) } : attached;
+      await this.#ask(filling, "restore.durable", { ...durable, pending: runs, ...end });
     }
     this.#durables++;
   }
 
   #seen({ plan: { target }, incarnation, last }: Filling): object {
-    return { channel: target, incarnation, last_seq: last };
+    return { channel: target, incarnation, last_seq: last, job: this.#job };
   }
 
   async #ask(
@@ -316,7 +270,7 @@ export class Restoring {
     );
     const name = `channel ${shown(filling.plan.target)}`;
     if (response.gone === true) {
-      throw isStream(filling.plan) ? new RestoreLost() : new CommandFailed(`${name} was removed meanwhile`);
+      throw isLoaded(filling.plan) ? new RestoreLost() : new CommandFailed(`${name} was removed meanwhile`);
     }
     filling.isShared = response.shared_since !== undefined;
     if (filling.isShared) throw new CommandFailed(`somebody else publishes to ${name}`);

@@ -4,7 +4,7 @@ import { type ConsumerRecord, STREAM_CHANNEL_PREFIX } from "../../protocol/jetst
 import { sequencesIn } from "../../protocol/sequence_runs.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
-import type { AdminClient } from "./admin_client.ts";
+import { type AdminClient, isUnknownCommand } from "./admin_client.ts";
 import type { BackedUpChannel } from "./backup_contents.ts";
 import { type BackupRecord, contentOf } from "./backup_file.ts";
 import { shown } from "./table.ts";
@@ -19,17 +19,23 @@ export class RestoreLost extends CommandFailed {
   }
 }
 
+/** The ids of the command and of its attempt to load the streams. */
+interface RestoreIds {
+  readonly job: string;
+  readonly restore: string;
+}
+
 /** Its methods reject with CommandFailed. */
 export class StreamSender {
   readonly #admin: AdminClient;
-  readonly #id: string;
+  readonly #ids: RestoreIds;
   /** Throws if the restore must not go on. */
   readonly #check: () => void;
   #part = 0;
 
-  constructor(admin: AdminClient, id: string, check: () => void) {
+  constructor(admin: AdminClient, ids: RestoreIds, check: () => void) {
     this.#admin = admin;
-    this.#id = id;
+    this.#ids = ids;
     this.#check = check;
   }
 
@@ -60,7 +66,7 @@ export class StreamSender {
 
   /** Deletes the streams that are not visible. */
   async abort(): Promise<void> {
-    const request = { restore: this.#id, record: "abort", part: this.#part };
+    const request = { ...this.#ids, record: "abort", part: this.#part };
     while (this.#part > 0 && (await this.#admin.ask<RestoreReply>("restore.stream", request)).busy);
   }
 
@@ -69,7 +75,7 @@ export class StreamSender {
     record: RestoreRecord,
     bytes: Uint8Array,
   ): Promise<RestoreReply> {
-    const longest = { restore: this.#id, channel, record, part: Number.MAX_SAFE_INTEGER, more: false };
+    const longest = { ...this.#ids, channel, record, part: Number.MAX_SAFE_INTEGER, more: false };
     const size = Math.max(1, Math.min(PIECE_BYTES, this.#admin.maxPayloadFor(longest)));
     try {
       for (let at = 0;; at += size) {
@@ -84,7 +90,7 @@ export class StreamSender {
       }
     } catch (error) {
       if (!(error instanceof CommandFailed) || error instanceof RestoreLost || error.code !== 1) throw error;
-      if (!error.message.startsWith("there is no admin command")) {
+      if (!isUnknownCommand(error)) {
         throw new CommandFailed(`stream ${shown(stream?.name ?? channel)}: ${error.message}`);
       }
       this.#part = 0;
@@ -94,7 +100,7 @@ export class StreamSender {
 
   async #ask(request: object, bytes: Uint8Array, check: () => void): Promise<RestoreReply> {
     for (;; check()) {
-      const reply = await this.#admin.ask<RestoreReply>("restore.stream", { restore: this.#id, ...request }, bytes);
+      const reply = await this.#admin.ask<RestoreReply>("restore.stream", { ...this.#ids, ...request }, bytes);
       if (reply.lost) throw new RestoreLost();
       if (!reply.busy) return reply;
     }

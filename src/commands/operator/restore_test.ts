@@ -43,6 +43,7 @@ async function failing(
       stream: undefined,
       state: undefined,
       largest: 0,
+      method: "plain" as const,
     }];
   }));
   const backup = backupOfEmptyChannels();
@@ -53,7 +54,7 @@ async function failing(
     into.set(piece);
     return piece.length;
   };
-  const restoring = new Restoring({ admin, clock: new VirtualClock() } as unknown as Invocation, plan);
+  const restoring = new Restoring({ admin, clock: new VirtualClock() } as unknown as Invocation, plan, "job");
   const error = await restoring.run(() => read).then(() => undefined, (error: unknown) => error);
   assert.ok(error instanceof CommandFailed);
   return { asked, error };

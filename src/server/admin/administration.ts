@@ -8,6 +8,7 @@ import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
+import { EXACT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { replyTo } from "../requests/mod.ts";
 import { BackupSnapshots } from "./backup_snapshots.ts";
 import { backupCommands } from "./backups.ts";
@@ -19,9 +20,11 @@ import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
 import { deadLetterCommands } from "./letters.ts";
 import { moveCommands } from "./moves.ts";
+import { versionOf } from "./replayed_streams.ts";
 import { restoreCommands } from "./restorations.ts";
 import { type RestoreDependencies, StreamRestores } from "./stream_restores.ts";
 import { subscriptionCommands } from "./subscriptions.ts";
+import { UnfinishedChannels } from "./unfinished_channels.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 export interface AdministrationDependencies extends AdminDependencies, RestoreDependencies {
@@ -50,11 +53,14 @@ export class Administration {
   readonly #commands: ReadonlyMap<string, AdminHandler>;
   readonly #snapshots: BackupSnapshots;
   readonly #restores: StreamRestores;
+  readonly #unfinished: UnfinishedChannels;
 
   constructor(deps: AdministrationDependencies) {
     this.#deps = deps;
     this.#snapshots = new BackupSnapshots(deps);
     this.#restores = new StreamRestores(deps);
+    const unfinished = this.#unfinished = new UnfinishedChannels(deps);
+    const restoring = restoreCommands(deps);
     const commands: AdminHandlers = {
       ...channelCommands(deps),
       ...deadLetterCommands(deps),
@@ -62,8 +68,11 @@ export class Administration {
       ...clientCommands(deps),
       ...clusterCommands(deps),
       ...backupCommands(deps, this.#snapshots),
-      "restore.stream": (request) => this.#restores.take(request),
-      ...restoreCommands(deps),
+      "restore.job": (request) => this.#job(request),
+      "restore.stream": unfinished.tracking((request) => this.#restores.take(request)),
+      "restore.channel": unfinished.tracking(restoring["restore.channel"], "creates"),
+      "restore.messages": unfinished.tracking(restoring["restore.messages"], "appends"),
+      "restore.durable": unfinished.tracking(restoring["restore.durable"]),
       ...moveCommands(deps),
     };
     this.#commands = new Map(Object.entries(commands));
@@ -73,6 +82,16 @@ export class Administration {
   endSessions(): void {
     this.#snapshots.releaseAll();
     this.#restores.abortAll();
+    this.#unfinished.forgetAll();
+  }
+
+  async #job(request: AdminRequest): Promise<Result> {
+    if (request.flag("end")) {
+      await this.#unfinished.finish(request.text("job"));
+      return { kind: "done" };
+    }
+    const what = { loads: versionOf(this.#deps) >= EXACT_STREAMS_VERSION };
+    return { kind: "list", name: "unfinished", items: this.#unfinished.names.map((name) => ({ name })), what };
   }
 
   /** `message` must be a copy that the server owns. */

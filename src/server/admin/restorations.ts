@@ -1,25 +1,11 @@
 /**
- * The admin commands that restore a backup: a channel with its numbering, its messages in batches, and its durables. Each
- * command is idempotent, also across a change of leader.
+ * The admin commands that restore a plain channel: its numbering, its messages in batches, and its durables. Each command is
+ * idempotent, also across a change of leader. `stream_restores.ts` loads streams, and `replayed_streams.ts` has what these
+ * commands do with a stream.
  */
 import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { assert } from "../../protocol/assert.ts";
-import {
-  type ApiError,
-  extendedPublishOption,
-  extendedSettingOf,
-  readStoredConsumerConfig,
-  readStoredStreamConfig,
-  settingOfNewerRelease,
-  STREAM_CHANNEL_PREFIX,
-  type StreamConfig,
-} from "../../protocol/jetstream/mod.ts";
-import {
-  EXTENDED_STREAMS_VERSION,
-  type Operation,
-  OPERATIONS_VERSION,
-  STRICT_STREAMS_VERSION,
-} from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -27,16 +13,19 @@ import { Malformed } from "../../protocol/varint.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { type Channel, copyMark, durableRestoration, rebuildProblem } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
-import type { AdminHandlers, Result } from "./handlers.ts";
+import type { AdminHandler, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
 import { commit, commitBarrier } from "../requests/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
+import { despiteSeal, refusalToReplay, replayedConsumer, streamCreation } from "./replayed_streams.ts";
 
 /** Another 2^52 messages can follow before sequences stop being exact. */
 const LAST_MAX = 2 ** 52;
 
-export function restoreCommands(deps: AdminDependencies): AdminHandlers {
+export function restoreCommands(
+  deps: AdminDependencies,
+): Record<`restore.${"channel" | "messages" | "durable"}`, AdminHandler> {
   const busy = new Set<string>();
   /** A client may repeat a command that is still in flight, and both would append the same messages. */
   const exclusive =
@@ -64,78 +53,27 @@ async function create(deps: AdminDependencies, request: AdminRequest): Promise<R
   const last = request.whole("after");
   if (!isChannelName(name)) return { kind: "refused", text: `${JSON.stringify(name)} is no channel's name` };
   if (last > LAST_MAX) return { kind: "refused", text: `no channel's messages are numbered up to ${last}` };
-  const [outdated] = request.has("stream") ? deps.journal.outdatedMembers ?? [] : [];
-  if (outdated !== undefined) {
-    return { kind: "refused", text: `node ${JSON.stringify(outdated)} is of an older release, which has no streams` };
-  }
-  const config = request.has("stream") ? valid(readStoredStreamConfig(request.json("stream"))) : undefined;
-  const strictSetting = config && versionOf(deps) < STRICT_STREAMS_VERSION
-    ? settingOfNewerRelease(config, undefined)
-    : undefined;
-  const setting = strictSetting ??
-    (config && versionOf(deps) < EXTENDED_STREAMS_VERSION ? extendedPublishOption(config) : undefined);
-  if (setting !== undefined) {
-    return { kind: "refused", text: `${setting} needs every node of the cluster to be upgraded` };
-  }
-  if (isAccountChannel(name) && (config === undefined || versionOf(deps) < EXTENDED_STREAMS_VERSION)) {
-    const need = config === undefined ? "a stream's configuration" : "every node of the cluster to be upgraded";
-    return { kind: "refused", text: `${JSON.stringify(name)} is the name of an account's stream, and needs ${need}` };
+  const creation = request.has("stream") ? streamCreation(deps, name, request.json("stream")) : [];
+  if (isAccountChannel(name) && creation.length === 0) {
+    return { kind: "refused", text: `${JSON.stringify(name)} is the name of an account's stream` };
   }
   const obstacle = state.channels.has(name) ? undefined : recorder.obstacleTo(name);
   if (obstacle !== undefined) return { kind: "refused", text: obstacle };
   if (!state.channels.has(name)) {
     const outcomes = await commit(deps, [
       { kind: "create channel", channel: name, ...last > 0 ? { last } : {} },
-      ...config === undefined ? [] : streamCreation(deps, name, config),
+      ...creation,
     ]);
     const refusal = outcomes.find(isRefusal);
     if (refusal !== undefined) return refusal;
   }
   const channel = state.channels.get(name);
   // A repeated command finds the channel that it created.
-  if (channel !== undefined && channel.last === last && channel.subscriptions.size === 0 && isEmpty(deps, channel)) {
+  const isSameKind = (channel?.stream !== undefined) === (creation.length > 0);
+  if (channel?.last === last && isSameKind && channel.subscriptions.size === 0 && isEmpty(deps, channel)) {
     return { kind: "done", what: { incarnation: channel.incarnation } };
   }
   return { kind: "refused", text: `there is a channel ${JSON.stringify(name)} already` };
-}
-
-/** A configuration is validated before it is committed, because applying it must not throw. Throws BadAdminRequest. */
-function valid<T extends object>(config: T | ApiError): T {
-  if ("err_code" in config) {
-    throw new BadAdminRequest(`the configuration in the backup is invalid: ${config.description}`);
-  }
-  return config;
-}
-
-function versionOf({ journal }: AdminDependencies): number {
-  return journal.operationsVersion ?? OPERATIONS_VERSION;
-}
-
-function setStream(deps: AdminDependencies, channel: string, config: StreamConfig): Operation {
-  const version = versionOf(deps);
-  return { kind: "set stream", channel, config: JSON.stringify(config), created: deps.clock.wall(), version };
-}
-
-/** Sealing sets `discard: new`, with which a new stream would not be the channel that it was. */
-function streamCreation(deps: AdminDependencies, channel: string, config: StreamConfig): Operation[] {
-  const isSealedChannel = config.sealed && !channel.startsWith(STREAM_CHANNEL_PREFIX) &&
-    versionOf(deps) >= STRICT_STREAMS_VERSION;
-  return [...isSealedChannel ? [unsealed(config)] : [], config].map((each) => setStream(deps, channel, each));
-}
-
-/** A sealed stream may hold more than its limits allow. */
-function unsealed(config: StreamConfig): StreamConfig {
-  return { ...config, sealed: false, discard: "old", max_msgs: -1, max_bytes: -1, max_msgs_per_subject: -1 };
-}
-
-/** A sealed stream refuses every message, so one log entry unseals it, appends and seals it again. */
-function despiteSeal(
-  deps: AdminDependencies,
-  { name, stream }: Channel,
-  operations: readonly Operation[],
-): readonly Operation[] {
-  if (stream?.config.sealed !== true || stream.version < STRICT_STREAMS_VERSION) return operations;
-  return [setStream(deps, name, unsealed(stream.config)), ...operations, setStream(deps, name, stream.config)];
 }
 
 function isEmpty({ recorder }: AdminDependencies, { name }: Channel): boolean {
@@ -146,10 +84,10 @@ function isEmpty({ recorder }: AdminDependencies, { name }: Channel): boolean {
 async function append(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
-  const problem = rebuildProblem(channel);
-  if (problem !== undefined) return { kind: "refused", text: problem };
   const after = request.whole("last_seq");
   const copied = messagesIn(request.bytes);
+  const problem = rebuildProblem(channel) ?? refusalToReplay(channel, copied);
+  if (problem !== undefined) return { kind: "refused", text: problem };
   const present = channel.last - after;
   // An earlier attempt left the time of its last message, give or take a nanosecond per message. Lost messages have none.
   const time = timeOf(copied, present);
@@ -216,17 +154,12 @@ function publishes({ name: channel, last, stream }: Channel, messages: readonly 
   return operations;
 }
 
-/** Restores an offline durable with its unacknowledged messages. */
+/** Restores an offline durable with its unacknowledged messages. A further command adds later ones. */
 async function subscribe(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
   const lastSent = Math.min(request.whole("last_sent"), channel.last);
-  const config = request.has("consumer") ? valid(readStoredConsumerConfig(request.json("config"))) : undefined;
-  const setting = config && versionOf(deps) < EXTENDED_STREAMS_VERSION ? extendedSettingOf(config) : undefined;
-  // Earlier releases restore the consumers of mirrors too.
-  if (setting !== undefined && config!.ack_policy !== "flow_control") {
-    return { kind: "refused", text: `${setting} needs every node of the cluster to be upgraded` };
-  }
+  const config = request.has("consumer") ? replayedConsumer(deps, request.json("config")) : undefined;
   // With ordering by key, even a pending message that has left the stream stands for the undelivered ones of its key.
   const first = config?.order_by === undefined ? channel.expiredBefore : 0;
   const pending = request.runs("pending").filter((each) => each >= first && each <= lastSent);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { AdminDependencies } from "./dependencies.ts";
 import { restoreCommands } from "./restorations.ts";
+import { readHead } from "./restored_stream.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 Deno.test("a restored channel must leave safe integers for future sequences", async () => {
@@ -34,5 +35,13 @@ Deno.test("a configuration that could not be applied is refused before anything 
     await assert.rejects(async () => await commands["restore.channel"]!(stream), BadAdminRequest);
     const consumer = new AdminRequest({ ...durable, ack_wait: 1, consumer: "c", group: "c", config: text });
     await assert.rejects(async () => await commands["restore.durable"]!(consumer), /not valid JSON|is invalid/);
+  }
+});
+
+Deno.test("a stream's configuration or state that could not be loaded is refused before anything is committed", () => {
+  const config = { name: "S" };
+  const heads = [{ config: { name: "S", subjects: ["a b"] } }, { config, state: {} }, { config, consumers: [{}] }];
+  for (const text of ["{", "[".repeat(9_000), ...heads.map((head) => JSON.stringify({ ...head, last_seq: 0 }))]) {
+    assert.throws(() => readHead(new TextEncoder().encode(text)), /not valid JSON|invalid/);
   }
 });

@@ -29,7 +29,7 @@ const INTERVAL_MIN: Millis = 1;
 /** The longest time between two rounds. Timers do not follow a step of the wall clock. */
 const INTERVAL_MAX: Millis = 1_000;
 const RETRY_INTERVAL: Millis = 250;
-/** A restore appends at fixed sequences and has no final command. It counts as finished after a pause of this length. */
+/** The `restore` of release 1.4.0 appends at fixed sequences and has no final command, so a pause of this length ends it. */
 const RESTORE_PAUSE: Millis = 30_000;
 const RESTORE_ORIGIN = "backup";
 
