@@ -52,6 +52,8 @@ export class ConsumerIndex implements IndexWatcher {
   readonly #removals: [Consumer, Sequence][] = [];
   /** Consumers whose removals were not reported, so that all their messages must be checked. */
   readonly #unchecked = new Set<Consumer>();
+  /** Consumers with pending or undeliverable messages that their present filters do not match. */
+  readonly #refiltered = new Set<Consumer>();
   #checking: Iterator<[Consumer, Sequence], void> | undefined;
 
   /** The consumer index that watches `index`; `undefined` until a consumer has been added. */
@@ -93,6 +95,7 @@ export class ConsumerIndex implements IndexWatcher {
     };
     this.#entries.set(consumer, entry);
     if (isWide) this.#wide.add(entry);
+    if (filters.length > 0 && tracksUnwanted(consumer, selection)) this.#refiltered.add(consumer);
     this.#all = undefined;
     for (const filter of entry.filters) this.#tree.add(filter, entry);
   }
@@ -102,6 +105,7 @@ export class ConsumerIndex implements IndexWatcher {
     if (entry === undefined) return;
     for (const filter of entry.filters) this.#tree.remove(filter, entry);
     this.#entries.delete(consumer);
+    this.#refiltered.delete(consumer);
     this.#wide.delete(entry);
     this.#all = undefined;
     this.#arrivals.delete(entry);
@@ -164,6 +168,11 @@ export class ConsumerIndex implements IndexWatcher {
       this.#checkLater(consumer, sequence);
     };
     this.#some(name, report, mayDefer ? (entries) => this.#defer(entries, "removed", sequence) : undefined);
+    if (this.#refiltered.size === 0) return;
+    for (const consumer of this.#refiltered) {
+      if (countTracked(consumer) === 0) this.#refiltered.delete(consumer);
+      else this.#checkLater(consumer, sequence);
+    }
   }
 
   #checkLater(consumer: Consumer, removed: Sequence): void {
@@ -308,4 +317,12 @@ function hasOverlap(filters: readonly string[]): boolean {
 
 function countTracked({ sub, dispatch }: Consumer): number {
   return sub.pending.size + dispatch.undeliverable.size;
+}
+
+function tracksUnwanted({ sub, dispatch }: Consumer, selection: Selection): boolean {
+  const isUnwanted = (sequence: Sequence) => {
+    const subject = sub.channel.stream?.index?.subjectAt(sequence);
+    return subject !== undefined && !selection.wants(subject.bytes);
+  };
+  return sub.pending.keys().some(isUnwanted) || dispatch.undeliverable.values().some(isUnwanted);
 }

@@ -49,6 +49,8 @@ export function countPending({ group: { members, placeholder }, dispatch }: Cons
 export function pinAckFloor(consumer: Consumer, floor: AckFloor): void {
   const [lowestPending = 0] = consumer.sub.pending.keys();
   if (lowestPending < floor.sequence) return;
+  // A new leader or a restored consumer cannot tell that an ack is a repeated one.
+  if (consumer.ackFloor?.lowestPending === lowestPending && consumer.ackFloor.sequence > floor.sequence) return;
   consumer.ackFloor = { ...floor, lowestPending };
   consumer.dispatch.ackState = "changed";
 }
