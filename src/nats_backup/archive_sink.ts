@@ -1,5 +1,5 @@
 /** What the readers of both archive formats produce. */
-import type { LoadedConsumer, LoadedMessage } from "../protocol/jetstream/mod.ts";
+import type { LoadedConsumer, LoadedMessage, SourcesState } from "../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 
 export interface ArchiveSink {
@@ -13,6 +13,7 @@ export interface ArchiveEnd {
   readonly last: Sequence;
   readonly lastTimestamp: Nanos;
   readonly consumers: readonly LoadedConsumer[];
+  readonly sources?: SourcesState | undefined;
   /** Whether nats-server has written the archive. */
   readonly isForeign: boolean;
   /** A tar holds the records of deleted messages too, and says only at its end which these are. */

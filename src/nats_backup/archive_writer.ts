@@ -2,8 +2,8 @@
  * Builds the tar from which nats-server 2.9 to 2.15 restores a stream, one block at a time. Every method returns plain pieces
  * of the tar, which {@link compressed} turns into the bytes to send. The server rebuilds its indexes from the blocks.
  */
-import { metaSum } from "../nats_store/formats.ts";
-import type { LoadedConsumerState, LoadedMessage } from "../protocol/jetstream/mod.ts";
+import { encodeSourcesState, metaSum, SOURCES_FILE } from "../nats_store/formats.ts";
+import type { LoadedConsumerState, LoadedMessage, SourcesState } from "../protocol/jetstream/mod.ts";
 import { encodeChunks, STREAM_IDENTIFIER } from "../protocol/s2_stream.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import { writeVarint, writeVarint64 } from "../protocol/varint.ts";
@@ -75,6 +75,11 @@ export class ArchiveWriter {
     const index = varints([0, 0, last + 1, 0, last, zigzag(timestamp), 0]);
     const tail = this.#block.bytes.subarray(-8);
     return [...pieces, ...tarFile(`msgs/${number}.idx`, Uint8Array.of(MAGIC, 1, ...index, ...tail)), ...this.cut()];
+  }
+
+  /** nats-server ignores the file before 2.15. */
+  sources(state: SourcesState): readonly Uint8Array[] {
+    return tarFile(SOURCES_FILE, encodeSourcesState(state));
   }
 
   consumer(name: string, config: object, created: string, state: LoadedConsumerState): readonly Uint8Array[] {

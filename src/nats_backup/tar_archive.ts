@@ -11,11 +11,14 @@ import {
   readBlockIndex,
   readConsumerState,
   readMeta,
+  readSourcesState,
   readStreamIndex,
   SequenceSet,
+  SOURCES_FILE,
   type StreamIndex,
 } from "../nats_store/formats.ts";
 import { areEqual } from "../protocol/bytes.ts";
+import type { SourcesState } from "../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import { type ArchiveInput, BadArchive } from "./archive_input.ts";
 import type { ArchiveEnd, ArchiveSink } from "./archive_sink.ts";
@@ -47,6 +50,7 @@ class StreamFiles {
   #hasMeta = false;
   #isForeign = true;
   #index: StreamIndex | undefined;
+  #sources: SourcesState | undefined;
   /** 2.9 writes each block's index before the block. */
   #blockIndex: { readonly number: number; readonly block: IndexedBlock } | undefined;
   /** The newest block so far, and its last bytes. */
@@ -75,6 +79,7 @@ class StreamFiles {
     else if (consumer !== undefined) this.#takeConsumerFile(consumer, file!, await read());
     else if (path === "msgs/index.db") this.#takeIndex(await read());
     else if (path === "meta.inf") this.#takeMeta(await read());
+    else if (path === SOURCES_FILE) this.#takeSources(await read());
     else if (path === "errors.txt") {
       const text = new TextDecoder().decode((await read()).subarray(0, SHOWN_ERROR_MAX));
       throw new BadArchive(`the backup had failed: ${JSON.stringify(text)}`);
@@ -93,7 +98,8 @@ class StreamFiles {
       return { name, ...meta, state };
     });
     const isLive = (sequence: Sequence) => !this.#tombstones.has(sequence) && isIndexed(sequence);
-    return { last: this.#last, lastTimestamp: this.#lastTimestamp, consumers, isLive, isForeign: this.#isForeign };
+    const details = { isLive, isForeign: this.#isForeign, sources: this.#sources };
+    return { last: this.#last, lastTimestamp: this.#lastTimestamp, consumers, ...details };
   }
 
   #takeMeta(bytes: Uint8Array): void {
@@ -104,6 +110,11 @@ class StreamFiles {
     // nats-server adds its version only to replies, and this server to its backups too.
     this.#isForeign = !Object.hasOwn(Object(metadata), "_nats.ver");
     if (created > 0n) this.#sink.created = created;
+  }
+
+  #takeSources(bytes: Uint8Array): void {
+    this.#budget.takeVarints(bytes);
+    this.#sources = readSourcesState(bytes);
   }
 
   #takeIndex(bytes: Uint8Array): void {

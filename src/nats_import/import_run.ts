@@ -83,10 +83,19 @@ export async function runImport(sources: readonly Source[], deps: RunDependencie
 
 async function load(stream: PlannedStream, source: Source, { target, progress, log }: RunDependencies): Promise<void> {
   const { account, label, consumers, content, node } = stream;
-  const { config, created, first, last, lastTimestamp, count } = content;
+  const { config, created, first, last, lastTimestamp, count, sources } = content;
   try {
     const messages = counted(source.messages(stream), progress);
-    const refusal = await target.load(account, { config, created, first, last, lastTimestamp, messages, consumers });
+    const refusal = await target.load(account, {
+      config,
+      created,
+      first,
+      last,
+      lastTimestamp,
+      messages,
+      consumers,
+      sources,
+    });
     checkPlan({ problems: refusalText(stream, refusal) });
   } catch (cause) {
     if (!(cause instanceof CorruptFile || cause instanceof FileFailed)) throw cause;

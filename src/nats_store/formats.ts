@@ -6,3 +6,4 @@ export { CorruptFile } from "./fields.ts";
 export { type IndexedBlock, readBlockIndex, readStreamIndex, type StreamIndex } from "./indexes.ts";
 export { type Meta, readMeta } from "./meta.ts";
 export { SequenceSet } from "./sequence_set.ts";
+export { encodeSourcesState, readSourcesState, SOURCES_FILE } from "./sources_file.ts";

@@ -1,5 +1,6 @@
 /** Reads a stream's folder: its configuration, its live messages and its consumers. */
 import { areEqual, latin1 } from "../protocol/bytes.ts";
+import type { SourcesState } from "../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import { BlockReader, type StoredMessage } from "./block.ts";
 import { BlockBuffers, BlockFiles } from "./block_files.ts";
@@ -9,6 +10,7 @@ import { FileKey, type Secret } from "./encryption.ts";
 import { CorruptFile } from "./fields.ts";
 import type { StreamIndex } from "./indexes.ts";
 import { type Meta, readMeta } from "./meta.ts";
+import { readSourcesState, SOURCES_FILE } from "./sources_file.ts";
 import type { StreamFolder } from "./stream_folder.ts";
 import { Survey, type SurveyedBlock, tailOf } from "./survey.ts";
 
@@ -28,6 +30,7 @@ export interface StoredStream extends Meta {
   readonly count: number;
   readonly bytes: number;
   readonly consumers: readonly StoredConsumer[];
+  readonly sources?: SourcesState | undefined;
   /** The messages and consumers that cannot be read, and are left out. Each text begins with a path in the folder. */
   readonly corruption: readonly string[];
   /** Irregularities that lose nothing. */
@@ -78,7 +81,9 @@ export function* openStream(
   const messages = messageReader(files, blocks);
   if (folder.list("batches").length > 0) corruption.push(...unfinishedBatch(messages(last - 1)));
   const consumers = readConsumers(folder, name, secret, corruption);
+  const sources = readSources(folder, warnings);
   return {
+    ...(sources && { sources }),
     ...{ ...meta, name, first: Math.min(survey.first, last + 1), last, lastTimestamp, count, bytes },
     ...{ consumers, corruption, warnings: [...warnings, ...survey.warnings], messages },
   };
@@ -114,6 +119,17 @@ function unfinishedBatch(newest: Iterable<StoredMessage>): string[] {
   const headers = message === undefined ? "" : latin1(message.headers);
   if (!headers.includes("\r\nNats-Batch-Id:") || headers.includes("\r\nNats-Batch-Commit:")) return [];
   return ["batches: the last atomic batch is incomplete; start and stop nats-server once to complete it"];
+}
+
+function readSources(folder: StreamFolder, warnings: string[]): SourcesState | undefined {
+  try {
+    const bytes = folder.read(SOURCES_FILE);
+    return bytes && readSourcesState(bytes);
+  } catch (error) {
+    if (!(error instanceof CorruptFile)) throw error;
+    warnings.push(`${SOURCES_FILE}: ${error.message}; the sources continue after their newest messages`);
+    return undefined;
+  }
 }
 
 function readConsumers(

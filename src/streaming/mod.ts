@@ -127,7 +127,8 @@ export {
 export type { FinishedMessages } from "./retention/mod.ts";
 export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
-export { isBackedUp, messageIds, streamState, withPresumedExhausted } from "./stream_state.ts";
+export { isBackedUp, messageIds, streamState } from "./stream_state.ts";
+export { withPresumedAcks } from "./retention/mod.ts";
 export type { Replay } from "./stream_replay.ts";
 export { DIGEST_SCHEME } from "./digest.ts";
 export * from "./machine.ts";

@@ -41,6 +41,7 @@ import {
   queueRedelivery,
   recordRedeliveries,
   recordSchedules,
+  selectionOf,
   setDeadline,
   type State,
   storeConsumer,
@@ -278,6 +279,9 @@ function restoreDispatch(context: Context, consumer: Consumer, record: ConsumerR
   for (const sequence of record.undeliverable ?? []) {
     if (channel.stream?.contents.has(sequence) && !pending.has(sequence)) dispatch.undeliverable.add(sequence);
   }
+  // The selection was created without the pending messages, some of which an earlier filter may have matched.
+  dropSelection(consumer);
+  selectionOf(consumer);
   // An ack that was not committed when the backup was taken is lost, as it is in a leader change.
   if (resumeUnfinished(context, consumer)) runAtOnce(numberPending(consumer));
   resumeKeyOrder(context, consumer);

@@ -3,8 +3,7 @@ import { assert } from "../protocol/assert.ts";
 import type { ConsumerRecord, MessageIdRecord, StreamState } from "../protocol/jetstream/mod.ts";
 import { decodeText } from "../protocol/text.ts";
 import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
-import { SubjectPatterns } from "./contents/mod.ts";
-import { ackFloorOf, type Channel, type Consumer, filtersOf, selectionOf, type Stream } from "./core/mod.ts";
+import { ackFloorOf, type Channel, type Consumer, selectionOf, type Stream } from "./core/mod.ts";
 
 const SCHEDULE_BYTES = 17;
 
@@ -75,32 +74,6 @@ function consumerRecord(consumer: Consumer, exhausted: readonly Sequence[], now:
     ...{ undeliverable: [...dispatch.undeliverable], purgedUpTo: dispatch.purgedUpTo },
     acks: acks && { upTo: acks.upTo, unacknowledged: held(acks.unacknowledged), exhausted: held(acks.exhausted) },
   };
-}
-
-/**
- * A backup of release 1.4.0 does not list exhausted messages. They are the ones that an interest stream or a work queue still
- * has although no consumer waits for them, and count for each consumer with `max_deliver` that has passed them.
- */
-export function withPresumedExhausted({ stream }: Channel, records: readonly ConsumerRecord[]): ConsumerRecord[] {
-  const consumers = records.map(({ config, cursor, pending }) => ({
-    patterns: new SubjectPatterns(filtersOf(config as Consumer["config"])),
-    cursor: cursor === "last" ? 0 : cursor,
-    pending: new Set(pending.map(([sequence]) => sequence)),
-    mayExhaust: (config as Consumer["config"]).max_deliver > 0,
-    exhausted: [] as Sequence[],
-  }));
-  const index = stream?.config.retention !== "limits" && consumers.some(({ mayExhaust }) => mayExhaust)
-    ? stream?.index
-    : undefined;
-  for (const sequence of index?.sequences() ?? []) {
-    const subject = index?.subjectAt(sequence)?.bytes;
-    const interested = consumers.filter(({ patterns }) =>
-      subject !== undefined && (patterns.matchesAll || patterns.matches(subject))
-    );
-    if (interested.some(({ cursor, pending }) => sequence > cursor || pending.has(sequence))) continue;
-    for (const { mayExhaust, exhausted } of interested) if (mayExhaust) exhausted.push(sequence);
-  }
-  return records.map((record, i) => ({ ...record, exhausted: consumers[i]?.exhausted ?? [] }));
 }
 
 /** Returns the ids of the first messages in `(after, last]`, ascending. They take about `bytesMax`, unless they are all. */

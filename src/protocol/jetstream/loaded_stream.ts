@@ -48,6 +48,12 @@ export interface LoadedConsumer<Config = unknown> {
   readonly record?: ConsumerRecord | undefined;
 }
 
+/** The last sequence that was copied from each source, by nats-server's name for it, when the stream ended at `upTo`. */
+export interface SourcesState {
+  readonly upTo: Sequence;
+  readonly positions: readonly (readonly [name: string, position: Sequence])[];
+}
+
 /** What a stream has besides its configuration and its messages. */
 export interface LoadEnd {
   /** The last sequence that was assigned, even if its message is gone. */
@@ -56,8 +62,7 @@ export interface LoadEnd {
   readonly consumers: readonly LoadedConsumer[];
   /** Whether a message that was added belongs to the stream. Absent: all do. */
   readonly isLive?: ((sequence: Sequence) => boolean) | undefined;
-  /** The consumers do not say which messages have reached `max_deliver`. */
-  readonly omitsExhausted?: boolean | undefined;
+  readonly sources?: SourcesState | undefined;
   /** Whether nats-server has written the stream. */
   readonly isForeign?: boolean | undefined;
 }
@@ -82,6 +87,7 @@ export interface LoadedStream {
   /** Ascending. The views of a message need to be valid only until the next one is requested. */
   readonly messages: Iterable<LoadedMessage> | AsyncIterable<LoadedMessage>;
   readonly consumers: readonly LoadedConsumer[];
+  readonly sources?: SourcesState | undefined;
 }
 
 /**

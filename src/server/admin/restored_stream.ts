@@ -83,7 +83,6 @@ export class RestoredStream {
         last,
         lastTimestamp: state === undefined ? this.#lastTimestamp : BigInt(state.lastTime),
         consumers: consumers.map((record) => ({ ...record, created: BigInt(record.created), record })),
-        omitsExhausted: state === undefined,
       });
       this.isPrepared = true;
       return;

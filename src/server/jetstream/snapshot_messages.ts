@@ -5,12 +5,12 @@
  * then lack that key, so it continues with the messages that have arrived in the meantime.
  */
 import { isErased } from "../../protocol/erased_message.ts";
-import type { LoadedMessage } from "../../protocol/jetstream/mod.ts";
+import type { LoadedMessage, SourcesState } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
 import { isRetained } from "../../streaming/mod.ts";
-import { natsSourceHeaders } from "./source_positions.ts";
+import { natsSourceHeaders, natsSourcesState } from "./source_positions.ts";
 import type { StreamChannel } from "./stream_info.ts";
 import type { StreamDependencies } from "./streams.ts";
 import { TransferAborted } from "./transfer_wait.ts";
@@ -23,6 +23,8 @@ export class SnapshotMessages {
   /** Where the stream ended when the current round began. */
   last: Sequence = 0;
   lastTimestamp: Nanos = 0n;
+  /** As of the latest round that began without a staged publish, whose position could be rolled back. */
+  sources: SourcesState | undefined;
   /** The first message that the stream has and the store could not read; 0 if there is none. */
   firstUnreadable: Sequence = 0;
   readonly #deps: StreamDependencies;
@@ -80,6 +82,7 @@ export class SnapshotMessages {
     else contents.visitSequences(this.#next, (sequence) => sequence <= last && ++this.#unread > 0);
     // Such a publish may have replaced a message already.
     if (this.#channel.stream.staged > 0) this.#unread++;
+    else this.sources = natsSourcesState(this.#channel.stream, last);
     this.#live = index?.liveRecords();
     this.last = last;
     this.lastTimestamp = lastTimestamp;

@@ -123,6 +123,7 @@ export class SnapshotTransfer {
       this.#deps.log.error(`The backup of stream "${name}" lacks messages: ${problem}`);
     }
     await this.#send(compressed(writer.endMessages(messages.last, messages.lastTimestamp)));
+    if (messages.sources !== undefined) await this.#send(compressed(writer.sources(messages.sources)));
     for (const { name, config, created, state } of this.#consumers) {
       // A work queue retains the messages before a reset. nats-server ignores the field.
       const stored = {

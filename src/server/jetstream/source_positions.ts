@@ -6,6 +6,7 @@ import {
   readPublishConditions,
   SOURCE_HEADER,
   sourceKey,
+  type SourcesState,
   type StreamConfig,
   type StreamSource,
 } from "../../protocol/jetstream/mod.ts";
@@ -84,9 +85,18 @@ export function resumedOrigin({ inherited }: Stream, origin: StreamSource): Stre
   return { ...rest, opt_start_time: since };
 }
 
+/** Returns `undefined` if the stream has copied from no source. `last` is the stream's last sequence. */
+export function natsSourcesState({ config, origins }: Stream, last: Sequence): SourcesState | undefined {
+  const positions = (config.sources ?? []).map((source) =>
+    [natsSourceName(source).join(" "), origins.get(sourceKey(source)) ?? 0] as const
+  )
+    .filter(([, position]) => position > 0);
+  return positions.length === 0 ? undefined : { upTo: last, positions };
+}
+
 export class SourcePositions {
-  /** The last sequence of each source, by its key. */
-  readonly positions = new Map<string, Sequence>();
+  /** The newest message of each source, by its key: its sequence there and in the stream. */
+  readonly #newest = new Map<string, { readonly position: Sequence; readonly sequence: Sequence }>();
   /** The keys of the sources that a header can mean. Before 2.10 it names only the stream. */
   readonly #keys = new Map<string, string[]>();
 
@@ -102,12 +112,27 @@ export class SourcePositions {
     for (const key of sources.map(sourceKey)) this.#keys.set(key, [key]);
   }
 
-  take(headers: Uint8Array): void {
+  take(sequence: Sequence, headers: Uint8Array): void {
     if (this.#keys.size === 0) return;
     const [name, text, ...rest] = readPublishConditions(headers, 0, headers.length)?.source?.split(" ") ?? [];
-    const sequence = Number(text);
-    if (!Number.isSafeInteger(sequence) || sequence <= 0) return;
-    for (const key of this.#keys.get([name, ...rest.slice(0, 2)].join(" ")) ?? []) this.positions.set(key, sequence);
+    const position = Number(text);
+    if (!Number.isSafeInteger(position) || position <= 0) return;
+    for (const key of this.#keys.get([name, ...rest.slice(0, 2)].join(" ")) ?? []) {
+      this.#newest.set(key, { position, sequence });
+    }
+  }
+
+  /** Returns the last sequence of each source, by its key. `last` is the stream's last sequence. */
+  positions(last: Sequence, state: SourcesState | undefined): Map<string, Sequence> {
+    const positions = new Map([...this.#newest].map(([key, { position }]) => [key, position]));
+    // After a crash the state can be ahead of the messages, and would make a source skip the lost ones.
+    if (state === undefined || state.upTo > last) return positions;
+    for (const [name, position] of state.positions.filter(([, position]) => position > 0)) {
+      for (const key of this.#keys.get(name) ?? []) {
+        if ((this.#newest.get(key)?.sequence ?? 0) <= state.upTo) positions.set(key, position);
+      }
+    }
+    return positions;
   }
 }
 

@@ -37,7 +37,7 @@ import {
 } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { withPresumedExhausted } from "../../streaming/mod.ts";
+import { withPresumedAcks } from "../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { refusalOfConsumers } from "./account_quota.ts";
 import { errorOf } from "./errors.ts";
@@ -186,7 +186,7 @@ export class StreamLoad {
     const context = { messages, now, takenAt: BigInt(this.#state?.takenAt ?? now) };
     const given: ConsumerRecord[] = [];
     for (const consumer of consumers) given.push(await consumerRecordOf(consumer, context));
-    const records = end.omitsExhausted ? withPresumedExhausted(this.channel, given) : given;
+    const records = this.#state === undefined ? withPresumedAcks(this.channel, given, !this.#isTrusted) : given;
     const { name: channel, incarnation } = this.channel;
     const prepared = this.#prepared = {
       ...{ kind: "finish load" as const, channel, incarnation, config: JSON.stringify(this.config) },
@@ -229,13 +229,13 @@ export class StreamLoad {
     return checked.consumers;
   }
 
-  #originsAndDetails({ last, isForeign }: LoadEnd): Pick<FinishLoad, "origins" | "details"> {
+  #originsAndDetails({ last, isForeign, sources }: LoadEnd): Pick<FinishLoad, "origins" | "details"> {
     const { config } = this;
     const state = this.#state;
     const positions = new Map(state?.origins);
     // The state is exact, unless the backup went on to newer messages.
     if (state === undefined || this.#lastTimestamp > BigInt(state.lastTime)) {
-      for (const [key, position] of this.#sources.positions) positions.set(key, position);
+      for (const [key, position] of this.#sources.positions(last, sources)) positions.set(key, position);
       if (config.mirror !== undefined && this.#last > 0) positions.set(sourceKey(config.mirror), this.#last);
     }
     const origins = JSON.stringify([...positions]);
@@ -277,7 +277,7 @@ export class StreamLoad {
       this.#gapWeight += Math.min(skipped, SKIPPED_GAP_MIN) * PLACEHOLDER_BYTES;
       this.#last = sequence;
     }
-    if (headers.length > 0) this.#sources.take(headers);
+    if (headers.length > 0) this.#sources.take(sequence, headers);
     return this.#writer.size + this.#gapWeight < BATCH_BYTES ? undefined : this.#flush();
   }
 

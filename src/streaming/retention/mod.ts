@@ -18,3 +18,4 @@ export {
   storeExhausted,
 } from "./records.ts";
 export { removeMessages } from "./removal.ts";
+export { withPresumedAcks } from "./presumed_acks.ts";

@@ -1,0 +1,69 @@
+/**
+ * Derives acks for the consumers of a stream from nats-server or from a backup of release 1.4.0. Those formats have only a
+ * position and pending messages, and do not list every exhausted message.
+ */
+import type { AcksRecord, ConsumerConfig, ConsumerRecord } from "../../protocol/jetstream/mod.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import { SubjectPatterns } from "../contents/mod.ts";
+import { type Channel, filtersOf, hasIndex, type IndexedChannel, startOf } from "../core/mod.ts";
+import { isWorkQueue } from "./evidence.ts";
+
+/** `hasFloors`: the ack floors are stored ones. Without them a work queue delivers again what it still has. */
+export function withPresumedAcks(
+  channel: Channel,
+  records: readonly ConsumerRecord[],
+  hasFloors: boolean,
+): readonly ConsumerRecord[] {
+  if (!hasIndex(channel) || channel.stream.config.retention === "limits") return records;
+  const presumed = presumedExhausted(channel, records);
+  return records.map((given) => {
+    const exhausted = ascending([...given.exhausted, ...presumed.get(given) ?? []]);
+    const record = { ...given, exhausted };
+    return { ...record, acks: isWorkQueue(channel) ? (hasFloors ? acksInQueue(record) : undefined) : acksOf(record) };
+  });
+}
+
+function acksInQueue({ config, cursor, delivered, floor: [, floor] }: ConsumerRecord): AcksRecord | undefined {
+  if (cursor === "last") return undefined;
+  const upTo = Math.max(delivered === 0 ? cursor : floor, startOf(config as ConsumerConfig) - 1);
+  return { upTo, unacknowledged: [], exhausted: [] };
+}
+
+/** Only the leader knows which messages wait for an earlier one of their key, so it imports such a consumer's acks. */
+function acksOf({ config, cursor, pending, exhausted }: ConsumerRecord): AcksRecord | undefined {
+  if (cursor === "last" || "order_by" in config) return undefined;
+  return {
+    upTo: cursor,
+    unacknowledged: ascending([...pending.map(([sequence]) => sequence), ...exhausted]),
+    exhausted,
+  };
+}
+
+/** A stored message that no consumer waits for counts as exhausted by each consumer with `max_deliver` that has passed it. */
+function presumedExhausted(
+  { stream: { index } }: IndexedChannel,
+  records: readonly ConsumerRecord[],
+): Map<ConsumerRecord, Sequence[]> {
+  const mayExhaust = ({ config }: ConsumerRecord) => (config as ConsumerConfig).max_deliver > 0;
+  const found = new Map(records.filter(mayExhaust).map((record) => [record, [] as Sequence[]]));
+  if (found.size === 0) return found;
+  const consumers = records.map((record) => ({
+    record,
+    filters: new SubjectPatterns(filtersOf(record.config as ConsumerConfig)),
+    cursor: record.cursor === "last" ? 0 : record.cursor,
+    pending: new Set(record.pending.map(([sequence]) => sequence)),
+  }));
+  const end = consumers.reduce((most, { record, cursor }) => found.has(record) ? Math.max(most, cursor) : most, 0);
+  for (const sequence of index.sequences()) {
+    const subject = sequence <= end ? index.subjectAt(sequence)?.bytes : undefined;
+    if (subject === undefined) continue;
+    const wanting = consumers.filter(({ filters }) => filters.matchesAll || filters.matches(subject));
+    if (wanting.some(({ cursor, pending }) => sequence > cursor || pending.has(sequence))) continue;
+    for (const { record } of wanting) found.get(record)?.push(sequence);
+  }
+  return found;
+}
+
+function ascending(sequences: readonly Sequence[]): Sequence[] {
+  return [...new Set(sequences)].sort((a, b) => a - b);
+}
