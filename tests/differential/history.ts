@@ -28,7 +28,14 @@ export type Step =
   | { readonly kind: "subscribe" | "unsubscribe" | "delete consumer"; readonly consumer: string };
 
 /** The fields of an update are merged into the last configuration that the server accepted. */
-export type StreamRequest = "create stream" | "update stream" | "purge" | "delete message" | "get" | "direct get";
+export type StreamRequest =
+  | "create origin"
+  | "create stream"
+  | "update stream"
+  | "purge"
+  | "delete message"
+  | "get"
+  | "direct get";
 export type ConsumerRequest = "create consumer" | "update consumer" | "pull" | "pause" | "reset";
 
 export interface Message {
@@ -40,3 +47,8 @@ export interface Message {
 }
 
 export type History = readonly Step[];
+
+/** The name of the stream that a "create origin" step creates. Publishes then go there, and the stream copies them. */
+export function originOf(stream: string): string {
+  return `${stream}_origin`;
+}

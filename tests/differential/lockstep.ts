@@ -4,9 +4,12 @@ import type { KnownDifference } from "./known_differences.ts";
 import { type Difference, differences } from "./observation.ts";
 import { Session } from "./session.ts";
 
-export interface Comparison {
+export interface Comparison extends Tolerance {
   readonly expectedUrl: string;
   readonly actualUrl: string;
+}
+
+export interface Tolerance {
   readonly known: readonly KnownDifference[];
   /** A difference counts once it has lasted this many milliseconds. Steps on which the servers agree never wait. */
   readonly graceMs: number;
@@ -38,22 +41,32 @@ export async function compare(history: History, comparison: Comparison): Promise
     Session.open(comparison.expectedUrl, stream),
     Session.open(comparison.actualUrl, stream),
   ]);
-  const known = new Set<KnownDifference>();
   try {
-    for (const [i, step] of history.entries()) {
-      await Promise.all(sessions.map((session) => session.perform(step)));
-      const { unknown, matched } = await converge(sessions, step, history.slice(0, i), comparison);
-      for (const entry of matched) known.add(entry);
-      if (unknown.length > 0) {
-        const mismatch = { history: history.slice(0, i + 1), transcript: sessions[0].transcript, differences: unknown };
-        return { steps: i, known, mismatch };
-      }
-      if (matched.some(({ diverges }) => diverges)) return { steps: i, known };
-    }
-    return { steps: history.length, known };
+    return await compareFrom(sessions, history, 0, comparison);
   } finally {
     await Promise.all(sessions.map((session) => session.close()));
   }
+}
+
+/** Runs the steps from index `from` on. Both sessions must have run the earlier ones. */
+export async function compareFrom(
+  sessions: readonly [Session, Session],
+  history: History,
+  from: number,
+  tolerance: Tolerance,
+): Promise<Outcome> {
+  const known = new Set<KnownDifference>();
+  for (const [i, step] of history.entries().drop(from)) {
+    await Promise.all(sessions.map((session) => session.perform(step)));
+    const { unknown, matched } = await converge(sessions, step, history.slice(0, i), tolerance);
+    for (const entry of matched) known.add(entry);
+    if (unknown.length > 0) {
+      const mismatch = { history: history.slice(0, i + 1), transcript: sessions[0].transcript, differences: unknown };
+      return { steps: i, known, mismatch };
+    }
+    if (matched.some(({ diverges }) => diverges)) return { steps: i, known };
+  }
+  return { steps: history.length, known };
 }
 
 /**
@@ -64,7 +77,7 @@ async function converge(
   sessions: readonly [Session, Session],
   step: Step,
   before: History,
-  { known, graceMs }: Comparison,
+  { known, graceMs }: Tolerance,
 ): Promise<{ unknown: Difference[]; matched: KnownDifference[] }> {
   let previous: Fields[] = [];
   let waited = 0;

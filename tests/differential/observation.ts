@@ -34,7 +34,7 @@ export function describeMessage(message: Msg): Fields {
 
 /**
  * Removes what identifies a server or a run: the stream's name, wall-clock times (the zero time stays), the cluster's
- * members and the server's version in `metadata`.
+ * members, the time since a mirror was `active`, and the server's version in `metadata`.
  */
 export function normalize(value: Json, stream: string): Json {
   if (typeof value === "string") return value.replace(TIMESTAMP, "<time>").replaceAll(stream, "S");
@@ -42,7 +42,7 @@ export function normalize(value: Json, stream: string): Json {
   if (value === null || typeof value !== "object") return value;
   const normalized: Fields = {};
   for (const [name, field] of Object.entries(value)) {
-    if (name === "cluster" || name === "metadata") continue;
+    if (name === "cluster" || name === "metadata" || name === "active") continue;
     normalized[name] = name === "pause_remaining" && field !== 0 ? "<duration>" : normalize(field, stream);
   }
   return normalized;

@@ -8,13 +8,15 @@ import {
   type Subscription,
 } from "@nats-io/transport-node";
 import { matches } from "../../src/protocol/subjects.ts";
-import type { Fields, Json, Message, Step } from "./history.ts";
+import { type Fields, type Json, type Message, originOf, type Step } from "./history.ts";
 import { describeMessage, normalize } from "./observation.ts";
 import { DUE_SCHEDULE } from "./schedule_generator.ts";
 
 const REPLY_TIMEOUT_MS = 60_000;
 /** The wait for the no-responders status of a publish that the stream does not capture. */
 const NO_RESPONDERS_TIMEOUT_MS = 2_000;
+/** A mirror or source may wait for seconds before it looks for its origin again. */
+const COPY_TIMEOUT_MS = 20_000;
 
 interface Delivery {
   readonly ackSubject: string;
@@ -37,30 +39,65 @@ export class Session {
   readonly published = new Map<number, string>();
   readonly #connection: NatsConnection;
   readonly #stream: string;
+  readonly #prefix: string;
   readonly #consumers = new Map<string, ConsumerState>();
   readonly #replies = new Map<string, (reply: Msg) => void>();
   #streamConfig: Fields | undefined;
+  /** Set if the stream mirrors or sources another one. */
+  #originConfig: Fields | undefined;
   #lastSequence = 0;
   #requests = 0;
   #inboxes = 0;
   /** Replies and deliveries since the current step began, by inbox. Only the order within an inbox is defined. */
   #received: Record<string, Json[]> = {};
 
-  private constructor(connection: NatsConnection, stream: string) {
+  private constructor(connection: NatsConnection, stream: string, prefix: string) {
+    this.#prefix = prefix;
     this.#connection = connection;
     this.#stream = stream;
     connection.subscribe(`reply.${stream}.*`, {
       callback: (_error, reply) => this.#replies.get(reply.subject)?.(reply),
     });
-    this.#listen("out.>", "republished");
+    this.#listen(`${prefix}out.>`, "republished");
     connection.subscribe(`fast.${stream}.>`, {
       callback: (_error, reply) => void (this.#received.fast ??= []).push(bodyOf(reply)),
     });
   }
 
-  /** `stream` must be a name that the server has not seen, so that nothing is left over from another history. */
-  static async open(url: string, stream: string): Promise<Session> {
-    return new Session(await connect({ servers: url, reconnect: false, timeout: 120_000 }), stream);
+  /**
+   * `stream` must be a name that the server has not seen, so that nothing is left over from another history. `prefix` precedes
+   * the subjects of the history.
+   */
+  static async open(url: string, stream: string, prefix = ""): Promise<Session> {
+    return new Session(await connect({ servers: url, reconnect: false, timeout: 120_000 }), stream, prefix);
+  }
+
+  /** Returns a session that continues this one's history on a server that has the stream. It has no subscriptions. */
+  async resumeAt(url: string): Promise<Session> {
+    const next = await Session.open(url, this.#stream, this.#prefix);
+    next.transcript.push(...this.transcript, "(the stream is moved)");
+    for (const [sequence, subject] of this.published) next.published.set(sequence, subject);
+    for (const [name, { config, deliveries }] of this.#consumers) {
+      Object.assign(next.#consumer(name), { config, deliveries: structuredClone(deliveries) });
+    }
+    [next.#streamConfig, next.#originConfig] = [this.#streamConfig, this.#originConfig];
+    [next.#lastSequence, next.#inboxes] = [this.#lastSequence, this.#inboxes];
+    return next;
+  }
+
+  /** Returns the stored messages with their timestamps. */
+  async messages(): Promise<Json[]> {
+    const messages: Fields[] = [];
+    for (let seq = 1;; seq = Number(messages.at(-1)?.seq) + 1) {
+      const { message } = await this.#query(`STREAM.MSG.GET.${this.#stream}`, { seq, next_by_subj: ">" });
+      if (message === undefined) return messages;
+      messages.push(message as Fields);
+    }
+  }
+
+  /** Keeps the stream. */
+  disconnect(): Promise<void> {
+    return this.#connection.close();
   }
 
   /** Sends the step and waits for the replies that every server must send. Others show up in {@link observe}. */
@@ -75,6 +112,9 @@ export class Session {
         if (await this.#api(`STREAM.${verb}.${stream}`, config)) this.#streamConfig = config;
         return;
       }
+      case "create origin":
+        this.#originConfig = { name: originOf(stream), ...step.fields };
+        return void await this.#api(`STREAM.CREATE.${originOf(stream)}`, this.#originConfig);
       case "purge":
         return void await this.#api(`STREAM.PURGE.${stream}`, await this.#resolve(step.fields));
       case "delete message":
@@ -152,7 +192,7 @@ export class Session {
       }
       case "subscribe":
         this.#note(`subscribe to push.${step.consumer}`);
-        consumer.push ??= this.#listen(`push.${step.consumer}`, `push ${step.consumer}`, consumer);
+        consumer.push ??= this.#listen(`${this.#prefix}push.${step.consumer}`, `push ${step.consumer}`, consumer);
         return this.#connection.flush();
       case "unsubscribe":
         this.#note(`unsubscribe from push.${step.consumer} and from the inboxes of ${step.consumer}`);
@@ -175,7 +215,9 @@ export class Session {
       const fields = resolved[i]!;
       const shown = Object.keys(fields).length > 0 ? ` ${JSON.stringify(fields)}` : "";
       this.#note(`publish ${subject}, ${size} bytes${shown}${i > 0 ? " (pipelined)" : ""}`);
-      const isCaptured = ((this.#streamConfig?.subjects ?? []) as string[]).some((each) => matches(each, subject));
+      const isCaptured = (((this.#originConfig ?? this.#streamConfig)?.subjects ?? []) as string[]).some((each) =>
+        matches(each, subject)
+      );
       const data = String(this.transcript.length % 10).repeat(size);
       return this.#request(subject, data, fields, isCaptured ? REPLY_TIMEOUT_MS : NO_RESPONDERS_TIMEOUT_MS);
     }));
@@ -186,6 +228,16 @@ export class Session {
       if (typeof seq !== "number" || seq === 0 || duplicate) continue;
       this.published.set(seq, messages[i]!.subject);
       if (messages[i]!.fields["Nats-Schedule"] === DUE_SCHEDULE) await this.#awaitFiring(seq);
+      if (this.#originConfig !== undefined) await this.#awaitCopy(seq);
+    }
+  }
+
+  /** The stream copies every message of its origin, so their sequences are the same. */
+  async #awaitCopy(seq: number): Promise<void> {
+    for (const end = performance.now() + COPY_TIMEOUT_MS; performance.now() < end;) {
+      const { state } = await this.#query(`STREAM.INFO.${this.#stream}`, {});
+      if (state === undefined || Number((state as Fields).last_seq) >= seq) return;
+      await new Promise((resolve) => setTimeout(resolve, 2));
     }
   }
 

@@ -1,0 +1,171 @@
+/** Moves streams in the middle of seeded random histories, and compares the copy with the original. See ../README.md. */
+import { parseArgs } from "node:util";
+import { Scenario } from "../../support/scenario.ts";
+import { compareFrom, type Outcome, signature } from "../lockstep.ts";
+import { differences } from "../observation.ts";
+import { findOracle } from "../servers.ts";
+import { Session } from "../session.ts";
+import { TOLERATED } from "./differences.ts";
+import { type MovedHistory, movedHistory } from "./histories.ts";
+import { type Route, ROUTES } from "./routes.ts";
+
+const USAGE = `usage: deno task test:moving [options]
+  --route R,R   ${[...ROUTES.keys()].join(", ")}; or all (backup)
+  --from N      the first seed (1)
+  --count N     the number of histories per route (200)
+  --seed N,N    only these seeds
+  --nats PATH   another nats-server than the differential test's
+  --show N      print at most N distinct mismatches per route (3)`;
+const STEPS = 60;
+const AT_ONCE = 12;
+const GRACE_MS = 1_000;
+/** Work that follows a reply can race with the next step, so a history fails only if it differs in each of these runs. */
+const RUNS = 3;
+
+interface Options {
+  readonly routes: readonly string[];
+  readonly seeds: readonly number[];
+  readonly nats: string | undefined;
+  readonly show: number;
+}
+
+function parseOptions(args: string[]): Options {
+  const text = { type: "string" } as const;
+  const { values } = parseArgs({
+    args,
+    options: { route: text, from: text, count: text, seed: text, nats: text, show: text },
+  });
+  const number = (given: string): number => {
+    if (/^\d{1,7}$/.test(given)) return Number(given);
+    throw new Error(`${given} is not a whole number`);
+  };
+  const { route = "backup", from = "1", count = "200", seed, nats, show = "3" } = values;
+  const routes = route === "all" ? [...ROUTES.keys()] : route.split(",");
+  if (!routes.every((name) => ROUTES.has(name))) throw new Error(`--route ${route} is unknown`);
+  const seeds = seed?.split(",").map(number) ?? Array.from({ length: number(count) }, (_, i) => number(from) + i);
+  return { routes, seeds, nats, show: number(show) };
+}
+
+async function inParallel<T>(items: Iterable<T>, work: (item: T) => Promise<void>): Promise<void> {
+  const queue = [...items];
+  await Promise.all(Array.from({ length: AT_ONCE }, async () => {
+    for (let item = queue.shift(); item !== undefined; item = queue.shift()) await work(item);
+  }));
+}
+
+async function begin(url: string, { stream, prefix, steps, cut }: MovedHistory): Promise<Session> {
+  const session = await Session.open(url, stream, prefix);
+  for (const step of steps.slice(0, cut)) {
+    await session.perform(step);
+    await session.observe();
+  }
+  await session.disconnect();
+  return session;
+}
+
+async function resume(
+  begun: Session,
+  urls: readonly [string, string],
+  { steps, cut }: MovedHistory,
+  { kind }: Route,
+): Promise<Outcome> {
+  const sessions = await Promise.all([begun.resumeAt(urls[0]), begun.resumeAt(urls[1])]);
+  try {
+    const [expected, actual] = await Promise.all(sessions.map((session) => session.messages()));
+    // Observations leave out timestamps, so the messages that both servers have are compared as they are.
+    const moved = expected?.length === actual?.length ? differences(expected, actual, "messages") : [];
+    const unknown = moved.filter(({ path }) =>
+      kind === "ours" || !path.endsWith(".hdrs") || steps[0]?.kind !== "create origin"
+    );
+    if (unknown.length === 0) {
+      return await compareFrom(sessions, steps, cut, { known: TOLERATED[kind], graceMs: GRACE_MS });
+    }
+    return {
+      steps: cut,
+      known: new Set(),
+      mismatch: { history: steps.slice(0, cut + 1), transcript: begun.transcript, differences: unknown },
+    };
+  } finally {
+    await Promise.all(sessions.map((session) => session.disconnect()));
+  }
+}
+
+async function runOnce(
+  route: Route,
+  histories: readonly MovedHistory[],
+  nats: string,
+): Promise<Map<MovedHistory, Outcome>> {
+  const scenario = new Scenario();
+  const stop = () => void scenario.end(false).finally(() => Deno.exit(1));
+  for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, stop);
+  const begun = new Map<MovedHistory, Session>();
+  const outcomes = new Map<MovedHistory, Outcome>();
+  try {
+    const fill = (url: string) => inParallel(histories, async (each) => void begun.set(each, await begin(url, each)));
+    const urls = await route.run({ scenario, nats, fill });
+    await inParallel(
+      begun,
+      async ([each, session]) => void outcomes.set(each, await resume(session, urls, each, route)),
+    );
+    return outcomes;
+  } finally {
+    for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.removeSignalListener(signal, stop);
+    await scenario.end(outcomes.size < histories.length);
+  }
+}
+
+/** Returns the number of histories that failed. */
+async function runRoute(name: string, route: Route, { seeds, show }: Options, nats: string): Promise<number> {
+  const outcomes = new Map<MovedHistory, Outcome>();
+  let open = seeds.map((seed) => movedHistory(seed, STEPS, route.kind === "ours"));
+  for (let run = 0; run < RUNS && open.length > 0; run++) {
+    for (const [history, outcome] of await runOnce(route, open, nats)) {
+      const earlier = outcomes.get(history)?.mismatch;
+      if (earlier && !outcome.mismatch) {
+        console.log(`${name}, seed ${history.seed}: not reproducible: ${JSON.stringify(earlier.differences[0])}`);
+      }
+      outcomes.set(history, outcome);
+    }
+    open = open.filter((history) => outcomes.get(history)?.mismatch !== undefined);
+  }
+  const failures = [...outcomes].flatMap(([history, { mismatch }]) => mismatch ? [{ ...history, mismatch }] : []);
+  let shown = 0;
+  for (const [key, same] of Map.groupBy(failures, ({ mismatch }) => signature(mismatch))) {
+    console.log(`FAILED ${key}: --route ${name} --seed ${same.map(({ seed }) => seed).join()}`);
+    for (const { mismatch } of same.slice(0, shown++ < show ? 1 : 0)) {
+      for (const line of mismatch.transcript) console.log(`  ${line}`);
+      for (const { path, expected, actual } of mismatch.differences) {
+        console.log(`  ! ${path}: expected ${JSON.stringify(expected)}, actual ${JSON.stringify(actual)}`);
+      }
+    }
+  }
+  for (const entry of TOLERATED[route.kind]) {
+    const count = [...outcomes.values()].filter(({ known }) => known.has(entry)).length;
+    if (count > 0) console.log(`known, in ${count} histories: ${entry.name}`);
+  }
+  const steps = [...outcomes].reduce((sum, [{ cut }, { steps }]) => sum + steps - cut, 0);
+  const whole = [...outcomes].filter(([history, { steps }]) => steps === history.steps.length).length;
+  console.log(
+    `${name}: ${failures.length} of ${seeds.length} differ, ${whole} ran to their end, ${steps} steps agreed after the move`,
+  );
+  return failures.length;
+}
+
+async function main(): Promise<number> {
+  let options: Options;
+  try {
+    options = parseOptions(Deno.args);
+  } catch (error) {
+    console.error(`${(error as Error).message}\n${USAGE}`);
+    return 2;
+  }
+  const routes = [...ROUTES].filter(([name]) => options.routes.includes(name));
+  const nats = routes.some(([, { kind }]) => kind === "mixed") ? options.nats ?? findOracle() : "";
+  if (nats === undefined) return 2;
+  let failed = 0;
+  for (const [name, route] of routes) failed += await runRoute(name, route, options, nats);
+  console.log(`differential: ${routes.length * options.seeds.length - failed} passed, ${failed} failed`);
+  return failed === 0 ? 0 : 1;
+}
+
+if (import.meta.main) Deno.exit(await main());
