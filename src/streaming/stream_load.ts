@@ -275,6 +275,7 @@ function restoreDeliveries(context: Context, consumer: Consumer, record: Consume
 /** Restores what only the leader knows of a consumer. */
 function restoreDispatch(context: Context, consumer: Consumer, record: ConsumerRecord, now: Millis): void {
   const { dispatch, sub: { pending, channel } } = consumer;
+  if (pending.size > 0) dispatch.ackState = "changed";
   dispatch.purgedUpTo = Math.min(record.purgedUpTo ?? 0, channel.last);
   for (const sequence of record.undeliverable ?? []) {
     if (channel.stream?.contents.has(sequence) && !pending.has(sequence)) dispatch.undeliverable.add(sequence);

@@ -20,7 +20,7 @@ export interface ConsumerRecord {
   readonly config: object;
   /** Nanoseconds, in decimal. */
   readonly created: string;
-  /** The last stream sequence that was delivered or passed; `"last"` starts as the deliver policy of that name does. */
+  /** The last stream sequence that was delivered or passed; `"last"`, from release 1.4.0, is resolved as that deliver policy. */
   readonly cursor: Sequence | "last";
   /** The last consumer sequence. */
   readonly delivered: number;

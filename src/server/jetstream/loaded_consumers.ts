@@ -9,11 +9,12 @@ import {
   parseApiTime,
   restoreFailed,
 } from "../../protocol/jetstream/mod.ts";
-import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
+import { millisFromNanos, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { consumerGroup } from "../../streaming/mod.ts";
 
 export interface RecordContext {
   readonly messages: MessageLog;
+  readonly isIndexed: boolean;
   /** Wall time. */
   readonly now: Nanos;
   /** When the backup was taken, if it has records. */
@@ -22,7 +23,7 @@ export interface RecordContext {
 
 export async function consumerRecordOf(
   { name, config, created, state, record }: LoadedConsumer<ConsumerConfig>,
-  { messages, now, takenAt }: RecordContext,
+  { messages, isIndexed, now, takenAt }: RecordContext,
 ): Promise<ConsumerRecord> {
   if (record !== undefined) {
     const elapsed = Math.max(0, Math.floor(millisFromNanos(now - takenAt)));
@@ -40,6 +41,12 @@ export async function consumerRecordOf(
     pending: [],
     exhausted: [],
   } as const;
+  if (config.deliver_policy === "last_per_subject" && (state?.delivered.consumer ?? 0) === 0) {
+    // The policy selects among the messages before the consumer's creation. If that time is unknown, none is skipped.
+    const lastOnlyUpTo = created === 0n ? 0 : Math.max(0, await messages.sequenceAt(created) - 1);
+    const cursor = Math.max(state?.delivered.stream ?? 0, isIndexed ? 0 : lastOnlyUpTo - 1);
+    return { ...fresh, cursor, ...(isIndexed && { lastOnlyUpTo }) };
+  }
   const hasPosition = state !== undefined && (state.delivered.consumer > 0 || state.delivered.stream > 0);
   if (!hasPosition) {
     // A state of zeros can mean the first message. The creation time tells only if it is known and no filter applies.
@@ -49,7 +56,6 @@ export async function consumerRecordOf(
     return { ...fresh, cursor: isAtStart ? 0 : await cursorOf(config, created, messages) };
   }
   const { delivered, ackFloor } = state;
-  if (delivered.consumer === 0 && config.deliver_policy === "last_per_subject") return { ...fresh, cursor: "last" };
   const counts = new Map(state.redelivered.map(({ sequence, count }) => [sequence, count]));
   const pending = state.pending.toSorted((a, b) => a.sequence - b.sequence).map((each) => {
     const count = counts.get(each.sequence) ?? 0;
@@ -77,10 +83,11 @@ async function cursorOf(
   config: ConsumerConfig,
   created: Nanos,
   messages: MessageLog,
-): Promise<ConsumerRecord["cursor"]> {
+): Promise<Sequence> {
   const before = async (time: Nanos) => Math.max(0, await messages.sequenceAt(time) - 1);
   switch (config.deliver_policy) {
     case "all":
+    case "last_per_subject":
       return 0;
     case "by_start_sequence":
       return config.opt_start_seq! - 1;
@@ -90,8 +97,6 @@ async function cursorOf(
       return await before(created);
     case "last":
       return Math.max(0, await before(created) - 1);
-    case "last_per_subject":
-      return "last";
   }
 }
 

@@ -183,7 +183,12 @@ export class StreamLoad {
     const overLimit = admit?.(configs);
     if (overLimit !== undefined) throw new LoadRefused(overLimit);
     const [messages, now] = [messagesOf(this.#deps, this.channel), this.#deps.clock.wall()];
-    const context = { messages, now, takenAt: BigInt(this.#state?.takenAt ?? now) };
+    const context = {
+      messages,
+      now,
+      isIndexed: this.#subject === undefined,
+      takenAt: BigInt(this.#state?.takenAt ?? now),
+    };
     const given: ConsumerRecord[] = [];
     for (const consumer of consumers) given.push(await consumerRecordOf(consumer, context));
     const records = this.#state === undefined ? withPresumedAcks(this.channel, given, !this.#isTrusted) : given;
