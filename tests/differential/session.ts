@@ -45,6 +45,8 @@ export class Session {
   #streamConfig: Fields | undefined;
   /** Set if the stream mirrors or sources another one. */
   #originConfig: Fields | undefined;
+  #isResumed = false;
+  #awaited: { readonly inbox: string; readonly resolve: () => void } | undefined;
   #lastSequence = 0;
   #requests = 0;
   #inboxes = 0;
@@ -82,11 +84,12 @@ export class Session {
     }
     [next.#streamConfig, next.#originConfig] = [this.#streamConfig, this.#originConfig];
     [next.#lastSequence, next.#inboxes] = [this.#lastSequence, this.#inboxes];
+    next.#isResumed = true;
     return next;
   }
 
   /** Returns the stored messages with their timestamps. */
-  async messages(): Promise<Json[]> {
+  async messages(): Promise<Fields[]> {
     const messages: Fields[] = [];
     for (let seq = 1;; seq = Number(messages.at(-1)?.seq) + 1) {
       const { message } = await this.#query(`STREAM.MSG.GET.${this.#stream}`, { seq, next_by_subj: ">" });
@@ -188,6 +191,7 @@ export class Session {
         if (delivery === undefined) return;
         delivery.acknowledged ||= step.body !== "+WPI";
         consumer.inboxes.push(this.#send(delivery.ackSubject, step.body, consumer));
+        if (this.#isResumed && !step.body.startsWith("+NXT")) await this.#awaitConfirmation();
         return;
       }
       case "subscribe":
@@ -230,6 +234,15 @@ export class Session {
       if (messages[i]!.fields["Nats-Schedule"] === DUE_SCHEDULE) await this.#awaitFiring(seq);
       if (this.#originConfig !== undefined) await this.#awaitCopy(seq);
     }
+  }
+
+  /** A confirmation follows an fsync, so two of these servers can look equal and stable before either has sent it. */
+  async #awaitConfirmation(): Promise<void> {
+    const confirmed = Promise.withResolvers<void>();
+    const timer = setTimeout(confirmed.resolve, NO_RESPONDERS_TIMEOUT_MS);
+    this.#awaited = { inbox: `inbox${this.#inboxes}`, resolve: confirmed.resolve };
+    await confirmed.promise;
+    clearTimeout(timer);
   }
 
   /** The stream copies every message of its origin, so their sequences are the same. */
@@ -303,6 +316,7 @@ export class Session {
     return this.#connection.subscribe(subject, {
       callback: (_error, message) => {
         (this.#received[name] ??= []).push(describeMessage(message));
+        if (name === this.#awaited?.inbox) this.#awaited.resolve();
         if (!message.reply?.startsWith("$JS.ACK.") || consumer === undefined) return;
         // Inboxes interleave freely, so the consumer sequence defines the order that `ack` steps count in.
         consumer.deliveries.push({ ackSubject: message.reply, acknowledged: false });

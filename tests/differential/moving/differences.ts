@@ -1,23 +1,41 @@
 /** What a move may change. docs/backup.md describes each entry, except for the faults of nats-server. */
-import type { Step } from "../history.ts";
+import type { Json, Step } from "../history.ts";
 import { KNOWN_DIFFERENCES, type KnownDifference } from "../known_differences.ts";
 import {
   at,
+  changesFilter,
   consumerField,
   happened,
   isAheadInGap,
+  isGreater,
   mayHaveExhausted,
   publishReplies,
   type Sighting,
 } from "../sighting.ts";
 import type { Route } from "./routes.ts";
 
-const swapped = (sighting: Sighting): Sighting => {
+function swapped(sighting: Sighting): Sighting {
   const { expected, actual, oracle, ours } = sighting;
   return { ...sighting, expected: actual, actual: expected, oracle: ours, ours: oracle };
-};
-const isSourcing = ({ oracle }: Sighting): boolean => at(oracle, "stream.config.sources") !== undefined;
-const changesConsumer = ({ kind }: Step): boolean => kind === "create consumer" || kind === "update consumer";
+}
+
+function fieldOf(sighting: Sighting): string {
+  return consumerField(sighting)?.field ?? "";
+}
+
+/** Whether each consumer has as many messages to receive and to acknowledge on both servers. */
+function hasSameBacklogs({ oracle, ours }: Sighting): boolean {
+  return Object.keys(at(oracle, "consumers") ?? {}).flatMap((
+    name,
+  ) => [`consumers.${name}.num_pending`, `consumers.${name}.num_ack_pending`])
+    .every((path) => at(oracle, path) === at(ours, path));
+}
+
+function startsBeyondEnd(consumer: string | undefined): (step: Step) => boolean {
+  return (step) =>
+    "consumer" in step && step.consumer === consumer && "fields" in step &&
+    /^@last\+[2-9]$/.test(String(step.fields.opt_start_seq ?? step.fields.seq));
+}
 
 const OF_EVERY_MOVE: readonly KnownDifference[] = [
   {
@@ -31,30 +49,46 @@ const OF_EVERY_MOVE: readonly KnownDifference[] = [
   },
 ];
 
-const OF_NATS_FORMAT: readonly KnownDifference[] = [
-  {
-    name: "the format lacks the ids of removed messages",
-    diverges: true,
-    matches: (sighting) => {
-      const [duplicate, ...others] = publishReplies(sighting).filter((reply) => at(reply, "duplicate") === true);
-      const sequence = Number(at(duplicate, "seq"));
-      const deleted = (at(sighting.oracle, "stream.state.deleted") ?? []) as number[];
-      const isRemoved = sequence < Number(at(sighting.oracle, "stream.state.first_seq")) || deleted.includes(sequence);
-      return others.length === 0 && isRemoved;
-    },
+const REMOVED_IDS: KnownDifference = {
+  name: "the ids of removed messages are forgotten",
+  diverges: true,
+  matches: (sighting) => {
+    const { oracle, published } = sighting;
+    const deleted = (at(oracle, "stream.state.deleted") ?? []) as number[];
+    const isRemoved = (sequence: number) =>
+      sequence < Number(at(oracle, "stream.state.first_seq")) || deleted.includes(sequence);
+    // The refusal of an atomic batch does not name the earlier message.
+    const repeatsRemoved = (reply: Json | undefined) =>
+      at(reply, "error.err_code") === 10201
+        ? published.keys().some(isRemoved)
+        : at(reply, "duplicate") === true && isRemoved(Number(at(reply, "seq")));
+    return publishReplies(sighting).filter(repeatsRemoved).length === 1;
   },
+};
+
+const OF_RESTART: readonly KnownDifference[] = [
+  REMOVED_IDS,
+  {
+    name: "a restart may set the cursor back over the messages of blocked keys, and a load has stored it",
+    matches: (sighting) =>
+      fieldOf(sighting) === "delivered.stream_seq" &&
+      happened(sighting, (step) => "fields" in step && "metadata" in step.fields),
+  },
+];
+
+const OF_NATS_FORMAT: readonly KnownDifference[] = [
+  REMOVED_IDS,
   {
     name:
       "a consumer that has delivered nothing since its reset gets consumer sequences, or nats-server would ignore it",
     diverges: true,
     matches: (sighting) =>
-      consumerField(sighting)?.field === "delivered.consumer_seq" && [sighting.expected, sighting.actual].includes(0) &&
+      fieldOf(sighting) === "delivered.consumer_seq" && [sighting.expected, sighting.actual].includes(0) &&
       sighting.step.kind === "get" && happened(sighting, ({ kind }) => kind === "reset"),
   },
   {
     name: "the ack floor lies below the exhausted messages",
-    matches: (sighting) =>
-      consumerField(sighting)?.field.startsWith("ack_floor.") === true && mayHaveExhausted(sighting),
+    matches: (sighting) => fieldOf(sighting).startsWith("ack_floor.") && mayHaveExhausted(sighting),
   },
   {
     name: "a consumer's position may be reported at either end of a gap",
@@ -62,14 +96,16 @@ const OF_NATS_FORMAT: readonly KnownDifference[] = [
   },
   {
     name: "the header of a sourced message has nats-server's form",
-    matches: (sighting) => isSourcing(sighting) && /\.(hdrs|bytes|Nats-Stream-Source)$/.test(sighting.path),
+    matches: ({ oracle, path }) =>
+      at(oracle, "stream.config.sources") !== undefined && /\.(hdrs|bytes|Nats-Stream-Source)$/.test(path),
   },
 ];
 
 const OF_NATS_SERVER: readonly KnownDifference[] = [
   {
     name: "nats-server replies to the first update of a recovered consumer with its info from the recovery",
-    matches: ({ step, path }) => changesConsumer(step) && /^received\.reply\.0\.(?!error)/.test(path),
+    matches: ({ step: { kind }, path }) =>
+      (kind === "create consumer" || kind === "update consumer") && /^received\.reply\.0\.(?!error)/.test(path),
   },
   {
     name: "nats-server omits the empty subjects and duplicate window of a mirror or a stream with sources",
@@ -77,10 +113,59 @@ const OF_NATS_SERVER: readonly KnownDifference[] = [
       /\.config\.(subjects|duplicate_window)$/.test(path) && expected === undefined &&
       before[0]?.kind === "create origin",
   },
+  {
+    name: "nats-server names the subject in the status of a direct get that has no responders",
+    matches: ({ step, path, oracle }) =>
+      step.kind === "direct get" && path.endsWith(".0.headers") && at(oracle, "stream.config.allow_direct") === false,
+  },
+  {
+    name: "nats-server reports an error until it has found an origin that was copied after its mirror or source",
+    matches: ({ path, actual }) => /\.(mirror|sources\.0)\.error$/.test(path) && actual === undefined,
+  },
+  {
+    name: "one of the servers moves a start sequence beyond the end of the stream to the end",
+    diverges: true,
+    matches: (sighting) =>
+      fieldOf(sighting) === "delivered.stream_seq" && sighting.step.kind === "publish" &&
+      happened(sighting, startsBeyondEnd(consumerField(sighting)?.name)),
+  },
+  {
+    name: "nats-server loses track of pending messages that a consumer's new filter does not match",
+    diverges: true,
+    matches: (sighting) =>
+      ["num_ack_pending", "ack_floor.consumer_seq"].includes(fieldOf(sighting)) &&
+      happened(sighting, changesFilter(consumerField(sighting)?.name)),
+  },
+  {
+    name: "after a reset or a new filter, nats-server keeps messages in an interest stream that no consumer needs",
+    diverges: true,
+    matches: (sighting) =>
+      sighting.path === "stream.state.messages" && isGreater(sighting) && hasSameBacklogs(sighting) &&
+      at(sighting.oracle, "stream.config.retention") === "interest" &&
+      happened(sighting, (step) => step.kind === "reset" || ("consumer" in step && changesFilter(step.consumer)(step))),
+  },
+  {
+    name: "a work queue keeps a message below the ack floor whose removal a crash has undone, and does not deliver it",
+    diverges: true,
+    matches: (sighting) =>
+      sighting.path === "stream.state.messages" && !isGreater(sighting) && hasSameBacklogs(sighting) &&
+      sighting.step.kind === "get" && at(sighting.oracle, "stream.config.retention") === "workqueue",
+  },
 ];
+
+/** The runner finds this one: only this server's copy has exactly the messages of the original. */
+export const WRONG_RECOVERY: KnownDifference = {
+  name: "nats-server's own recovery loses or revives messages, and the import does not",
+  diverges: true,
+  matches: () => false,
+};
+
+const BETWEEN_SERVERS = [...OF_EVERY_MOVE, ...KNOWN_DIFFERENCES, ...OF_NATS_SERVER, ...OF_NATS_FORMAT];
 
 export const TOLERATED: Readonly<Record<Route["kind"], readonly KnownDifference[]>> = {
   ours: OF_EVERY_MOVE,
+  restarted: [...OF_EVERY_MOVE, ...OF_RESTART],
   archive: [...OF_EVERY_MOVE, ...OF_NATS_FORMAT],
-  mixed: [...OF_EVERY_MOVE, ...OF_NATS_FORMAT, ...OF_NATS_SERVER, ...KNOWN_DIFFERENCES],
+  export: BETWEEN_SERVERS,
+  import: [...BETWEEN_SERVERS, WRONG_RECOVERY],
 };

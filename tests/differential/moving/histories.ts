@@ -71,14 +71,15 @@ function copying(history: History, stream: string, random: SeededRandom): Histor
     // The size of the source header depends on the server.
     if (step.kind === "pull") return [{ ...step, fields: { ...step.fields, max_bytes: 0 } }];
     if (step.kind !== "create stream") return [step];
-    const { subjects = [], retention = "limits", max_msgs = -1, max_msgs_per_subject = -1 } = step.fields;
+    const { subjects = [], retention = "limits", max_msgs = -1, max_msgs_per_subject = -1, allow_direct = false } =
+      step.fields;
     const name = originOf(stream);
     const link = random.pick<Fields>([{ mirror: { name } }, { sources: [{ name }] }, {
       sources: [{ name, filter_subject: ">" }],
     }]);
     return [
       { kind: "create origin", fields: { subjects, retention: random.pick(["limits", "limits", "workqueue"]) } },
-      { kind: "create stream", fields: { ...link, retention, max_msgs, max_msgs_per_subject } },
+      { kind: "create stream", fields: { ...link, retention, max_msgs, max_msgs_per_subject, allow_direct } },
     ];
   });
 }

@@ -18,10 +18,10 @@ export interface RouteContext {
 
 export interface Route {
   /**
-   * "ours": this server's own format, which loses nothing. "archive": nats-server's format between two of these servers.
-   * "mixed": the first of the compared servers is nats-server.
+   * What is compared: the original with its copy in this server's format ("ours", and "restarted" after a restart of both)
+   * or in nats-server's ("archive"); nats-server's copy with the original ("export") or with this server's copy ("import").
    */
-  readonly kind: "ours" | "archive" | "mixed";
+  readonly kind: "ours" | "restarted" | "archive" | "export" | "import";
   /** Returns the URLs of the two servers on which the histories continue. */
   readonly run: (context: RouteContext) => Promise<readonly [expected: string, actual: string]>;
 }
@@ -96,7 +96,7 @@ async function archiveOf(
 /** The import is compared with nats-server's own start on the same directory. */
 function byDirectory(signal: Deno.Signal): Route {
   return {
-    kind: "mixed",
+    kind: "import",
     async run({ scenario, nats, fill }) {
       await fill(await startOracle(scenario, nats, "origin"));
       await scenario.servers[0]?.terminate(signal);
@@ -108,7 +108,7 @@ function byDirectory(signal: Deno.Signal): Route {
 
 function toNats(move: (from: string, to: string) => Promise<unknown>): Route {
   return {
-    kind: "mixed",
+    kind: "export",
     async run({ scenario, nats, fill }) {
       const [origin, copy] = await Promise.all([standalone(scenario, "origin"), startOracle(scenario, nats, "copy")]);
       await fill(origin);
@@ -120,7 +120,7 @@ function toNats(move: (from: string, to: string) => Promise<unknown>): Route {
 
 export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ["backup", byBackup(standalone, standalone)],
-  ["restart", { kind: "ours", run: byBackupAndRestart }],
+  ["restart", { kind: "restarted", run: byBackupAndRestart }],
   ["to-cluster", byBackup(standalone, cluster)],
   ["from-cluster", byBackup(cluster, standalone)],
   ["encrypted", byBackup(encrypted, encrypted)],
@@ -136,7 +136,7 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   }],
   // The restore is compared with nats-server's own restore of the same archive.
   ["from-nats", {
-    kind: "mixed",
+    kind: "import",
     async run({ scenario, nats, fill }) {
       const [origin, twin, copy] = await Promise.all([
         startOracle(scenario, nats, "origin"),

@@ -1,11 +1,12 @@
 /** Moves streams in the middle of seeded random histories, and compares the copy with the original. See ../README.md. */
 import { parseArgs } from "node:util";
 import { Scenario } from "../../support/scenario.ts";
+import type { Fields } from "../history.ts";
 import { compareFrom, type Outcome, signature } from "../lockstep.ts";
 import { differences } from "../observation.ts";
 import { findOracle } from "../servers.ts";
 import { Session } from "../session.ts";
-import { TOLERATED } from "./differences.ts";
+import { TOLERATED, WRONG_RECOVERY } from "./differences.ts";
 import { type MovedHistory, movedHistory } from "./histories.ts";
 import { type Route, ROUTES } from "./routes.ts";
 
@@ -53,38 +54,47 @@ async function inParallel<T>(items: Iterable<T>, work: (item: T) => Promise<void
   }));
 }
 
-async function begin(url: string, { stream, prefix, steps, cut }: MovedHistory): Promise<Session> {
+/** A history before the move, with the messages that it has left. */
+interface Begun {
+  readonly session: Session;
+  readonly messages: readonly Fields[];
+}
+
+async function begin(url: string, { stream, prefix, steps, cut }: MovedHistory): Promise<Begun> {
   const session = await Session.open(url, stream, prefix);
   for (const step of steps.slice(0, cut)) {
     await session.perform(step);
     await session.observe();
   }
+  const messages = await session.messages();
   await session.disconnect();
-  return session;
+  return { session, messages };
 }
 
 async function resume(
-  begun: Session,
+  begun: Begun,
   urls: readonly [string, string],
   { steps, cut }: MovedHistory,
   { kind }: Route,
 ): Promise<Outcome> {
-  const sessions = await Promise.all([begun.resumeAt(urls[0]), begun.resumeAt(urls[1])]);
+  const sessions = await Promise.all([begun.session.resumeAt(urls[0]), begun.session.resumeAt(urls[1])]);
   try {
-    const [expected, actual] = await Promise.all(sessions.map((session) => session.messages()));
-    // Observations leave out timestamps, so the messages that both servers have are compared as they are.
-    const moved = expected?.length === actual?.length ? differences(expected, actual, "messages") : [];
-    const unknown = moved.filter(({ path }) =>
-      kind === "ours" || !path.endsWith(".hdrs") || steps[0]?.kind !== "create origin"
+    // Observations leave out timestamps, so the messages are compared as they are. An archive rewrites source headers.
+    const keepsHeaders = kind === "ours" || kind === "restarted" || steps[0]?.kind !== "create origin";
+    const compared = (messages: readonly Fields[]) =>
+      messages.map((each) => keepsHeaders ? each : { ...each, hdrs: "" });
+    const [expected = [], actual = []] = await Promise.all(
+      sessions.map(async (each) => compared(await each.messages())),
     );
-    if (unknown.length === 0) {
+    const unknown = differences(expected, actual, "messages");
+    if (kind === "import" && unknown.length > 0 && differences(compared(begun.messages), actual).length === 0) {
+      return { steps: cut, known: new Set([WRONG_RECOVERY]) };
+    }
+    if (unknown.length === 0 || expected.length !== actual.length) {
       return await compareFrom(sessions, steps, cut, { known: TOLERATED[kind], graceMs: GRACE_MS });
     }
-    return {
-      steps: cut,
-      known: new Set(),
-      mismatch: { history: steps.slice(0, cut + 1), transcript: begun.transcript, differences: unknown },
-    };
+    const mismatch = { history: steps.slice(0, cut + 1), transcript: begun.session.transcript, differences: unknown };
+    return { steps: cut, known: new Set(), mismatch };
   } finally {
     await Promise.all(sessions.map((session) => session.disconnect()));
   }
@@ -98,14 +108,14 @@ async function runOnce(
   const scenario = new Scenario();
   const stop = () => void scenario.end(false).finally(() => Deno.exit(1));
   for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, stop);
-  const begun = new Map<MovedHistory, Session>();
+  const begun = new Map<MovedHistory, Begun>();
   const outcomes = new Map<MovedHistory, Outcome>();
   try {
     const fill = (url: string) => inParallel(histories, async (each) => void begun.set(each, await begin(url, each)));
     const urls = await route.run({ scenario, nats, fill });
     await inParallel(
       begun,
-      async ([each, session]) => void outcomes.set(each, await resume(session, urls, each, route)),
+      async ([each, state]) => void outcomes.set(each, await resume(state, urls, each, route)),
     );
     return outcomes;
   } finally {
@@ -117,7 +127,7 @@ async function runOnce(
 /** Returns the number of histories that failed. */
 async function runRoute(name: string, route: Route, { seeds, show }: Options, nats: string): Promise<number> {
   const outcomes = new Map<MovedHistory, Outcome>();
-  let open = seeds.map((seed) => movedHistory(seed, STEPS, route.kind === "ours"));
+  let open = seeds.map((seed) => movedHistory(seed, STEPS, route.kind === "ours" || route.kind === "restarted"));
   for (let run = 0; run < RUNS && open.length > 0; run++) {
     for (const [history, outcome] of await runOnce(route, open, nats)) {
       const earlier = outcomes.get(history)?.mismatch;
@@ -160,7 +170,9 @@ async function main(): Promise<number> {
     return 2;
   }
   const routes = [...ROUTES].filter(([name]) => options.routes.includes(name));
-  const nats = routes.some(([, { kind }]) => kind === "mixed") ? options.nats ?? findOracle() : "";
+  const nats = routes.some(([, { kind }]) => kind === "import" || kind === "export")
+    ? options.nats ?? findOracle()
+    : "";
   if (nats === undefined) return 2;
   let failed = 0;
   for (const [name, route] of routes) failed += await runRoute(name, route, options, nats);
