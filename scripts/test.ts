@@ -63,6 +63,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/released_backups_test.ts",
   "tests/scenarios/released_stores_test.ts",
   "tests/scenarios/restart_test.ts",
+  "tests/scenarios/restore_faults_test.ts",
   "tests/scenarios/rolling_upgrade_test.ts",
   "tests/scenarios/shared_folder_test.ts",
   "tests/scenarios/signals_and_logs_test.ts",

@@ -30,6 +30,7 @@ import {
   Subscriptions,
 } from "./requests/mod.ts";
 import { adminAccounts, AdminEndpoint } from "./admin_endpoint.ts";
+import type { StreamLoader } from "./jetstream/mod.ts";
 import { LeaderRole } from "./leader_role.ts";
 import type { JetStream } from "./jetstream/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
@@ -119,6 +120,8 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     withdraw: buffers?.withdrawPublishes,
   });
   const { administration: load } = deps;
+  // A second loader would delete the streams that the first one is loading.
+  let detached: Promise<(account: string) => StreamLoader> | undefined;
   // A standalone server rebuilds its streams after it starts, and admin commands would see a part of their messages.
   const administration = load && new AdminEndpoint(
     adminAccounts(deps, info, refusals),
@@ -130,7 +133,8 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     {
       ...commands,
       loaders: async () =>
-        jetstream?.loaderOf.bind(jetstream) ?? (await import("./jetstream/mod.ts")).detachedLoaders(commands),
+        jetstream?.loaderOf.bind(jetstream) ??
+          await (detached ??= import("./jetstream/mod.ts").then(({ detachedLoaders }) => detachedLoaders(commands))),
     },
   );
   const leaderRole = new LeaderRole({

@@ -42,10 +42,10 @@ export class VirtualServer {
   /** Resolves when the server is ready, or has begun to wait for its cluster. */
   readonly started: Promise<RunningServer>;
   readonly #clock: ProcessClock;
-  readonly #disk: MemoryFiles;
+  readonly disk: MemoryFiles;
 
   constructor(servers: VirtualServers, name: string, args: readonly string[], disk: MemoryFiles, config = "") {
-    this.#disk = disk;
+    this.disk = disk;
     this.#clock = new ProcessClock(servers.clock);
     const parsed = parseCommandLine(args, { read: () => config, env: () => undefined });
     if (parsed.kind !== "run") throw new Error(`${args.join(" ")} is no command line that starts a server`);
@@ -77,6 +77,6 @@ export class VirtualServer {
   /** As SIGKILL. */
   kill(): void {
     this.#clock.kill();
-    this.#disk.switchOff();
+    this.disk.switchOff();
   }
 }

@@ -14,6 +14,8 @@ export interface RouteContext {
   readonly nats: string;
   /** Runs the first part of every history on this server. */
   readonly fill: (url: string) => Promise<void>;
+  /** Leaves out the history of a stream for which there is nothing to compare with. */
+  readonly skip: (stream: string, reason: string) => void;
 }
 
 export interface Route {
@@ -61,8 +63,12 @@ async function byBackupAndRestart(context: RouteContext): Promise<[string, strin
   return await Promise.all([standalone(scenario, "origin"), standalone(scenario, "copy")]);
 }
 
+function fail(stream: string, reason: string, url: string): void {
+  assert.fail(`${url} has refused stream ${stream}: ${reason}`);
+}
+
 /** Makes the requests of `nats stream backup` and `nats stream restore` for every stream, origins first. */
-async function transferArchives(from: string, targets: readonly string[]): Promise<void> {
+async function transferArchives(from: string, targets: readonly string[], refused = fail): Promise<void> {
   await ApiClient.use(from, async (source) => {
     const names: string[] = (await source.api("STREAM.NAMES")).streams;
     for (const name of names.toSorted().reverse()) {
@@ -71,7 +77,8 @@ async function transferArchives(from: string, targets: readonly string[]): Promi
         ApiClient.use(url, async (target) => {
           const { deliver_subject: subject } = await target.api(`STREAM.RESTORE.${name}`, { config, state });
           for (const chunk of chunks) await target.connection.request(subject, chunk, { timeout: 30_000 });
-          assert.equal((await target.request(subject, "")).error, undefined, `the restore of ${name}`);
+          const { error } = await target.request(subject, "");
+          if (error !== undefined) refused(name, error.description, url);
         })
       ));
     }
@@ -137,14 +144,19 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   // The restore is compared with nats-server's own restore of the same archive.
   ["from-nats", {
     kind: "import",
-    async run({ scenario, nats, fill }) {
+    async run({ scenario, nats, fill, skip }) {
       const [origin, twin, copy] = await Promise.all([
         startOracle(scenario, nats, "origin"),
         startOracle(scenario, nats, "twin"),
         standalone(scenario, "copy"),
       ]);
       await fill(origin);
-      await transferArchives(origin, [twin, copy]);
+      await transferArchives(
+        origin,
+        [twin, copy],
+        (stream, reason, url) =>
+          url === twin ? skip(stream, `nats-server refuses its own archive: ${reason}`) : fail(stream, reason, url),
+      );
       return [twin, copy];
     },
   }],

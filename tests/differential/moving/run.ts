@@ -1,5 +1,6 @@
 /** Moves streams in the middle of seeded random histories, and compares the copy with the original. See ../README.md. */
 import { parseArgs } from "node:util";
+import { required } from "../../../src/protocol/assert.ts";
 import { Scenario } from "../../support/scenario.ts";
 import type { Fields } from "../history.ts";
 import { compareFrom, type Outcome, signature } from "../lockstep.ts";
@@ -112,7 +113,13 @@ async function runOnce(
   const outcomes = new Map<MovedHistory, Outcome>();
   try {
     const fill = (url: string) => inParallel(histories, async (each) => void begun.set(each, await begin(url, each)));
-    const urls = await route.run({ scenario, nats, fill });
+    const skip = (stream: string, reason: string) => {
+      const history = required(histories.find((each) => stream.startsWith(each.stream)), "the history of a stream");
+      console.log(`seed ${history.seed} is skipped: ${reason}`);
+      begun.delete(history);
+      outcomes.set(history, { steps: history.cut, known: new Set() });
+    };
+    const urls = await route.run({ scenario, nats, fill, skip });
     await inParallel(
       begun,
       async ([each, state]) => void outcomes.set(each, await resume(state, urls, each, route)),

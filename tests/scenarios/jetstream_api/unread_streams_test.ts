@@ -26,7 +26,7 @@ Deno.test("a restore and a requeue are refused for a stream that was not read at
   server = await start();
   const [{ incarnation }] = (await admin("channel.ls", {})).channels;
   const restore = await admin("restore.messages", { channel: "$JS.S", incarnation, last_seq: 1 });
-  assert.match(restore.error, /streams are restored by the restore command/);
+  assert.match(restore.error, /"S" has not been read/);
   assert.match((await admin("channel.requeue", { channel: "$JS.DEAD", up_to: 1 })).error, /has not been read/);
   server.kill();
 
