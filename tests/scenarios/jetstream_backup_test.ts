@@ -128,3 +128,36 @@ scenario(
     });
   },
 );
+
+scenario(
+  "a restored schedule goes on firing, and STAN clients resume the durables of a restored stream",
+  async (fixture) => {
+    const [origin, target] = await Promise.all([fixture.server(["-js"]), fixture.server(["-js"])]);
+    const stan = await fixture.client(origin.url, "me");
+    await ApiClient.use(origin.url, async (client) => {
+      await client.create("timed", { subjects: ["timed.*"], allow_msg_schedules: true });
+      await client.consumer("timed", "c", { filter_subject: "timed.out" });
+      await client.request("timed.in", "tick", { "Nats-Schedule": "@every 1s", "Nats-Schedule-Target": "timed.out" });
+      await client.create("shared", { subjects: ["shared"] });
+      await client.consumer("shared", "d", { ack_wait: 3_600e9 });
+      await client.publish(3, () => "shared");
+      await client.ack(await client.next("shared", "d"));
+      await (await stan.subscribe("shared", { durable: "own", start: { sequence: 3 }, manualAcks: true })).take(1);
+    });
+    await adminClientOf(origin.url)("backup", `${fixture.folder}/copy`, "--fast");
+    await adminClientOf(target.url)("restore", `${fixture.folder}/copy`);
+    const names = (url: string) =>
+      ApiClient.use(url, async (client) => (await client.api("CONSUMER.NAMES.shared")).consumers);
+    assert.deepEqual(await names(target.url), await names(origin.url));
+    const resumed = await fixture.client(target.url, "me");
+    for (const [options, sequence] of [[{ durable: "own" }, 3], [{ durable: "d", queue: "d" }, 2]] as const) {
+      assert.equal((await (await resumed.subscribe("shared", options)).take(1))[0]?.sequence, sequence);
+    }
+    await ApiClient.use(target.url, async (client) => {
+      const { state: { last_seq: last } } = await client.api("STREAM.INFO.timed");
+      for (let sequence = 2; sequence <= last + 1; sequence++) {
+        assert.equal((await client.next("timed", "c")).string(), "tick");
+      }
+    });
+  },
+);

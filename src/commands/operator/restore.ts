@@ -159,6 +159,14 @@ export class Restoring {
     }
     await this.#endJob();
     await sender.finish();
+    // The loader has restored the consumers. A stream refuses STAN subscriptions until it is visible.
+    for (const filling of this.#begun.filter(({ plan }) => isLoaded(plan))) {
+      for (const subscription of filling.plan.subscriptions) {
+        if (subscription.consumer !== undefined) this.#durables += Number(subscription.is_durable);
+        else if (subscription.is_durable) await this.#restoreDurable(filling, subscription);
+        else this.#ended++;
+      }
+    }
   }
 
   async #endJob(): Promise<void> {
@@ -176,16 +184,9 @@ export class Restoring {
     if (missing !== undefined) throw new CommandFailed(`channel ${shown(missing)} was removed meanwhile`);
   }
 
-  /** The loader has restored the consumers. The STAN durables join them before the stream becomes visible. */
   async #endStream(sender: StreamSender, plan: Planned): Promise<void> {
     const { channel: target, incarnation } = await sender.end(plan);
-    const filling = { plan: { ...plan, target }, incarnation, last: plan.last, next: plan.last, isShared: false };
-    this.#begun.push(filling);
-    for (const subscription of plan.subscriptions) {
-      if (subscription.consumer !== undefined) this.#durables += Number(subscription.is_durable);
-      else if (subscription.is_durable) await this.#restoreDurable(filling, subscription);
-      else this.#ended++;
-    }
+    this.#begun.push({ plan: { ...plan, target }, incarnation, last: plan.last, next: plan.last, isShared: false });
   }
 
   async #begin(plan: Planned): Promise<Filling> {
