@@ -6,16 +6,13 @@ import { sameBytes } from "../../protocol/bytes.ts";
 import {
   type ApiError,
   channelOf,
-  checkLoad,
   type ConsumerConfig,
   type ConsumerRecord,
   isChannel,
-  type LoadedConsumer,
   type LoadedMessage,
   type LoadEnd,
   LoadRefused,
   type MessageIdRecord,
-  readStoredConsumerConfig,
   restoreFailed,
   sourceKey,
   type StreamConfig,
@@ -39,8 +36,8 @@ import { isRefusal } from "../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { withPresumedAcks } from "../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../requests/mod.ts";
-import { refusalOfConsumers } from "./account_quota.ts";
 import { errorOf } from "./errors.ts";
+import { admittedConsumers, problemOf, storedConsumers } from "./load_checks.ts";
 import { consumerRecordOf, withoutExactFields } from "./loaded_consumers.ts";
 import { removals, unexpired } from "./loaded_removals.ts";
 import { inheritedOrigins, SourcePositions } from "./source_positions.ts";
@@ -59,13 +56,8 @@ const KEPT_GAPS_MAX = 1_000_000;
 /** The limit of the message ids that wait for the first message, in characters of JSON. */
 const IDS_LENGTH_MAX = 256 * 1024 * 1024;
 const IDS_AT_ONCE = 10_000;
-/** Another 2^52 messages can follow before sequences stop being exact. */
-const SEQUENCE_MAX = 2 ** 52;
 /** Timestamps never decrease within a stream, unless a clock was ahead by more than this. */
 const CLOCK_STEP_MIN: Nanos = 60_000_000_000n;
-/** The limits of nats-server's blocks. They also keep a batch below the size of a Raft message. */
-const SUBJECT_BYTES_MAX = 0xffff;
-const MESSAGE_BYTES_MAX = 32 * 1024 * 1024;
 /** All consumers are in one log entry, which must fit into a Raft message. */
 const CONSUMERS_BYTES_MAX = 60 * 1024 * 1024;
 const NONE = new Uint8Array(0);
@@ -169,7 +161,9 @@ export class StreamLoad {
   /** Stores everything but the last step. `admit` returns why the stored stream must not become visible. */
   async prepare(end: LoadEnd, admit?: (consumers: readonly ConsumerConfig[]) => ApiError | undefined): Promise<void> {
     const { last, lastTimestamp, isLive = () => true } = end;
-    const consumers = this.#checked(end.consumers);
+    const consumers = this.#isTrusted
+      ? storedConsumers(end.consumers)
+      : admittedConsumers(this.#deps, this.config, end.consumers);
     const configs = consumers.map(({ config }) => config);
     // A store knows its last sequence only from a record.
     if (last > this.#last) {
@@ -214,24 +208,6 @@ export class StreamLoad {
     await recorder.syncAll();
     await this.#commit([this.#prepared]);
     await recorder.syncAll();
-  }
-
-  #checked(given: readonly LoadedConsumer[]): readonly LoadedConsumer<ConsumerConfig>[] {
-    if (this.#isTrusted) {
-      if (new Set(given.map(({ name }) => name)).size < given.length) {
-        throw new LoadRefused(restoreFailed("two consumers have the same name"));
-      }
-      return given.map((consumer) => {
-        const config = readStoredConsumerConfig(consumer.config);
-        if (!("err_code" in config)) return { ...consumer, config };
-        throw new LoadRefused(restoreFailed(`consumer ${JSON.stringify(consumer.name)}: ${config.description}`));
-      });
-    }
-    const checked = checkLoad(this.config, given);
-    if ("err_code" in checked) throw new LoadRefused(checked);
-    const refusal = refusalOfConsumers(this.#deps, this.config, checked.consumers.map(({ config }) => config));
-    if (refusal !== undefined) throw new LoadRefused(refusal);
-    return checked.consumers;
   }
 
   #originsAndDetails({ last, isForeign, sources }: LoadEnd): Pick<FinishLoad, "origins" | "details"> {
@@ -406,24 +382,6 @@ export class StreamLoad {
 
 function deleted(channel: string): LoadRefused {
   return new LoadRefused(restoreFailed(`channel "${channel}" was deleted`));
-}
-
-/** Returns why the message cannot be loaded after the sequence `last`. */
-function problemOf({ sequence, subject, headers, payload, reply }: LoadedMessage, last: Sequence): string | undefined {
-  if (!Number.isInteger(sequence) || sequence <= last || sequence > SEQUENCE_MAX) {
-    return `sequence ${sequence} cannot follow ${last}`;
-  }
-  // White space would end the subject in the protocol line that delivers it, and the rest would be read as a command.
-  if (subject.length > SUBJECT_BYTES_MAX || subject.some(isWhiteSpace)) {
-    return `message ${sequence} has an invalid subject`;
-  }
-  const size = subject.length + headers.length + payload.length + (reply?.length ?? 0);
-  if (size > MESSAGE_BYTES_MAX) return `message ${sequence} has ${size} bytes, and the maximum is ${MESSAGE_BYTES_MAX}`;
-  return undefined;
-}
-
-function isWhiteSpace(byte: number): boolean {
-  return byte === 0x20 || byte === 0x09 || byte === 0x0a || byte === 0x0d;
 }
 
 /** Returns the configuration that decides how a stream is stored. Sealing sets `discard: new`, which has no effect. */
