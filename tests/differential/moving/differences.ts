@@ -114,6 +114,10 @@ const OF_NATS_SERVER: readonly KnownDifference[] = [
       before[0]?.kind === "create origin",
   },
   {
+    name: "nats-server 2.15 reports a source's position",
+    matches: ({ path, actual }) => path.endsWith(".sources.0.seq") && actual === undefined,
+  },
+  {
     name: "nats-server names the subject in the status of a direct get that has no responders",
     matches: ({ step, path, oracle }) =>
       step.kind === "direct get" && path.endsWith(".0.headers") && at(oracle, "stream.config.allow_direct") === false,
