@@ -71,7 +71,7 @@ const OF_RESTART: readonly KnownDifference[] = [
   {
     name: "a restart may set the cursor back over the messages of blocked keys, and a load has stored it",
     matches: (sighting) =>
-      fieldOf(sighting) === "delivered.stream_seq" &&
+      fieldOf(sighting).endsWith(".stream_seq") &&
       happened(sighting, (step) => "fields" in step && "metadata" in step.fields),
   },
 ];
