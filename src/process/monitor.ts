@@ -46,9 +46,10 @@ export async function startMonitor(
   const port = asked === -1 ? 0 : asked;
   const shared = new SharedPages(pages, clock);
   const login = openLogin?.(isSecure);
+  const onClosed = ({ message }: Error) => log.error(`The monitoring port is closed for a second: ${message}`);
   const open = (port: number) =>
     serveHttp(
-      { host: nats.httpHost, port, ...(tls === undefined ? {} : { tls }) },
+      { host: nats.httpHost, port, onClosed, ...(tls === undefined ? {} : { tls }) },
       (request) => login?.handle(request) ?? respond(request, shared.page),
     );
   try {

@@ -2,6 +2,7 @@
 import { type Address, NetworkFailed } from "../ports/network.ts";
 import { listeningHosts } from "./any_address.ts";
 import { networkFailure } from "./network_failures.ts";
+import type { Millis } from "../protocol/units.ts";
 
 export interface HttpRequest {
   /** The path as it was sent, still escaped, without the query. */
@@ -30,6 +31,8 @@ export interface HttpOptions extends Address {
   readonly tls?: { readonly certificate: string; readonly key: string };
   /** Called when a handler throws. The client gets status 500. */
   readonly onError?: (error: unknown) => void;
+  /** Called when the port has failed. It is opened again after a second. */
+  readonly onClosed?: (failure: Error) => void;
 }
 
 export interface HttpServer {
@@ -40,30 +43,23 @@ export interface HttpServer {
 
 export type HttpHandler = (request: HttpRequest) => HttpResponse | Promise<HttpResponse>;
 
+/** A listener that has failed is opened again after this time. */
+const RESTART_DELAY: Millis = 1_000;
+
 /** Serves until closed. Rejects with NetworkFailed, e.g. `EADDRINUSE`. */
 export async function serveHttp(options: HttpOptions, handler: HttpHandler): Promise<HttpServer> {
   const stop = new AbortController();
-  const servers: Deno.HttpServer<Deno.NetAddr>[] = [];
+  const serving: Promise<void>[] = [];
   const close = async () => {
     stop.abort();
-    await Promise.all(servers.map((server) => server.finished));
+    await Promise.all(serving);
   };
   let { port } = options;
   try {
     for (const hostname of listeningHosts(options.host)) {
-      const server = Deno.serve({
-        hostname,
-        port,
-        signal: stop.signal,
-        onListen() {},
-        onError: (error) => {
-          options.onError?.(error);
-          return new Response("500 internal server error\n", { status: 500 });
-        },
-        ...(options.tls === undefined ? {} : { cert: options.tls.certificate, key: options.tls.key }),
-      }, async (request) => toResponse(request.method, await handler(requestOf(request))));
-      servers.push(server);
-      port = server.addr.port;
+      const first = listen({ ...options, host: hostname, port }, handler, stop.signal);
+      const address = { ...options, host: hostname, port: port = first.port };
+      serving.push(keepListening(first, () => listen(address, handler, stop.signal), options, stop.signal));
     }
   } catch (cause) {
     await close();
@@ -73,6 +69,60 @@ export async function serveHttp(options: HttpOptions, handler: HttpHandler): Pro
     throw networkFailure(`cannot listen on ${options.host}:${options.port}`, cause);
   }
   return { address: { host: options.host, port }, close };
+}
+
+interface Listening {
+  readonly port: number;
+  /** Resolves after `stop`. Rejects if a connection cannot be accepted. The port and all connections are closed then. */
+  readonly finished: Promise<void>;
+}
+
+function listen(options: HttpOptions, handler: HttpHandler, stop: AbortSignal): Listening {
+  const failure = new AbortController();
+  const server = Deno.serve({
+    hostname: options.host,
+    port: options.port,
+    signal: AbortSignal.any([stop, failure.signal]),
+    onListen() {},
+    onError: (error) => {
+      options.onError?.(error);
+      return new Response("500 internal server error\n", { status: 500 });
+    },
+    ...(options.tls === undefined ? {} : { cert: options.tls.certificate, key: options.tls.key }),
+  }, async (request) => toResponse(request.method, await handler(requestOf(request))));
+  return { port: server.addr.port, finished: server.finished.finally(() => failure.abort()) };
+}
+
+/**
+ * The runtime ends a server whose accept fails, as it does without a free file descriptor. Closing its connections returns
+ * their descriptors to the store.
+ */
+async function keepListening(
+  first: Listening,
+  listenAgain: () => Listening,
+  { onClosed }: HttpOptions,
+  stop: AbortSignal,
+): Promise<void> {
+  for (let next = () => first;; next = listenAgain) {
+    try {
+      return await next().finished;
+    } catch (cause) {
+      onClosed?.(networkFailure("cannot accept a connection", cause));
+    }
+    if (!await isRunningAfter(RESTART_DELAY, stop)) return;
+  }
+}
+
+function isRunningAfter(delay: Millis, stop: AbortSignal): Promise<boolean> {
+  return new Promise((resolve) => {
+    const end = () => {
+      clearTimeout(timer);
+      stop.removeEventListener("abort", end);
+      resolve(!stop.aborted);
+    };
+    const timer = setTimeout(end, stop.aborted ? 0 : delay);
+    stop.addEventListener("abort", end);
+  });
 }
 
 function requestOf(request: Request): HttpRequest {

@@ -47,6 +47,8 @@ const CROSSED_DIALS_WINDOW: Millis = 500;
 const ARRIVAL: Millis = 2 * CROSSED_DIALS_WINDOW;
 /** The limit on connections that are not registered as routes. */
 const MAX_UNAUTHENTICATED = 256;
+/** The same while only the reserve of file descriptors is left. */
+const UNAUTHENTICATED_IN_RESERVE = 8;
 
 /**
  * Opens the route port; {@link Routes.start} begins to dial. Rejects with RoutePortFailed, for example if the port is
@@ -352,7 +354,8 @@ export class Routes implements RouteMesh, RouteTable {
   #accept(): Promise<void> {
     const port = { listener: this.#listener, host: this.#host, refusals: this.#refusals };
     return acceptConnections({ ...port, peer: "route", isClosed: () => this.#closing }, (connection) => {
-      if (this.#sessions.size - this.#byServer.size < MAX_UNAUTHENTICATED) return void this.#welcome(connection);
+      const most = this.#host.network.admitsClient?.() === false ? UNAUTHENTICATED_IN_RESERVE : MAX_UNAUTHENTICATED;
+      if (this.#sessions.size - this.#byServer.size < most) return void this.#welcome(connection);
       this.#refusals.error(() => `${nameOf(connection.remote)} - too many connections that are no routes yet`);
       connection.close();
     });
