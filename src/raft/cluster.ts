@@ -19,7 +19,7 @@ import type { Millis } from "../protocol/units.ts";
 import type { DataKind, ProposalResult, RoleChange } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
 import type { Presence } from "./members/mod.ts";
-import type { Proposals } from "./node/mod.ts";
+import { lackOn, type Proposals } from "./node/mod.ts";
 import { repairStore } from "./start/mod.ts";
 import { Notices } from "./watch/mod.ts";
 import { Announcements } from "./announcements.ts";
@@ -161,7 +161,8 @@ export class Cluster {
 
   /** Returns why this node proposes no messages although it may propose other operations, or `undefined`. */
   lackOfSpace(): StoreFailed | undefined {
-    return this.#stopped ? undefined : this.#running?.node.lowSpace.check();
+    const node = this.#stopped ? undefined : this.#running?.node;
+    return node?.lowSpace.check() ?? lackOn(node?.raft.voterWithoutSpace);
   }
 
   /** Ends a batch of proposals, so that they are written and sent together. */

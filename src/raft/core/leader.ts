@@ -11,6 +11,7 @@ import {
   type MembershipChange,
   type NodeId,
   quorumOf,
+  voterCount,
 } from "./membership.ts";
 import { MembershipChanges } from "./membership_changes.ts";
 import { type DataKind, type Entry, entryBytes, type HeartbeatReply, type Message } from "./messages.ts";
@@ -169,6 +170,19 @@ export class Leader implements Role {
     this.lease.break();
     for (const peer of this.peers.values()) peer.contact = this.#state.now;
     this.#heartbeatAt = this.#state.now;
+  }
+
+  /** See {@link Raft.voterWithoutSpace}. */
+  get voterWithoutSpace(): NodeId | undefined {
+    const { now, timeouts, membership } = this.#state;
+    let lacking: NodeId | undefined;
+    let others = 1;
+    for (const peer of this.peers.values()) {
+      if (!peer.voter || !peer.isLive(now, timeouts.leaseTimeout)) continue;
+      if (peer.disk === "low" || peer.disk === "full") lacking = peer.id;
+      else others++;
+    }
+    return lacking !== undefined && others < quorumOf(voterCount(membership)) ? lacking : undefined;
   }
 
   /** See {@link Raft.announceCommit}. */

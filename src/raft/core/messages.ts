@@ -107,8 +107,8 @@ export interface Append extends Header {
   readonly entries: readonly Entry[];
 }
 
-/** The health of the sender's disk. */
-export type DiskState = "ok" | "slow" | "full";
+/** The health of the sender's disk. `low`: it has space only from its reserve. */
+export type DiskState = "ok" | "slow" | "low" | "full";
 
 /** Everything up to `match` is durable at the sender and equal to the leader's log. */
 export interface AppendReply extends Header {

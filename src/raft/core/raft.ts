@@ -223,6 +223,11 @@ export class Raft {
     else if (role instanceof Follower) role.delay(timeouts.heartbeatInterval);
   }
 
+  /** On a leader, a voter that is out of space although no quorum can do without it. */
+  get voterWithoutSpace(): NodeId | undefined {
+    return this.#leader?.voterWithoutSpace;
+  }
+
   /** A leader sends its commit index to the followers now, so that they apply the same entries while it does. */
   announceCommit(): void {
     this.#leader?.announceCommit();

@@ -1,10 +1,10 @@
 /**
  * Lets a cluster free space when all its disks are full. The first write that finds no space spends the store's reserve,
  * and the node continues. Until the reserve is restored, the node leads only if no other has space, and then proposes
- * acks, purges and deletions but no messages.
+ * acks, purges and deletions but no messages. Neither does a leader whose quorum needs such a node.
  */
 import type { Log } from "../../ports/log.ts";
-import type { SpaceReserve, StoreFailed } from "../../ports/store.ts";
+import { type SpaceReserve, StoreFailed } from "../../ports/store.ts";
 
 export class LowSpace {
   readonly #reserve: SpaceReserve | undefined;
@@ -23,7 +23,7 @@ export class LowSpace {
   spend(failure: Error): boolean {
     if (this.#reserve?.spend(failure) !== true) return false;
     this.#log.warn("The disk is full. Its reserve is now in use, and as leader this node refuses publishes");
-    this.#isLow = true;
+    this.#changed(this.#isLow = true);
     return true;
   }
 
@@ -33,4 +33,10 @@ export class LowSpace {
     if (lack !== undefined || this.#isLow) this.#changed(this.#isLow = lack !== undefined);
     return lack;
   }
+}
+
+/** Returns the refusal of messages for which another node has no space. */
+export function lackOn(nodeId: string | undefined): StoreFailed | undefined {
+  if (nodeId === undefined) return undefined;
+  return new StoreFailed("full", `no space left on the disk of node ${JSON.stringify(nodeId)}, which a quorum needs`);
 }

@@ -9,3 +9,4 @@ export { RaftNode } from "./raft_node.ts";
 export { ReadIndex } from "./read_index.ts";
 export { Snapshotter } from "./snapshotter.ts";
 export { NO_MARKS, StateDigests } from "./state_digests.ts";
+export { lackOn } from "./low_space.ts";

@@ -119,7 +119,7 @@ export class RaftNode {
     this.#ticker = new Ticker(clock, options.heartbeatTimeout, options.leaseTimeout / 2, () => this.#tick());
     this.#postponable = new PostponableWrites(clock, deps.log);
     this.lowSpace = new LowSpace(deps.storeReserve, deps.log, (isLow) => {
-      this.setDisk("reserve", isLow ? "slow" : "ok");
+      this.setDisk("reserve", isLow ? "low" : "ok");
       if (isLow) this.#handOverToBetterDisk("is full");
     });
     this.#writer = new LogWriter(directory.wal, directory.vote, clock, options.sync, {
@@ -235,11 +235,11 @@ export class RaftNode {
     return voters.every(({ disk, silentTicks }) => disk === "full" && silentTicks < leaseTicks);
   }
 
-  /** Reports the health of the log's or the store's disk. To other nodes, a spent reserve looks like a slow disk. */
+  /** Reports the health of the log's or the store's disk. `low` means that the reserve is spent. */
   setDisk(which: "log" | "store" | "reserve", state: DiskState): void {
     this.#disks[which] = state;
     const { log, store, reserve } = this.#disks;
-    this.raft.setDisk(log === "full" || store === "full" ? "full" : log === "ok" ? reserve : log);
+    this.raft.setDisk(log === "full" || store === "full" ? "full" : reserve === "ok" ? log : reserve);
     this.schedule();
   }
 

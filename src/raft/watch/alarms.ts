@@ -122,7 +122,7 @@ function peerAlarms(peer: PeerStatus): string[] {
   const silence = silenceOf(peer);
   return [
     ...(silence > 0 ? [`node ${JSON.stringify(id)} has been silent for ${silence} s`] : []),
-    ...(disk === "ok" ? [] : [`the disk of node ${JSON.stringify(id)} is ${disk}`]),
+    ...(disk === "ok" ? [] : [`the disk of node ${JSON.stringify(id)} is ${disk === "low" ? "almost full" : disk}`]),
   ];
 }
 

@@ -44,7 +44,8 @@ const KINDS = [
 ] as const satisfies readonly Message["kind"][];
 
 const REASONS = ["granted", "leader known", "log older", "voted", "not same cluster", "distrusted", "blank"] as const;
-const DISKS = ["ok", "slow", "full"] as const;
+/** Releases up to 1.4.0 read `low` as `ok`. */
+const DISKS = ["ok", "slow", "full", "low"] as const;
 const ENTRY_KINDS = [
   "operations",
   "facts",

@@ -8,9 +8,9 @@ import { simulate, StreamSimulation } from "./stream_simulation.ts";
 const DISK_SIZE = 8 * 1024 * 1024;
 const MESSAGE_SIZE = 100_000;
 
-function limit(disk: MemoryFiles): void {
-  disk.capacity = DISK_SIZE;
-  disk.space = () => ({ free: Math.max(0, DISK_SIZE - disk.used), size: DISK_SIZE });
+function limit(disk: MemoryFiles, size = DISK_SIZE): void {
+  disk.capacity = size;
+  disk.space = () => ({ free: Math.max(0, size - disk.used), size });
 }
 
 class FullDisk extends StreamSimulation {
@@ -24,6 +24,8 @@ class FullDisk extends StreamSimulation {
     const flags = ["-file_slice_max_bytes", "500KB"];
     const site = this.addSite("edge", this.isClustered, { flags, raft, prepareDisk: limit });
     while (site.leader === undefined) await sleep(10);
+    // The leader must stop for its followers' sake.
+    if (this.isClustered && this.remedy === "purge") limit(site.leader.disk, 2 * DISK_SIZE);
     const client = new Client(environment, "user");
     await client.createStream("big", { retention: "workqueue" });
     await client.createStream("small", {});
