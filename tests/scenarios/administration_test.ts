@@ -238,12 +238,7 @@ scenario(
       Deno.writeTextFileSync(file, `tls { cert_file: "${certificate}", key_file: "${key}", timeout: 60${more} }`);
       return file;
     };
-    // On a busy machine a TLS handshake can exceed the connect timeout.
-    const list = (...args: string[]) =>
-      eventually(async () => {
-        const result = await order(["channel", "ls", ...args]);
-        return result.errors.includes("nats: timeout") ? undefined : result;
-      }, "a connection");
+    const list = (...args: string[]) => order(["channel", "ls", ...args]);
     const authority = certificatePath("authority.pem");
     // The first certificate is for another host name. The second configuration requires client certificates.
     for (const file of [tls("host_a"), tls("server", `, verify: true, ca_file: "${authority}"`)]) {

@@ -18,6 +18,7 @@ import { connectFailure, NatsFailed, reasonOf, textOf } from "./errors.ts";
 import { RepeatedFailureLog } from "./repeated_failure_log.ts";
 import { libraryConnection } from "./nats_core.ts";
 import { type ClientBusOptions, linkOf } from "./client_bus_options.ts";
+import { watchPauses } from "./pause_watch.ts";
 import { ReadPace } from "./read_pace.ts";
 import { Requests } from "./requests.ts";
 import type { ServerList } from "./server_list.ts";
@@ -35,15 +36,31 @@ const MAX_PENDING = 64 * 1024 * 1024;
 
 /** How long {@link MessageBus.close} waits for what was published to be sent, milliseconds. */
 const CLOSE_TIMEOUT = 1_000;
+/**
+ * A first connection that times out is tried again if this process was paused for so long meanwhile. On a slow machine,
+ * loading the runtime's network and TLS modules can use up the timeout.
+ */
+const LONG_PAUSE: Millis = 500;
+const MAX_ATTEMPTS = 3;
 
 /**
  * Connects to the first server in the list that accepts. Rejects with NatsFailed if none does, without a retry. A
  * connection that is lost later is restored however long that takes, and publishing is refused meanwhile.
  */
 export async function connectBus(options: ClientBusOptions, ports: ClientBusPorts): Promise<MessageBus> {
-  const bus = new ClientBus(options, ports);
-  await bus.connect();
-  return bus;
+  for (let attempt = 1;; attempt++) {
+    const bus = new ClientBus(options, ports);
+    const stopWatch = watchPauses(ports.clock);
+    try {
+      await bus.connect();
+      return bus;
+    } catch (error) {
+      const isTimeout = error instanceof NatsFailed && error.code === "TIMEOUT";
+      if (!isTimeout || stopWatch() < LONG_PAUSE || attempt === MAX_ATTEMPTS) throw error;
+    } finally {
+      stopWatch();
+    }
+  }
 }
 
 class ClientBus implements MessageBus {
