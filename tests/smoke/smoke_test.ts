@@ -13,6 +13,8 @@ import { launch, verifiesClients } from "./subject.ts";
 
 /** The STAN client cannot send a subject outside ASCII. */
 const CHANNELS = AWKWARD_NAMES.filter((name) => /^\p{ASCII}+$/u.test(name));
+/** Every platform refuses these before a commit. */
+const REFUSED_CHANNELS = ["x".repeat(256), "server.dat", "clients.dat"];
 const NODES = ["a", "b", "c"];
 const ROUTE_TLS = 'tls { cert_file: "server.pem", key_file: "server.key", ca_file: "authority.pem", timeout: 30 }';
 
@@ -28,6 +30,7 @@ scenario("a standalone server keeps STAN and JetStream messages across a kill an
   const publisher = await test.client(first.url, "publisher");
   await publisher.publishMany("foo", 3);
   for (const name of CHANNELS) await publisher.publish(name, name);
+  for (const name of REFUSED_CHANNELS) await assert.rejects(publisher.publish(name, name), /cannot be stored/);
   publisher.abandon();
   const before = await open(test, first.url);
   await createStream(before, 1);

@@ -93,8 +93,8 @@ export async function pullDeliveries(
   const inbox = `_INBOX.${stream}.${name}`;
   const subscription = nc.subscribe(inbox);
   const deliveries = new Map<number, string>();
-  // A message whose ack wait ends meanwhile arrives again.
-  const request = JSON.stringify({ batch: 10 * count, expires: 10e9 });
+  // A message whose ack wait ends meanwhile arrives again, before new ones. On a slow machine that can happen often.
+  const request = JSON.stringify({ batch: 1_000 * count, expires: 60e9 });
   nc.publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${name}`, request, { reply: inbox });
   for await (const { reply = "" } of subscription) {
     if (reply === "") break;
