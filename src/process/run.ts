@@ -69,16 +69,20 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
   const files = new ProcessFiles(options, log.nats);
   const reloader = new Reloader(options, reread, { log, files });
   let running: RunningServer | undefined;
+  /** Signals that arrive during the start take effect after it, once each. */
+  const deferred = new Set<"SIGHUP" | "SIGUSR2">();
+  const act = (signal: "SIGHUP" | "SIGUSR2", server: RunningServer): void => {
+    if (signal === "SIGHUP") return void reloader.reload(server);
+    log.nats.notice("Entering lame duck mode, stop accepting new clients");
+    void server.lameDuck().then(() => ended.resolve(ExitCode.interrupted));
+  };
   const stopSignals = onSignals(["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1", "SIGUSR2"], (signal) => {
     if (signal === "SIGINT") ended.resolve(ExitCode.interrupted);
     else if (signal === "SIGTERM") ended.resolve(ExitCode.terminated);
     else if (signal === "SIGUSR1") log.reopen();
-    else if (running === undefined) return;
-    else if (signal === "SIGHUP") void reloader.reload(running);
-    else if (signal === "SIGUSR2") {
-      log.nats.notice("Entering lame duck mode, stop accepting new clients");
-      void running.lameDuck().then(() => ended.resolve(ExitCode.interrupted));
-    }
+    else if (signal !== "SIGHUP" && signal !== "SIGUSR2") return;
+    else if (running === undefined) deferred.add(signal);
+    else act(signal, running);
   });
   const host = hostOf({ options, log, files, onFatal: (_reason, code) => ended.resolve(code) });
   const reload = async () => {
@@ -91,6 +95,7 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
       if (options.streaming.cluster.forceMembers.length > 0) return ended.resolve(ExitCode.interrupted);
       files.started(server);
       promoteStartupObjects();
+      for (const signal of deferred) act(signal, server);
     },
     (error: unknown) => ended.resolve(failedToStart(error, log)),
   );

@@ -2,6 +2,9 @@
  * Signals to real processes, what a reload changes while clients are connected, and log files.
  */
 import assert from "node:assert/strict";
+import { startNatsServer } from "../../src/nats/embedded/mod.ts";
+import { silentLog } from "../../src/ports/log.ts";
+import { systemClock, systemNetwork, systemRandom } from "../../src/system/mod.ts";
 import { eventually } from "../support/deadline.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
@@ -138,6 +141,22 @@ scenario("SIGUSR2 sends clients to other servers, and ends with 0 when the last 
   await client.close();
   assert.equal(await server.exit(), 0);
   await server.line(/\[INF\] Entering lame duck mode, stop accepting new clients$/);
+}, { ignore: Deno.build.os === "windows" });
+
+scenario("signals that arrive during the start take effect after it", async (fixture) => {
+  // The start waits until this external NATS server greets its clients.
+  const [opening, network] = [Promise.withResolvers<void>(), systemNetwork()];
+  const ports = { network, clock: systemClock(), random: systemRandom(), log: silentLog };
+  const nats = await startNatsServer({ host: "127.0.0.1", port: 0 }, ports, opening.promise);
+  fixture.finally(() => nats.close());
+  const server = fixture.launch(["-ns", nats.url]);
+  await server.line(/Starting nats-streaming-server/);
+  server.signal("SIGHUP");
+  server.signal("SIGUSR2");
+  opening.resolve();
+  assert.equal(await server.exit(), 0);
+  await server.line(/Reload supported only/);
+  await server.line(/Entering lame duck mode/);
 }, { ignore: Deno.build.os === "windows" });
 
 scenario("-P names the file for the process id, which -sl reads", async (fixture) => {
