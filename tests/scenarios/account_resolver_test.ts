@@ -119,3 +119,24 @@ Deno.test("a URL resolver is queried once per account, over TLS if required", as
     await web.shutdown();
   }
 });
+
+for (const type of ["full", "cache"]) {
+  Deno.test(`an empty ${type} resolver takes its first push, and the pushed system account applies`, async () => {
+    const [operator, shop, signer] = [new Operator(), createAccount(), createAccount()];
+    const dir = await Deno.makeTempDir();
+    await withConfigured(`operator: ${operator.jwt}\nresolver { type: ${type}, dir: "${dir}" }`, async (server) => {
+      const { port } = server.address;
+      const issuer_account = operator.systemAccount.getPublicKey();
+      assert.match((await connectAs(port, signer, { nats: { issuer_account } })).heard, /Authorization Violation/);
+      const system = await connectAs(port, operator.systemAccount);
+      assert.match(await ask(system, "$SYS.REQ.CLAIMS.UPDATE", operator.account(shop)), /"code":200/);
+      const jwt = operator.account(operator.systemAccount, {
+        revocations: { "*": Math.floor(Date.now() / 1_000) + 600 },
+      });
+      await system.send(`PUB $SYS.REQ.CLAIMS.UPDATE in ${jwt.length}\r\n${jwt}\r\n`);
+      assert.match(await system.untilClosed(), /Authorization Violation/);
+      assert.match((await connectAs(port, operator.systemAccount)).heard, /Authorization Violation/);
+    });
+    await Deno.remove(dir, { recursive: true });
+  });
+}

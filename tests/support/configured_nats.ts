@@ -7,9 +7,9 @@ import type { System } from "../../src/compose/registry.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import type { Log } from "../../src/ports/log.ts";
 import { startEmbedded } from "./embedded_nats.ts";
-import { systemFiles, systemNetwork } from "../../src/system/mod.ts";
+import { systemClock, systemFiles, systemNetwork } from "../../src/system/mod.ts";
 
-const system = { network: systemNetwork(), files: systemFiles() } as System;
+const system = { network: systemNetwork(), files: systemFiles(), clock: systemClock() } as System;
 
 /** Returns the server options for a configuration file with this text. */
 export function optionsFrom(text: string): ReturnType<typeof embeddedOptions> {

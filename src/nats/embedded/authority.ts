@@ -62,7 +62,7 @@ export class Authority {
     }, () => server.options.systemAccount);
     setup.setAll(options.accounts ?? []);
     this.#claims = options.operators && new ClaimedAccounts(this.#withClusterLookup(options.operators), {
-      ...{ clock, log, recheckClients: deps.accountChanged },
+      ...{ clock, log, systemAccount: options.systemAccount, recheckClients: deps.accountChanged },
       expired: (name) => {
         deps.accountExpired(name);
         this.#loader!.retry();

@@ -1,4 +1,5 @@
 /** The claims of an account's JWT. */
+import { assert } from "../../../protocol/assert.ts";
 import { type Claims, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { AccountExport, AccountImport, LatencyReports } from "../../../protocol/imports_exports.ts";
@@ -81,6 +82,25 @@ export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | st
     exports: claims.list("exports").map((each) => exportOf(new Fields(each))),
     mappings: claims.entries("mappings").map(mappingOf),
   };
+}
+
+/** Returns the claims of a system account whose JWT has not been pushed yet: no limits, and no signing keys. */
+export function provisionalClaims(key: string, isStrict: boolean): AccountClaims {
+  const nats = { limits: { subs: -1, payload: -1, conn: -1, leaf: -1 } };
+  const times = { issuedAt: 0, expires: 0, notBefore: 0 };
+  const claims = {
+    kind: "account",
+    version: 2,
+    issuer: "",
+    subject: key,
+    audience: "",
+    name: "",
+    nats,
+    ...times,
+  } as const;
+  const account = accountClaimsOf({ text: "", signed: "", signature: "", claims }, isStrict);
+  assert(typeof account !== "string", "provisional claims are valid");
+  return account;
 }
 
 /** Reads a limit: a negative one is unlimited, and an absent one is 0. */

@@ -1,18 +1,28 @@
 /** The accounts in operator mode. Each is fetched on first use and kept in line with its JWT. */
-import type { Cancel, Clock } from "../../../ports/clock.ts";
+import { type Cancel, type Clock, sleep } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type AccountImport, importFault } from "../../../protocol/imports_exports.ts";
 import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import type { AccountOptions, OperatorOptions } from "../embedded_nats_options.ts";
 import { loadVerifier, type Verifier } from "../security/mod.ts";
-import { type AccountClaims, accountClaimsOf, endsOf, exportsFor, isCurrent } from "./account_claims.ts";
+import {
+  type AccountClaims,
+  accountClaimsOf,
+  endsOf,
+  exportsFor,
+  isCurrent,
+  provisionalClaims,
+} from "./account_claims.ts";
 
+/** How long a login waits for another server's copy of the system account's JWT. Clients give up after 2 s. */
+const PROVISIONAL_WAIT = 250;
 /** The longest delay that the runtime's timers support. */
 const MAX_WAIT = 2 ** 31 - 1;
 
 export interface ClaimedAccountsHost {
   readonly clock: Clock;
   readonly log: Log;
+  readonly systemAccount: string | undefined;
   /** Applies the changed accounts. */
   setAccounts(changed: readonly AccountOptions[], all: ReadonlyMap<string, AccountOptions>): void;
   /** Called when the rights of an account's users may have changed. */
@@ -65,7 +75,26 @@ export class ClaimedAccounts {
   /** Loads an account and those that it imports from. Returns `undefined` if it does not exist or has expired. */
   async find(key: string): Promise<AccountClaims | undefined> {
     const known = this.#known.get(key);
-    if (known !== undefined && isCurrent(known.jwt.claims, this.now)) return known;
+    if (known !== undefined && known.jwt.text !== "" && isCurrent(known.jwt.claims, this.now)) return known;
+    const isUnpushed = key === this.#host.systemAccount && this.#operators.store?.get(key) === undefined;
+    const isProvisional = isUnpushed && this.#operators.store !== undefined && (known?.jwt.text ?? "") === "";
+    return await (isProvisional ? this.#findProvisional(key) : this.#load(key));
+  }
+
+  /**
+   * The first push to an empty resolver needs a user of the system account, so that account exists without its JWT. If
+   * another server has the JWT, it replaces the provisional claims, and the clients are authorized again.
+   */
+  async #findProvisional(key: string): Promise<AccountClaims | undefined> {
+    await Promise.race([this.#load(key), sleep(this.#host.clock, PROVISIONAL_WAIT)]);
+    const isStrict = (this.#operators.strictKeys ?? []).length > 0;
+    // A JWT that was stored meanwhile must not be bypassed.
+    if (this.#operators.store?.get(key) !== undefined) return await this.#load(key);
+    if (!this.#known.has(key)) await this.#adopt(provisionalClaims(key, isStrict));
+    return this.#known.get(key);
+  }
+
+  async #load(key: string): Promise<AccountClaims | undefined> {
     const account = await this.#fetch(key);
     if (account === undefined) return undefined;
     // A concurrent call may have applied it already.
