@@ -292,6 +292,8 @@ export interface NatsUser {
   permissions?: NatsPermissions;
   /** Upper case, e.g. `STANDARD`; all when absent. */
   allowedConnectionTypes?: string[];
+  /** The user may connect only through a trusted proxy. There are none, so it cannot log in. */
+  proxyRequired?: boolean;
 }
 
 /** A user known by its public key. */
@@ -300,6 +302,7 @@ export interface NatsNkeyUser {
   account?: string;
   permissions?: NatsPermissions;
   allowedConnectionTypes?: string[];
+  proxyRequired?: boolean;
 }
 
 /** Absent lists allow everything. */

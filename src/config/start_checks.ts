@@ -316,6 +316,7 @@ function checkCredentials(options: Options): StartRefusal | undefined {
   }
   const user = nats.users.find((candidate) => candidate.user === name);
   if (user === undefined) return refusal("streaming.username must name one of the configured users");
+  if (user.proxyRequired === true) return refusal(`the user "${name}" must not have proxy_required`);
   const { allowedConnectionTypes: types = [] } = user;
   if (types.length > 0 && !types.includes("STANDARD")) {
     return refusal(`allowed_connection_types of the user "${name}" must include STANDARD`);

@@ -40,8 +40,8 @@ export interface TlsInfo {
   /** As IANA names it, e.g. `TLS_AES_128_GCM_SHA256`; empty when unknown. */
   readonly cipher: string;
   readonly peer?: PeerCertificate;
-  /** The peer's certificate in PEM. */
-  readonly pem?: string;
+  /** Returns the peer's certificate in PEM, followed by its issuers up to a configured authority if there is one. */
+  readonly chain?: () => readonly string[];
 }
 
 /** The PEM texts and settings for one side of a TLS session. */

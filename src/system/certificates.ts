@@ -10,6 +10,7 @@ import { isCurrentRuntime } from "./runtime_version.ts";
 const LOOPBACK = "127.0.0.1";
 /** Shorter RSA keys are refused by the runtime's TLS, on both sides. */
 export const SHORTEST_RSA_KEY = 2_048;
+export const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** Returns the names in a certificate. */
 export function peerOf(certificate: X509Certificate): PeerCertificate {
@@ -36,7 +37,7 @@ function publicKeyBytes(key: KeyObject): Buffer {
 /** Returns the certificates in a PEM text, skipping unreadable ones. */
 export function certificatesIn(pem: string): readonly CertificateFacts[] {
   const facts: CertificateFacts[] = [];
-  for (const [part] of pem.matchAll(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)) {
+  for (const [part] of pem.matchAll(PEM_CERTIFICATE)) {
     const certificate = attempt(() => new (nodeCrypto().X509Certificate)(part));
     if (certificate === undefined) continue;
     facts.push({

@@ -11,6 +11,7 @@ import type { Millis } from "../protocol/units.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import { type EncryptedStream, encryptedStream } from "./encrypted_stream.ts";
 import { StreamConnection } from "./stream_connection.ts";
+import { verifiedChain } from "./certificate_chain.ts";
 import { peerOf, SHORTEST_RSA_KEY, versionOf } from "./certificates.ts";
 import { VerifiedClients } from "./verified_clients.ts";
 
@@ -133,6 +134,7 @@ async function secure(connection: Connection, options: TlsOptions, start: Start)
       connection,
       encrypted!,
       await withTimeLimit(socket, options.timeout ?? usualTimeout, ACTION),
+      options.authorities ?? "",
     );
   } catch (cause) {
     encrypted?.stream.destroy();
@@ -153,13 +155,15 @@ function isAddress(name: string): boolean {
   return name.includes(":") || /^[0-9.]+$/.test(name);
 }
 
-function infoOf(socket: tls.TLSSocket): TlsInfo {
+function infoOf(socket: tls.TLSSocket, authorities: string): TlsInfo {
   const { raw } = socket.getPeerCertificate() as Partial<tls.PeerCertificate> ?? {};
   const certificate = raw && new X509Certificate(raw);
+  const session = { version: socket.getProtocol() ?? "", cipher: socket.getCipher()?.standardName ?? "" };
+  if (certificate === undefined) return session;
   return {
-    version: socket.getProtocol() ?? "",
-    cipher: socket.getCipher()?.standardName ?? "",
-    ...(certificate === undefined ? {} : { peer: peerOf(certificate), pem: certificate.toString() }),
+    ...session,
+    peer: peerOf(certificate),
+    chain: () => verifiedChain(socket, authorities) ?? [certificate.toString()],
   };
 }
 
@@ -169,11 +173,11 @@ class TlsConnection extends StreamConnection {
   readonly socket: tls.TLSSocket;
   readonly #plain: Connection;
 
-  constructor(plain: Connection, encrypted: EncryptedStream, socket: tls.TLSSocket) {
+  constructor(plain: Connection, encrypted: EncryptedStream, socket: tls.TLSSocket, authorities: string) {
     super(socket, encrypted);
     this.#plain = plain;
     this.socket = socket;
-    this.tls = infoOf(socket);
+    this.tls = infoOf(socket, authorities);
     this.attach();
   }
 

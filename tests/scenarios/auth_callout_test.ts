@@ -1,10 +1,17 @@
 /** Auth callout: what a service's response grants, and that every other response refuses the connection. */
 import assert from "node:assert/strict";
-import { createAccount, createCurve, createServer, createUser, fromPublic, type KeyPair } from "@nats-io/nkeys";
+import { createAccount, createUser } from "@nats-io/nkeys";
 import { connect, jwtAuthenticator } from "@nats-io/transport-node";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
-import { parseJwt } from "../../src/protocol/nats_jwt.ts";
-import { Fields } from "../../src/protocol/unchecked_fields.ts";
+import { type Change, config, curve, issuer, REFUSED, responseTo } from "../support/callout_service.ts";
+import { serve, stranger, SUBJECT, userOf, VIOLATION } from "../support/callout_service.ts";
+import {
+  authority,
+  certificatePath,
+  chainAuthority,
+  chainedIdentity,
+  untrustedIdentity,
+} from "../support/certificates.ts";
 import { optionsFrom, withConfigured } from "../support/configured_nats.ts";
 import { eventually } from "../support/deadline.ts";
 import { withStillTime } from "../support/embedded_nats.ts";
@@ -16,81 +23,11 @@ import { RecordingLog } from "../support/recording_log.ts";
 import { scenario } from "../support/scenario.ts";
 
 const HERE = { host: "127.0.0.1", port: 0 };
-const VIOLATION = "-ERR 'Authorization Violation'\r\n";
-const SUBJECT = "$SYS.REQ.USER.AUTH";
-const [issuer, stranger, curve] = [createAccount(), createAccount(), createCurve()];
-
-function config(more = "", accounts = "APP: {}"): string {
-  return `accounts {
-    AUTH: { users: [{ user: auth, password: p }], exports: [{ stream: ">" }] }
-    SPY: { imports: [{ stream: { account: AUTH, subject: ">" } }] }
-    ${accounts}
-  }
-  authorization { auth_callout { issuer: ${issuer.getPublicKey()}, auth_users: [auth], account: AUTH, ${more} } }\n`;
-}
-
-/** How a response differs from one that admits the client to `APP`. */
-interface Change {
-  readonly signer?: KeyPair;
-  readonly response?: Record<string, unknown>;
-  readonly error?: string;
-  readonly userSigner?: KeyPair;
-  readonly user?: Record<string, unknown>;
-  readonly rights?: Record<string, unknown>;
-}
-
-function responseTo(request: Fields, change: Change = {}): string {
-  const key = fromPublic(request.text("user_nkey"));
-  const jwt = token(change.userSigner ?? issuer, key, "user", change.rights ?? {}, { aud: "APP", ...change.user });
-  const nats = change.error === undefined ? { jwt } : { error: change.error };
-  const claims = { aud: request.fields("server_id").text("id"), ...change.response };
-  return token(change.signer ?? issuer, key, "authorization_response", nats, claims);
-}
-
-/** Runs a service until the server closes. It does not respond if `decide` returns `undefined`. */
-async function serve(
-  servers: string,
-  decide: (request: Fields) => string | undefined,
-  login: object = { user: "auth", pass: "p" },
-): Promise<void> {
-  const service = await connect({ servers, ...login, reconnect: false });
-  service.subscribe(SUBJECT, {
-    callback(_, message) {
-      const xkey = message.headers?.get("Nats-Server-Xkey") ?? "";
-      const text = xkey === "" ? message.data : curve.open(message.data, xkey);
-      const { claims, signed, signature } = parseJwt(new TextDecoder().decode(text ?? undefined));
-      assert.ok(fromPublic(claims.issuer).verify(bytes(signed), Buffer.from(signature, "base64url")));
-      const response = decide(new Fields(claims.nats));
-      if (response !== undefined) message.respond(xkey === "" ? response : curve.seal(bytes(response), xkey));
-    },
-  });
-  await service.flush();
-}
 
 async function logIn(server: NatsServer, user: string, lines = ""): Promise<RawNatsClient & { heard: string }> {
   const client = await RawNatsClient.connect(server.address.port);
   return Object.assign(client, { heard: await client.ask(quietConnect({ user, pass: "s3cret" }) + lines) });
 }
-
-const userOf = (request: Fields): string => request.fields("connect_opts").text("user");
-
-const REFUSED: ReadonlyMap<string, Change> = new Map([
-  ["an error", { error: "s3cret is wrong" }],
-  ["another signer", { signer: stranger }],
-  ["another server", { response: { aud: createServer().getPublicKey() } }],
-  ["another user key", { response: { sub: createUser().getPublicKey() } }],
-  ["an expired response", { response: { exp: 1 } }],
-  ["a forged response", { signer: stranger, response: { iss: issuer.getPublicKey() } }],
-  ["another issuer", { userSigner: stranger }],
-  ["a forged user", { userSigner: stranger, user: { iss: issuer.getPublicKey() } }],
-  ["another user", { user: { sub: createUser().getPublicKey() } }],
-  ["an expired user", { user: { exp: 1 } }],
-  ["an unknown account", { user: { aud: "NONE" } }],
-  ["an issuer account", { rights: { issuer_account: issuer.getPublicKey() } }],
-  ["another address", { rights: { src: ["10.0.0.0/8"] } }],
-  ["another connection type", { rights: { allowed_connection_types: ["WEBSOCKET"] } }],
-  ["a mistyped permission", { rights: { pub: { deny: "a" } } }],
-]);
 
 Deno.test("auth callout: only the right response admits, and no password is logged", async () => {
   const log = new RecordingLog({ debugging: true, tracing: true });
@@ -172,6 +109,49 @@ Deno.test("auth callout: in operator mode the service places users in the allowe
       assert.equal((await logIn(server, user)).heard, user === "ann" ? "" : VIOLATION, user);
     }
     assert.equal(server.account(allowed.getPublicKey()).connections, 1);
+  });
+});
+
+Deno.test("auth callout: a configured user that requires a proxy is refused, with or without a service", async () => {
+  const accounts = "APP: { users: [{ user: bob, password: s3cret, proxy_required: true }] }";
+  const login = { callout: config("", accounts), guest: `${config("", accounts)}no_auth_user: bob` };
+  for (const [kind, text] of Object.entries({ ...login, plain: `accounts { ${accounts} }` })) {
+    const log = new RecordingLog();
+    await withConfigured(text, async (server) => {
+      if (kind !== "plain") await serve(server.url, responseTo);
+      const client = await RawNatsClient.connect(server.address.port);
+      const credentials = kind === "guest" ? {} : { user: "bob", pass: "s3cret" };
+      assert.equal(await client.ask(quietConnect(credentials)), VIOLATION, kind);
+    }, { log });
+    assert.equal(log.count(/Proxy connection required/), 1, kind);
+  }
+});
+
+Deno.test("auth callout: the request has the verified chain, without other certificates of the client", async () => {
+  const files = { cert_file: "server.pem", key_file: "server.key", ca_file: "chain_authority.pem" };
+  const paths = Object.entries(files).map(([key, file]) => `${key}: "${certificatePath(file)}"`);
+  await withConfigured(`${config()}tls { ${paths}, verify: true, timeout: 30 }`, async (server) => {
+    const { certificate, key } = chainedIdentity;
+    const tls = { ca: authority, key, cert: certificate + untrustedIdentity.certificate };
+    const chains: unknown[] = [];
+    await serve(server.url, (request) => {
+      chains.push(...request.fields("client_tls").list("verified_chains"));
+      return responseTo(request);
+    }, { user: "auth", pass: "p", tls });
+    await (await connect({ servers: server.url, tls })).close();
+    assert.deepEqual(chains, [(certificate + chainAuthority).split(/(?=-----BEGIN)/)]);
+  });
+});
+
+Deno.test("auth callout: a connection ends when the response's user expires", async () => {
+  await withStillTime({ ...optionsFrom(config()), ...HERE }, async (server, clock) => {
+    const exp = Number(clock.wall() / 1_000_000_000n) + 5;
+    await serve(server.url, (request) => responseTo(request, { user: { exp } }));
+    const client = await logIn(server, "ann");
+    await clock.advance(3_900);
+    assert.deepEqual([await client.ask(""), client.closed], ["", false]);
+    await clock.advance(1_100);
+    assert.equal(await client.untilClosed(), "-ERR 'User Authentication Expired'\r\n");
   });
 });
 

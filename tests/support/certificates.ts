@@ -17,6 +17,11 @@ export const clientIdentity = identity("client");
 /** Self-signed. */
 export const untrustedIdentity = identity("stranger");
 
+/** The root CA of {@link chainedIdentity}. */
+export const chainAuthority = text("chain_authority.pem");
+/** `CN=chained`, followed by the intermediate CA that has signed it. */
+export const chainedIdentity = identity("chained");
+
 /** The CA of the three certificates below. */
 export const oddAuthority = text("odd_authority.pem");
 /** `CN=odd`, of X.509 version 1, as plain `openssl x509 -req` makes it. */

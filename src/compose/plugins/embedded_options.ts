@@ -103,12 +103,12 @@ export function authorizationOf(nats: NatsOptions, type = "STANDARD"): Authoriza
   };
 }
 
-type Rights = Pick<NatsOptions["nkeys"][number], "account" | "permissions" | "allowedConnectionTypes">;
+type Rights = Omit<NatsOptions["nkeys"][number], "nkey">;
 
-function rightsOf({ account, permissions, allowedConnectionTypes: types }: Rights, type: string) {
+function rightsOf({ account, permissions, allowedConnectionTypes: types, proxyRequired }: Rights, type: string) {
   return {
-    barred: types !== undefined && types.length > 0 && !types.includes(type),
-    ...given({ account, permissions: permissions && permissionsOf(permissions) }),
+    barred: proxyRequired === true || (types !== undefined && types.length > 0 && !types.includes(type)),
+    ...given({ account, proxyRequired, permissions: permissions && permissionsOf(permissions) }),
   };
 }
 

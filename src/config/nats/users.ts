@@ -33,6 +33,7 @@ interface Draft {
   nkey: string;
   permissions?: NatsPermissions;
   allowedConnectionTypes?: string[];
+  proxyRequired?: boolean;
 }
 
 function readUser(node: Node, into: Users, problems: NatsProblems): void {
@@ -70,6 +71,9 @@ function readUserPart(draft: Draft, part: Entry, problems: NatsProblems): boolea
       if (types !== undefined) draft.allowedConnectionTypes = types;
       return true;
     }
+    case "proxy_required":
+      if (problems.boolean(part) === true) draft.proxyRequired = true;
+      return true;
     default:
       problems.unknownField(part);
       return true;

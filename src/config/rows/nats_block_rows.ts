@@ -60,6 +60,13 @@ const authorizationRows: readonly OptionRow[] = [
     defaultText: "all",
   },
   {
+    ...USERS,
+    keys: ["proxy_required"],
+    help: "Refuses every login of the user, because this server has no trusted proxies",
+    type: "bool",
+    defaultText: "false",
+  },
+  {
     ...PERMISSIONS,
     keys: ["publish", "pub", "import"],
     help: "Subjects that the user may publish to, or a map with `allow` and `deny`",

@@ -6,6 +6,7 @@ import { type Account, GLOBAL_ACCOUNT } from "./delivery/mod.ts";
 import type { CalloutOptions, EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 import { calloutRights, type Callouts, inCalloutAccount } from "./operators/mod.ts";
 import type { Admission, Authenticator, ConnectionType, Credentials, LoginAttempt } from "./security/mod.ts";
+import { type Authorization, PROXY_REQUIRED } from "./security/mod.ts";
 
 export interface CalloutAuthorizationDependencies {
   readonly clock: Clock;
@@ -18,12 +19,12 @@ export interface CalloutAuthorizationDependencies {
 
 export class CalloutAuthorization implements Authenticator {
   readonly configured = true;
-  readonly #local: Authenticator;
+  readonly #local: Authorization;
   readonly #callout: CalloutOptions;
   readonly #deps: CalloutAuthorizationDependencies;
 
   /** `local` checks the users in the configuration. */
-  constructor(local: Authenticator, callout: CalloutOptions, deps: CalloutAuthorizationDependencies) {
+  constructor(local: Authorization, callout: CalloutOptions, deps: CalloutAuthorizationDependencies) {
     this.#local = local;
     this.#callout = callout;
     this.#deps = deps;
@@ -102,6 +103,7 @@ export class CalloutAuthorization implements Authenticator {
     const { clock, connectionType } = this.#deps;
     const { accounts = [], systemAccount, authorization } = this.#deps.options();
     const { audience: name } = claims;
+    if (this.#local.requiresProxy(attempt)) return PROXY_REQUIRED;
     if (new Fields(claims.nats).text("issuer_account") !== "") {
       return `Error non operator mode account "${own}": attempted to use issuer_account`;
     }

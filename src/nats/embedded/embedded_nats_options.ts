@@ -41,8 +41,10 @@ export interface UserOptions {
   readonly permissions?: PermissionRules;
   /** Name of one of the configured accounts. */
   readonly account?: string;
-  /** Whether the user's `allowed_connection_types` exclude the port that these options are for. */
+  /** Whether the user cannot log in on the port that these options are for. */
   readonly barred?: boolean;
+  /** Set with `barred`. An auth callout cannot admit such a user either. */
+  readonly proxyRequired?: boolean;
 }
 
 export interface NkeyUserOptions {
@@ -52,6 +54,7 @@ export interface NkeyUserOptions {
   readonly account?: string;
   /** As {@link UserOptions.barred}. */
   readonly barred?: boolean;
+  readonly proxyRequired?: boolean;
 }
 
 /** Auth callout from a configuration file. */

@@ -12,7 +12,7 @@ import { loadVerifier, type LoginAttempt, type LoginPeer, type ServerKey } from 
 import type { ServerComponent } from "../server_component.ts";
 import { CALLOUT_INBOX, CALLOUT_SUBJECT } from "../subjects/mod.ts";
 import { textMessage } from "../text_message.ts";
-import { requestJwt } from "./request.ts";
+import { type RequestFacts, requestJwt } from "./request.ts";
 import { type Expectation, userIn } from "./response.ts";
 
 /** The limit on connections that wait for a response. Further ones are refused. */
@@ -24,7 +24,7 @@ export type CalloutHost = Pick<
 >;
 
 /** One question to a service. */
-export interface Callout extends Pick<Expectation, "maySign"> {
+export interface Callout extends Pick<Expectation, "maySign">, Pick<RequestFacts, "sentinel"> {
   /** The service's account. */
   readonly account: Account;
   /** The subject claim of the request. */

@@ -14,6 +14,8 @@ export interface RequestFacts {
   readonly now: number;
   readonly expires: number;
   readonly user: string;
+  /** The name and tags in the JWT that the client has presented, in operator mode. */
+  readonly sentinel?: { readonly name: string; readonly tags: readonly string[] };
   readonly attempt: LoginAttempt;
   readonly peer: LoginPeer;
 }
@@ -28,6 +30,7 @@ export function requestJwt(facts: RequestFacts, key: ServerKey): string {
       user_nkey: facts.userKey,
       client_info: {
         ...{ host: address, id: peer.id, user, name: peer.name, kind: peer.kind, type: peer.type },
+        ...{ name_tag: facts.sentinel?.name, tags: facts.sentinel?.tags.length ? facts.sentinel.tags : undefined },
         nonce: request.signature === "" ? "" : nonce,
       },
       connect_opts: {
@@ -44,8 +47,8 @@ export function requestJwt(facts: RequestFacts, key: ServerKey): string {
 }
 
 /** A port that asks for a certificate also verifies it. */
-function tlsView({ version, cipher, pem }: TlsInfo): object {
-  return { version: version.replace("TLSv", ""), cipher, verified_chains: pem && [[pem]] };
+function tlsView({ version, cipher, chain }: TlsInfo): object {
+  return { version: version.replace("TLSv", ""), cipher, verified_chains: chain && [chain()] };
 }
 
 /** Empty strings are omitted, as nats-server does. */

@@ -6,7 +6,7 @@ import type { Awaitable } from "../../../protocol/units.ts";
 import type { Callout, CalloutExchange, CalloutHost } from "../callout/mod.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
 import type { Admission, ConnectionType, LoginAttempt, ServerKey } from "../security/mod.ts";
-import { Permissions, withoutReserved } from "../security/mod.ts";
+import { Permissions, PROXY_REQUIRED, withoutReserved } from "../security/mod.ts";
 import { CALLOUT_INBOX, CALLOUT_SUBJECT } from "../subjects/mod.ts";
 import { isAddressWithin } from "./address_ranges.ts";
 import { USER_CLAIMS } from "./claim_types.ts";
@@ -103,9 +103,7 @@ export function connectionFault(
   { address = "" }: LoginAttempt,
   type: ConnectionType,
 ): string | undefined {
-  if (rights.isSet("proxy_required")) {
-    return 'Proxy connection required: the user has "proxy_required", and this server does not support trusted proxies';
-  }
+  if (rights.isSet("proxy_required")) return PROXY_REQUIRED;
   const [types, ranges] = [rights.texts("allowed_connection_types"), rights.texts("src")];
   if (types.length > 0 && !types.some((each) => each.toUpperCase() === type)) {
     return `the user's "allowed_connection_types" lacks ${type}`;

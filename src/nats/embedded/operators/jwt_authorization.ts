@@ -68,7 +68,7 @@ export class JwtAuthorization implements Authenticator {
       const account = await this.#issuingAccount(jwt);
       result = account && await this.#admit(jwt, account, attempt);
       if (typeof result === "object" && account !== undefined && account.calloutUsers.length > 0) {
-        result = await this.#callOut(result, account, attempt);
+        result = await this.#callOut(result, jwt, account, attempt);
       }
     } catch (cause) {
       if (cause instanceof RangeError) result = cause.message;
@@ -134,7 +134,12 @@ export class JwtAuthorization implements Authenticator {
   }
 
   /** The JWT of a user in an account with an auth callout only selects the service, unless it is the service's own. */
-  #callOut(sentinel: Admission, home: AccountClaims, attempt: LoginAttempt): Awaitable<Admission | string | undefined> {
+  #callOut(
+    sentinel: Admission,
+    { claims }: Jwt,
+    home: AccountClaims,
+    attempt: LoginAttempt,
+  ): Awaitable<Admission | string | undefined> {
     const { accounts, callouts, clock } = this.#deps;
     const { peer } = attempt;
     if (home.calloutUsers.includes(sentinel.user)) return inCalloutAccount(sentinel, true, clock);
@@ -142,7 +147,11 @@ export class JwtAuthorization implements Authenticator {
     const maySign = (key: string, account: string) =>
       ["", home.key].includes(account) && (key === home.key || accounts.get(home.key)?.signers.has(key) === true);
     const callout = { account: sentinel.account, subject: home.key, xkey: home.calloutKey, user: sentinel.user };
-    return callouts.admit({ ...callout, attempt, peer, maySign }, (jwt) => this.#grant(jwt, sentinel, attempt));
+    const names = { name: claims.name, tags: new Fields(claims.nats).texts("tags") };
+    return callouts.admit(
+      { ...callout, attempt, peer, maySign, sentinel: names },
+      (jwt) => this.#grant(jwt, sentinel, attempt),
+    );
   }
 
   /** Applies the JWT that a callout service has issued. */

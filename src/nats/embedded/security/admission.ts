@@ -8,6 +8,9 @@ import type { Permissions } from "./permissions.ts";
 export const USER_EXPIRED = ["User Authentication Expired", "Authentication Expired"] as const;
 export const ACCOUNT_EXPIRED = ["Account Authentication Expired", "Authentication Expired"] as const;
 
+export const PROXY_REQUIRED =
+  'Proxy connection required: the user has "proxy_required", and this server does not support trusted proxies';
+
 /** How a peer connects, in the terms of `allowed_connection_types`. */
 export type ConnectionType = "STANDARD" | "WEBSOCKET" | "LEAFNODE" | "LEAFNODE_WS";
 

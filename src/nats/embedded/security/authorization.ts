@@ -1,6 +1,12 @@
 /** Authenticates the users in the configuration, and determines their account and rights. */
 import type { Account } from "../delivery/mod.ts";
-import type { Admission, Authenticator, Credentials, LoginAttempt } from "./admission.ts";
+import {
+  type Admission,
+  type Authenticator,
+  type Credentials,
+  type LoginAttempt,
+  PROXY_REQUIRED,
+} from "./admission.ts";
 import type { AuthorizationOptions, NkeyUserOptions, PermissionRules, UserOptions } from "../embedded_nats_options.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -72,6 +78,7 @@ export class Authorization implements Authenticator {
   check(attempt: LoginAttempt): Awaitable<Admission | undefined> {
     if (!this.configured) return this.anonymous();
     const { request } = attempt;
+    if (this.requiresProxy(attempt)) attempt.explain?.(PROXY_REQUIRED);
     if (this.#guest !== undefined && !this.#deps.mapCertificates && hasNoCredentials(request)) return this.anonymous();
     if (request.nkey !== "" && this.#nkeys.size > 0) return this.#checkNkey(attempt);
     if (this.#users.size > 0) return this.#checkUser(attempt);
@@ -79,6 +86,13 @@ export class Authorization implements Authenticator {
     if (token !== undefined) return this.#checkPassword(token, request.token, { user: "" });
     if (user === undefined || request.user !== user) return undefined;
     return this.#checkPassword(password ?? "", request.password, { user });
+  }
+
+  /** Whether the attempt names a user with `proxy_required`, whatever its password or signature. */
+  requiresProxy({ request, certificate }: LoginAttempt): boolean {
+    const name = hasNoCredentials(request) ? this.#options.noAuthUser ?? "" : request.user;
+    const user = this.#deps.mapCertificates ? this.#userOf(certificate) : this.#users.get(name);
+    return (this.#nkeys.get(request.nkey) ?? user)?.proxyRequired === true;
   }
 
   get accountsWithUsers(): readonly Account[] {

@@ -3,7 +3,7 @@
  * Knows the configured users and the credentials in CONNECT.
  * Must not know sessions, sockets or messages.
  */
-export { ACCOUNT_EXPIRED, USER_EXPIRED } from "./admission.ts";
+export { ACCOUNT_EXPIRED, PROXY_REQUIRED, USER_EXPIRED } from "./admission.ts";
 export type {
   Admission,
   Authenticator,
