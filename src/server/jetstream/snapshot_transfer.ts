@@ -123,9 +123,14 @@ export class SnapshotTransfer {
       this.#deps.log.error(`The backup of stream "${name}" lacks messages: ${problem}`);
     }
     await this.#send(compressed(writer.endMessages(messages.last, messages.lastTimestamp)));
+    if (messages.sources !== undefined) await this.#send(compressed(writer.sources(messages.sources)));
     for (const { name, config, created, state } of this.#consumers) {
       // A work queue retains the messages before a reset. nats-server ignores the field.
-      const stored = { ...shownConsumerConfig(config), reset_seq: config.reset_seq };
+      const stored = {
+        ...{ ...shownConsumerConfig(config), reset_seq: config.reset_seq },
+        // nats-server refuses an ack wait with this policy, and the loader adds it again.
+        ...(config.ack_policy === "flow_control" && { ack_wait: undefined }),
+      };
       await this.#send(compressed(writer.consumer(name, stored, apiTime(created), state)));
     }
     await this.#send(compressed(writer.end()));
