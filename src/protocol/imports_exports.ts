@@ -97,7 +97,7 @@ export function importFault(
   const found = exportFor(one, exporter);
   if (found === undefined || !mayImport(found, subject, importer.name)) return `${kind} import not authorized`;
   if (kind === "service") {
-    const twin = before.find((other) => other.kind === kind && other.to === to);
+    const twin = before.find((other) => other.kind === kind && other.account === account && other.to === to);
     if (twin !== undefined) {
       return `duplicate service import subject "${to}", previously used in import for account "${twin.account}", ` +
         `subject "${twin.subject}"`;

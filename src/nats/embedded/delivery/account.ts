@@ -73,8 +73,8 @@ export class Account {
   domainPrefix = "";
   /** Maintains the account's stream imports; `undefined` if it has none. */
   streams: InterestListener | undefined = undefined;
-  /** The imported services, by local subject. */
-  readonly #services = new Map<string, NatsSubscription>();
+  /** The number of imported services, by local subject. Several accounts may serve one subject. */
+  readonly #services = new Map<string, number>();
   readonly #changed: LocalInterestListener;
 
   constructor(name: string, changed: LocalInterestListener) {
@@ -135,21 +135,23 @@ export class Account {
    * requests of its own clients and leaf nodes.
    */
   addService(service: NatsSubscription): void {
-    this.#services.set(service.subject, service);
+    this.#services.set(service.subject, (this.#services.get(service.subject) ?? 0) + 1);
     this.tree.insert(service);
     this.#tellWatchers(service, service.place!);
   }
 
   removeService(service: NatsSubscription): void {
     const place = service.place!;
-    this.#services.delete(service.subject);
+    const left = (this.#services.get(service.subject) ?? 0) - 1;
+    if (left > 0) this.#services.set(service.subject, left);
+    else this.#services.delete(service.subject);
     this.tree.remove(service);
     this.#tellWatchers(service, place);
   }
 
   /** Returns the interest in a subject that routes must announce. */
   ownInterest(place: Place, subject: string, queue: string | undefined, leafCluster = ""): OwnInterest {
-    const hidden = queue === undefined && this.#services.has(subject) ? 1 : 0;
+    const hidden = queue === undefined ? this.#services.get(subject) ?? 0 : 0;
     const count = ownListenersAt(place, leafCluster) - (leafCluster === "" ? hidden : 0);
     return { subject, queue, leafCluster, count, total: listenersAt(place, MEMBER) - hidden };
   }
