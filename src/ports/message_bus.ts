@@ -108,7 +108,10 @@ export interface MessageBus {
   /** Whether the subject has a subscriber beyond a leaf connection. Absent if the bus cannot know. */
   isHeardAfar?(subject: SubjectBytes): boolean;
 
-  /** Publishes with a private reply subject and waits for the first reply. Never rejects. */
+  /**
+   * Publishes with a private reply subject and waits for the first reply. Never rejects. A bus with {@link publishAs}
+   * accepts wildcard tokens in `subject`, because a JetStream API subject can end with a filter.
+   */
   request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply>;
 
   /**

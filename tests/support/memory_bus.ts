@@ -12,6 +12,7 @@ import type {
   SubjectBytes,
 } from "../../src/ports/message_bus.ts";
 import { decodeText, encodeText } from "../../src/protocol/text.ts";
+import { isSubject } from "../../src/protocol/jetstream/names.ts";
 import type { Millis } from "../../src/protocol/units.ts";
 
 interface Interest {
@@ -276,7 +277,7 @@ export class MemoryBus implements MessageBus {
       });
       this.#requests.set(reply, settle);
       cancel = this.#clock.wakeAt(this.#clock.now() + timeout, () => settle({ kind: "timeout" }));
-      if (!this.#send(subject, reply, payload.slice())) settle({ kind: "disconnected" });
+      if (!this.#send(subject, reply, payload.slice(), isSubject)) settle({ kind: "disconnected" });
     });
   }
 
@@ -355,8 +356,8 @@ export class MemoryBus implements MessageBus {
     for (const arrive of unread) arrive();
   }
 
-  #send(subject: string, reply: string, payload: Uint8Array): boolean {
-    if (!this.#connected || payload.length > this.maxPayload || !publishable(subject)) return false;
+  #send(subject: string, reply: string, payload: Uint8Array, isAllowed = publishable): boolean {
+    if (!this.#connected || payload.length > this.maxPayload || !isAllowed(subject)) return false;
     const net = this.#net;
     net.onSend?.(this.name, subject, payload);
     const anybody = net.route(this, { subject, reply, payload, noResponders: false });

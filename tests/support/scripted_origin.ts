@@ -14,6 +14,7 @@ export interface RequestedConfig {
   readonly sourcing?: boolean;
   readonly opt_start_seq?: Sequence;
   readonly deliver_subject: string;
+  readonly inactive_threshold: number;
 }
 
 export class ScriptedOrigin {
@@ -30,7 +31,9 @@ export class ScriptedOrigin {
 
   constructor(net: MemoryNet, readonly kind: OriginKind) {
     this.#bus = net.connect("origin");
-    this.#serve("CONSUMER.CREATE.O", (text) => this.#create(JSON.parse(text).config));
+    for (const subject of ["CONSUMER.CREATE.O", "CONSUMER.CREATE.O.*.>"]) {
+      this.#serve(subject, (text) => this.#create(JSON.parse(text).config));
+    }
     this.#serve(
       "CONSUMER.DELETE.O.*",
       (_text, subject) => ({ success: this.deleted.push(subject.split(".")[5]!) > 0 }),
@@ -76,7 +79,8 @@ export class ScriptedOrigin {
     this.#bus.publishAs(to, encoder.encode(subject), encoder.encode(reply), payload, 0, headers.length, payload.length);
   }
 
-  #create(config: RequestedConfig): object {
+  #create(config: RequestedConfig | undefined): object {
+    if (config === undefined) return { error: { code: 400, err_code: 10056 } };
     if (this.kind === "nats-server 2.12" && config.sourcing) return { error: { code: 400, err_code: 10025 } };
     this.created.push(config);
     this.#number = 0;

@@ -8,8 +8,12 @@ import { latin1Bytes } from "../wire/frames.ts";
 
 const encoder = new TextEncoder();
 
+interface RequestingBus extends Pick<MessageBus, "connected" | "subscribe"> {
+  sendRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array): boolean;
+}
+
 export class BusRequests {
-  readonly #bus: Pick<MessageBus, "connected" | "subscribe" | "publishRequest">;
+  readonly #bus: RequestingBus;
   readonly #clock: Clock;
   readonly #inbox: string;
   readonly #waiting = new Map<string, (response: BusReply) => void>();
@@ -17,7 +21,7 @@ export class BusRequests {
   #lastToken = 0;
 
   /** `inbox` begins the reply subjects, and is unique. */
-  constructor(bus: Pick<MessageBus, "connected" | "subscribe" | "publishRequest">, clock: Clock, inbox: string) {
+  constructor(bus: RequestingBus, clock: Clock, inbox: string) {
     this.#bus = bus;
     this.#clock = clock;
     this.#inbox = `${inbox}.`;
@@ -37,7 +41,7 @@ export class BusRequests {
       };
       this.#waiting.set(token, settle);
       const reply = latin1Bytes(this.#inbox + token);
-      if (!this.#bus.publishRequest(encoder.encode(subject), reply, payload)) settle({ kind: "no responders" });
+      if (!this.#bus.sendRequest(encoder.encode(subject), reply, payload)) settle({ kind: "no responders" });
     });
   }
 

@@ -34,6 +34,10 @@ import { caughtUp, type Consumer, isFarBehind } from "./output/mod.ts";
 const CALLOUT = latin1Bytes(CALLOUT_SUBJECT);
 const none: Uint8Array = new Uint8Array(0);
 
+function isPattern(subject: Uint8Array): boolean {
+  return validSubject(textOf(subject, 0, subject.length));
+}
+
 /** A message from another bus, or a status, that waits for the end of the turn. */
 interface Waiting {
   readonly subscription: BusSubscription;
@@ -190,6 +194,11 @@ export class InProcessBus implements MessageBus, Target {
     return publishable(reply) && this.#send(subject, reply, payload, 0, payload.length);
   }
 
+  /** For {@link BusRequests}. A JetStream API subject can end with a filter, so it may have wildcard tokens. */
+  sendRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array): boolean {
+    return this.#send(subject, reply, payload, 0, payload.length, 0, none, isPattern);
+  }
+
   request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     return this.#requests.request(subject, payload, timeout);
   }
@@ -314,13 +323,14 @@ export class InProcessBus implements MessageBus, Target {
     end: number,
     headerSize = 0,
     shown = none,
+    isAllowed = publishable,
   ): boolean {
     const size = end - start;
     const { map } = this.#account;
     const subject = map === undefined || shown.length > 0 ? to : latin1Bytes(map(textOf(to, 0, to.length)));
     const { length } = subject;
     if (!this.#open || this.#suspended === "all" || (size > this.maxPayload && shown.length === 0)) return false;
-    if (!this.#recent.is(subject, 0, length) && !publishable(subject)) return false;
+    if (!this.#recent.is(subject, 0, length) && !isAllowed(subject)) return false;
     const message = this.#message;
     const needed = subject.length + reply.length + shown.length + 36;
     if (this.#head.length < needed) this.#head = new Uint8Array(2 * needed);

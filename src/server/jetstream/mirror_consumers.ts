@@ -10,7 +10,6 @@ import type { Sequence } from "../../protocol/units.ts";
 import { ackFloorOf, type Consumer } from "../../streaming/mod.ts";
 
 const MAX_ACK_PENDING = 1_000;
-const ACK_WAIT = 30 * SECOND;
 
 export type NamedConfig = ConsumerConfig & { readonly name: string };
 
@@ -29,13 +28,13 @@ export function sourcingConfig(
     return { ...(stream.retention === "interest" ? counted : requested), name };
   }
   if (stream.retention === "limits") return { ...requested, name: `${name}-${uniqueId()}` };
-  const { inactive_threshold: _threshold, ...durable } = counted;
+  // The other stream detects a loss itself. Redeliveries after a timeout would only fill a slow link.
+  const { inactive_threshold: _threshold, ack_wait: _wait, ...durable } = counted;
   return {
     ...durable,
     name,
     durable_name: name,
     ack_policy: "flow_control",
-    ack_wait: ACK_WAIT,
     max_ack_pending: Math.min(MAX_ACK_PENDING, stream.consumer_limits?.max_ack_pending ?? Infinity),
     max_deliver: -1,
     flow_control: true,

@@ -1,14 +1,18 @@
 /** The JetStream API of the origin of a mirror or source. The origin may be local, remote, or a nats-server. */
-import type { MessageBus } from "../../ports/message_bus.ts";
+import type { Cancel } from "../../ports/clock.ts";
+import type { BusReply } from "../../ports/message_bus.ts";
 import { parseClientJson } from "../../protocol/client_json.ts";
 import type { ApiError, StreamSource } from "../../protocol/jetstream/mod.ts";
+import type { Nuid } from "../../protocol/nuid.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import { type ProbeDependencies, REPLY_DELAY_MAX, sendProbes } from "./mirror_probes.ts";
 import {
   apiSubject,
   consumerIn,
   type ConsumerRequest,
   countIn,
   createRequest,
+  createSubjects,
   errorIn,
   isNameConflict,
   objectIn,
@@ -18,12 +22,17 @@ import {
   type Reply,
 } from "./mirror_protocol.ts";
 
+/** The time that an origin has to handle a request, without the time on the link. */
 const TIMEOUT: Millis = 5_000;
 /** For a request whose failure does not stop the copy. */
 const CHECK_TIMEOUT: Millis = 2_000;
 const NO_MESSAGE_FOUND = 10037;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
+/** It names no stream, so it creates no consumer. */
+const CREATE_PROBE = encoder.encode("{}");
+/** Its sequence is not a number, so it resets no consumer. */
+const RESET_PROBE = encoder.encode('{"seq":"probe"}');
 
 /** A failure without an API error of the origin has the error code 0. */
 export function failure(description: string): ApiError {
@@ -33,19 +42,34 @@ export function failure(description: string): ApiError {
 /** The consumer that a configuration names has another ack policy than `flow_control`. */
 export const NOT_FLOW_CONTROLLED = failure("the consumer's ack policy is not flow_control");
 
+const NO_CONSUMER = failure("the origin's reply names no consumer");
+
 export interface ConsumerIdentity {
   /** Stable across restarts and leader changes, and unique to the mirror or source. */
   readonly name: string;
   readonly metadata: ConsumerRequest["metadata"];
 }
 
+export interface OriginDependencies extends ProbeDependencies {
+  readonly nuid: Nuid;
+  /** A request has had no reply for its timeout. It stays open, because the link may be slow. */
+  overdue(error: ApiError): void;
+}
+
+type WantedConsumer = Omit<ConsumerRequest, "roundTrip">;
+
 export class OriginApi {
-  readonly #bus: MessageBus;
+  readonly #deps: OriginDependencies;
   readonly #origin: StreamSource;
   readonly #identity: ConsumerIdentity;
+  /** Each ends the wait for one reply. */
+  readonly #waits = new Set<Cancel>();
+  /** Which of the {@link createSubjects} is tried first. */
+  #form = 0;
+  #roundTrip: Millis = 0;
 
-  constructor(bus: MessageBus, origin: StreamSource, identity: ConsumerIdentity) {
-    this.#bus = bus;
+  constructor(deps: OriginDependencies, origin: StreamSource, identity: ConsumerIdentity) {
+    this.#deps = deps;
     this.#origin = origin;
     this.#identity = identity;
   }
@@ -64,8 +88,29 @@ export class OriginApi {
 
   /** Returns whether the origin has decided: the consumer is gone, or it cannot be deleted. */
   async deleteConsumer(name = this.#identity.name): Promise<boolean> {
-    const reply = await this.#request(`${apiSubject(this.#origin, "CONSUMER.DELETE")}.${name}`);
-    return errorIn(reply)?.code !== 503;
+    const subject = `${apiSubject(this.#origin, "CONSUMER.DELETE")}.${name}`;
+    return errorIn(parsed(subject, await this.#deps.bus.request(subject, payloadOf(), TIMEOUT)))?.code !== 503;
+  }
+
+  /** Calls back once all that the origin has sent so far has arrived or is lost: see `mirror_probes.ts`. */
+  whenDrained(callback: (roundTrip: Millis) => void): Cancel {
+    const { consumer } = this.#origin;
+    const forms = consumer === undefined
+      ? createSubjects(this.#origin, this.#identity.name)
+      : [`${apiSubject(this.#origin, "CONSUMER.RESET")}.${consumer.name}`];
+    const first = this.#form;
+    const subjects = [...forms.slice(first), ...forms.slice(0, first)];
+    const payload = consumer === undefined ? CREATE_PROBE : RESET_PROBE;
+    return sendProbes(this.#deps, { subjects, payload }, (index, roundTrip) => {
+      // A permission drops a request without a reply.
+      this.#form = (first + index) % forms.length;
+      callback(roundTrip);
+    });
+  }
+
+  /** Stops waiting for replies. The calls in progress never return. */
+  abandon(): void {
+    for (const cancel of this.#waits) cancel();
   }
 
   /** Returns the first matching sequence from `from` on that the origin has; Infinity if it has none. */
@@ -89,7 +134,7 @@ export class OriginApi {
     const present = consumerIn(await this.#request(subjectOf("CONSUMER.INFO"), undefined, CHECK_TIMEOUT), name);
     if (present?.isDurable === false) return NOT_FLOW_CONTROLLED;
     const reply = await this.#request(subjectOf("CONSUMER.RESET"));
-    const consumer = errorIn(reply) ?? consumerIn(reply, name) ?? failure("the origin's reply names no consumer");
+    const consumer = errorIn(reply) ?? consumerIn(reply, name) ?? NO_CONSUMER;
     if ("err_code" in consumer) return consumer;
     if (!consumer.isDurable) return NOT_FLOW_CONTROLLED;
     if (consumer.sequence >= position) return consumer;
@@ -100,19 +145,61 @@ export class OriginApi {
     return last >= position ? consumer : failure(`${problem}: the origin stream was recreated or restored`);
   }
 
-  async #create(request: ConsumerRequest): Promise<OriginConsumer | ApiError> {
-    const reply = await this.#request(apiSubject(this.#origin, "CONSUMER.CREATE"), createRequest(request));
-    return errorIn(reply) ?? consumerIn(reply, this.#identity.name) ?? failure("the origin's reply names no consumer");
+  async #create(wanted: WantedConsumer): Promise<OriginConsumer | ApiError> {
+    // The subject with the filter needs a name.
+    const name = wanted.name ?? this.#deps.nuid.next();
+    const forms = createSubjects(this.#origin, name);
+    for (let left = forms.length;; this.#form = (this.#form + 1) % forms.length) {
+      const subject = forms[this.#form] ?? "";
+      const body = createRequest({ ...wanted, ...(this.#form > 0 && { name }), roundTrip: this.#roundTrip });
+      const received = await this.#exchange(subject, body, TIMEOUT);
+      if (received.kind === "no responders" && --left > 0) continue;
+      if (received.kind === "no responders") this.#form = 0;
+      const reply = parsed(received.kind === "no responders" ? forms.join(" or ") : subject, received);
+      return errorIn(reply) ?? consumerIn(reply, this.#identity.name) ?? NO_CONSUMER;
+    }
   }
 
   async #request(subject: string, body?: object, timeout = TIMEOUT): Promise<Reply> {
-    const payload = encoder.encode(body === undefined ? "" : JSON.stringify(body));
-    const reply = await this.#bus.request(subject, payload, timeout);
-    if (reply.kind !== "reply") return { error: failure(`${reply.kind}: ${subject}`) };
-    try {
-      return objectIn(parseClientJson(decoder.decode(reply.payload), reply.payload.length));
-    } catch {
-      return { error: failure(`the reply to ${subject} is not JSON`) };
-    }
+    return parsed(subject, await this.#exchange(subject, body, timeout));
+  }
+
+  /** A request times out only after the origin has answered a later probe. */
+  #exchange(subject: string, body: object | undefined, timeout: Millis): Promise<BusReply> {
+    const { bus, clock, overdue } = this.#deps;
+    const { promise, resolve } = Promise.withResolvers<BusReply>();
+    const sentAt = clock.now();
+    const end = () => {
+      cancel();
+      return this.#waits.delete(end);
+    };
+    const settle = (reply: BusReply) => {
+      if (!end()) return;
+      this.#roundTrip = reply.kind === "reply" ? clock.now() - sentAt : 0;
+      resolve(reply);
+    };
+    let cancel = clock.wakeAt(sentAt + timeout, () => {
+      overdue(failure(`timeout: ${subject}`));
+      cancel = this.whenDrained((roundTrip) => {
+        // The request may have reached the origin only just before the probe.
+        cancel = clock.wakeAt(clock.now() + Math.min(roundTrip, timeout), () => settle({ kind: "timeout" }));
+      });
+    });
+    this.#waits.add(end);
+    void bus.request(subject, payloadOf(body), REPLY_DELAY_MAX).then(settle);
+    return promise;
+  }
+}
+
+function payloadOf(body?: object): Uint8Array {
+  return encoder.encode(body === undefined ? "" : JSON.stringify(body));
+}
+
+function parsed(subject: string, reply: BusReply): Reply {
+  if (reply.kind !== "reply") return { error: failure(`${reply.kind}: ${subject}`) };
+  try {
+    return objectIn(parseClientJson(decoder.decode(reply.payload), reply.payload.length));
+  } catch {
+    return { error: failure(`the reply to ${subject} is not JSON`) };
   }
 }

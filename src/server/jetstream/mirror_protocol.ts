@@ -18,6 +18,8 @@ export interface ConsumerRequest {
   /** With a name and `sourcing`, an interest stream or work queue creates a durable consumer that waits for acks. */
   readonly name: string | undefined;
   readonly sourcing: boolean;
+  /** How long the last reply took. The consumer must outlast the time until this server subscribes. */
+  readonly roundTrip: Millis;
   /** Tells the origin's operator which stream the consumer belongs to. */
   readonly metadata: Readonly<Record<string, string>>;
 }
@@ -56,7 +58,15 @@ export function originFilters({ filter_subject: filter, subject_transforms: tran
   return filter === undefined ? transforms.map(({ src }) => src || ">") : [filter];
 }
 
-export function createRequest({ origin, position, inbox, name, sourcing, metadata }: ConsumerRequest): object {
+/** The subjects on which an origin creates a consumer. An export or a permission may allow only the one with the filter. */
+export function createSubjects(origin: StreamSource, name: string): string[] {
+  const plain = apiSubject(origin, "CONSUMER.CREATE");
+  const filters = originFilters(origin);
+  return filters.length === 1 ? [plain, `${plain}.${name}.${filters[0]}`] : [plain];
+}
+
+export function createRequest(request: ConsumerRequest): object {
+  const { origin, position, inbox, name, sourcing, metadata, roundTrip } = request;
   const filters = originFilters(origin);
   const config = {
     ...(name === undefined ? {} : { name }),
@@ -67,7 +77,7 @@ export function createRequest({ origin, position, inbox, name, sourcing, metadat
     max_deliver: 1,
     idle_heartbeat: HEARTBEAT * MILLISECOND,
     flow_control: true,
-    inactive_threshold: INACTIVE_THRESHOLD * MILLISECOND,
+    inactive_threshold: Math.max(INACTIVE_THRESHOLD, 4 * Math.ceil(roundTrip)) * MILLISECOND,
     direct: true,
     ...(sourcing ? { sourcing } : {}),
     metadata,

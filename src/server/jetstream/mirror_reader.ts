@@ -5,6 +5,7 @@
  * - Messages are passed on in ascending order, and a sequence is skipped only if the origin has no matching message there.
  * - A flow control reply is sent only after all earlier messages are stored. It is the backpressure on the origin, and
  *   for a durable consumer it is the ack that lets the origin delete those messages.
+ * - A session never ends because its link is slow: see `mirror_probes.ts`.
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
@@ -30,6 +31,7 @@ const RETRY_LAST: Millis = 10_000;
 /** How long the deletion of the consumer is retried while the origin is unreachable. */
 const REMOVAL_TIMEOUT: Millis = 3_600_000;
 const HEARTBEAT_OR_FLOW_CONTROL = 100;
+const SILENT = failure(`timeout: no heartbeat from the origin for ${SILENCE_MAX / 1_000} s`);
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -73,6 +75,8 @@ interface Session {
   /** The last delivery that was accepted. Its `sequence` never decreases. */
   last: Pick<DeliveryInfo, "sequence" | "number" | "pending">;
   hasSeenFlowControl: boolean;
+  /** Heartbeats are overdue, and the origin is being probed. */
+  isSilent: boolean;
   /** The flow control request whose reply waits for the sink. */
   openFlowSubject: string | undefined;
   /** What has arrived while a gap is being verified. */
@@ -104,7 +108,9 @@ export class MirrorReader {
   constructor(deps: ReaderDependencies, { origin, identity, throttle }: ReadOrigin, sink: MessageSink) {
     this.#deps = deps;
     this.#origin = origin;
-    this.#api = new OriginApi(deps.bus, origin, identity);
+    const { bus, clock, nuid } = deps;
+    const overdue = (error: ApiError) => void (this.error = error);
+    this.#api = new OriginApi({ bus, clock, nuid, throttle, overdue }, origin, identity);
     this.#throttle = throttle;
     this.#sink = sink;
   }
@@ -137,13 +143,14 @@ export class MirrorReader {
       position,
       last: { sequence: 0, number: 0, pending: consumer.pending },
       hasSeenFlowControl: false,
+      isSilent: false,
       openFlowSubject: undefined,
       held: undefined,
     };
     this.error = undefined;
     this.pending = consumer.pending;
     this.heardAt = clock.now();
-    this.#watch();
+    this.#watch(session);
     // Deliveries start with the subscription, so none arrives before the reply has told how to treat it.
     this.#subscription = bus.subscribe(inbox, (message) => this.#receive(session, message));
   }
@@ -166,6 +173,7 @@ export class MirrorReader {
   stop(): void {
     this.#epoch++;
     this.#timer?.();
+    this.#api.abandon();
     this.#subscription?.unsubscribe();
     this.#subscription = this.#session = undefined;
   }
@@ -212,17 +220,26 @@ export class MirrorReader {
     return externalProblem(this.#origin.external ?? {}) === undefined;
   }
 
-  #watch(): void {
+  #watch(session: Session): void {
     const { clock } = this.#deps;
-    this.#timer = clock.wakeAt(this.heardAt! + SILENCE_MAX, () => {
-      if (clock.now() < this.heardAt! + SILENCE_MAX) return this.#watch();
-      this.reconnect(failure(`no heartbeat from the origin for ${SILENCE_MAX / 1_000} s`));
+    const deadline = () => (this.heardAt ?? 0) + SILENCE_MAX;
+    this.#timer = clock.wakeAt(deadline(), () => {
+      if (clock.now() < deadline()) return this.#watch(session);
+      session.isSilent = true;
+      this.error = SILENT;
+      this.#timer = this.#api.whenDrained(() => this.reconnect(SILENT));
     });
   }
 
   #receive(session: Session, message: Inbound): void {
     const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart, payloadEnd } = message;
     this.heardAt = this.#deps.clock.now();
+    if (session.isSilent) {
+      session.isSilent = false;
+      this.error = undefined;
+      this.#timer?.();
+      this.#watch(session);
+    }
     const reply = decoder.decode(buffer.subarray(replyStart, replyEnd));
     if (!reply.startsWith("$JS.ACK.")) {
       return this.#handle(session, statusIn(decoder.decode(buffer.subarray(headersStart, payloadStart)), reply));
@@ -272,6 +289,7 @@ export class MirrorReader {
       return this.reconnect(failure(`the origin has message ${next} but does not deliver it: upgrade its server`));
     }
     session.held = undefined;
+    if (!session.isSilent) this.error = undefined;
     this.#accept(session, message);
     for (const event of held) this.#handle(session, event);
   }

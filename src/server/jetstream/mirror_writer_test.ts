@@ -207,6 +207,59 @@ Deno.test("copying continues after a day without a connection", async () => {
   assert.deepEqual([stored(), origin.starts], [[1, 2], [1, 2]]);
 });
 
+/** Makes the link from the origin carry 50 kbit/s. */
+function slowDown(net: MemoryNet): void {
+  let busyUntil = 0;
+  net.fate = (from, _to, _subject, payload) => {
+    if (from !== "origin") return undefined;
+    busyUntil = Math.max(busyUntil, net.clock.now()) + payload.length / 6.25;
+    return [{ payload, delay: busyUntil - net.clock.now(), inOrder: true }];
+  };
+}
+
+Deno.test("messages that take minutes to arrive are sent once, and a loss is still noticed", async () => {
+  const { clock, net, origin, stored, status } = await fixture("limits", MIRROR, [1, 2, 3]);
+  slowDown(net);
+  origin.deliver([1, 2], { data: "x".repeat(net.maxPayload) });
+  await clock.advance(100_000);
+  assert.match(status().error!.description, /no heartbeat/);
+  await clock.advance(240_000);
+  assert.deepEqual([stored(), origin.starts, status().error], [[1, 2], [1], undefined]);
+  origin.lose();
+  await clock.advance(15_000);
+  assert.deepEqual(origin.starts, [1, 3]);
+});
+
+Deno.test("a reply that waits behind other traffic is accepted, and the next consumer outlasts that delay", async () => {
+  const { clock, net, origin, configure } = await fixture("limits", SOURCE);
+  net.delay = (from) => from === "origin" ? 600_000 : 0;
+  await configure({ sources: [{ name: "O", filter_subject: "o.x" }] });
+  await clock.advance(610_000);
+  assert.equal(origin.created.length, 2);
+  // The origin sends no heartbeat, as if it had deleted the inactive consumer.
+  await clock.advance(1_300_000);
+  assert.deepEqual(origin.created.map((each) => each.inactive_threshold / 1e9), [30, 30, 2_400]);
+});
+
+Deno.test("a lost request is repeated once the origin has answered a probe", async () => {
+  const { clock, net, origin, configure } = await fixture("limits", SOURCE);
+  net.loses = () => true;
+  await configure({ sources: [{ name: "O", filter_subject: "o.x" }] });
+  net.loses = () => false;
+  await clock.advance(6_000);
+  assert.equal(origin.created.length, 2);
+});
+
+Deno.test("a source uses the subject with its filter if a permission drops requests to the other", async () => {
+  const { clock, net, origin, configure, stored } = await fixture("limits", SOURCE, [1]);
+  net.fate = (_from, _to, subject) => subject === "$JS.API.CONSUMER.CREATE.O" ? [] : undefined;
+  await configure({ sources: [{ name: "O", filter_subject: "o.*" }] });
+  await clock.advance(6_000);
+  origin.deliver([1]);
+  await clock.settle();
+  assert.deepEqual(stored(), [1]);
+});
+
 Deno.test("sealing a stream stops the copy and deletes the durable consumer, also after an outage", async () => {
   const { clock, net, origin, configure, stored } = await fixture("work queue", SOURCE, [1]);
   net.reaches = () => false;
