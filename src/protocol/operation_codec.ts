@@ -59,6 +59,7 @@ const KINDS = [
   "finish load",
   "commit acks",
   "import acks",
+  "restart source",
 ] as const satisfies readonly Operation["kind"][];
 /** A publish with preconditions. It has its own kind so that older releases do not apply it unconditionally. */
 const CONDITIONAL_PUBLISH = 32;
@@ -181,6 +182,7 @@ const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
     unacknowledged: packed(5),
     exhausted: packed(6),
   }),
+  "restart source": message({ channel: string(1), incarnation: uint64(2), origin: string(3), position: uint64(4) }),
   purge: message({
     channel: string(1),
     incarnation: uint64(2),

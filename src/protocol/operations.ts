@@ -20,7 +20,10 @@ export const STRICT_STREAMS_VERSION = 2;
 /** The first operations version with the streams of several accounts and the features of NATS 2.12 and 2.14. */
 export const EXTENDED_STREAMS_VERSION = 3;
 
-/** The first operations version in which retention follows recorded acks, and a load carries a stream's whole state. */
+/**
+ * The first operations version in which retention follows recorded acks, a load carries a stream's whole state, and a
+ * mirrored or sourced message carries its time at the origin: see `streaming/streams/mirror_positions.ts`.
+ */
 export const EXACT_STREAMS_VERSION = 4;
 
 /**
@@ -322,6 +325,17 @@ export interface ImportAcks extends RetainingConsumer {
   readonly exhausted: readonly Sequence[];
 }
 
+/** The origin of a source was recreated, so the source copies it from its beginning. Needs {@link EXACT_STREAMS_VERSION}. */
+export interface RestartSource {
+  readonly kind: "restart source";
+  readonly channel: string;
+  readonly incarnation: number;
+  /** The source's key. */
+  readonly origin: string;
+  /** The position in the former origin. At any other position the operation has no effect. */
+  readonly position: Sequence;
+}
+
 /** The channel's newest message has a future timestamp because a clock was ahead. New timestamps restart at `time`. */
 export interface CorrectTime {
   readonly kind: "correct time";
@@ -348,6 +362,7 @@ export type Operation =
   | RemoveMessages
   | CommitAcks
   | ImportAcks
+  | RestartSource
   | LoadOperation
   | CorrectTime;
 

@@ -10,6 +10,7 @@ import {
   expire,
   publish,
   purge,
+  restartSource,
   setLimits,
   setStream,
 } from "./streams/mod.ts";
@@ -63,6 +64,8 @@ export function applyOperation(context: Context, operation: Operation, index: nu
     case "commit acks":
     case "import acks":
       return applyAcks(context, operation);
+    case "restart source":
+      return restartSource(context, operation);
     case "purge":
       return purge(context, operation);
     case "begin load":

@@ -40,6 +40,7 @@ const KINDS = {
   "finish load": 42,
   "commit acks": 43,
   "import acks": 44,
+  "restart source": 45,
 } as const satisfies Record<Operation["kind"], number>;
 
 /**

@@ -2,7 +2,7 @@
  * The state machine: the only API that changes the streaming state. It is synchronous and does no I/O. Time is passed
  * in, and what must happen is returned as effects. Standalone servers and cluster nodes run the same machine.
  */
-import type { DeliveryFact, Operation, PackedMessages, Publish } from "../protocol/operations.ts";
+import type { DeliveryFact, Operation, Publish } from "../protocol/operations.ts";
 import type { Outcome, Refusal } from "../protocol/outcomes.ts";
 import { runAtOnce, type Steps } from "../protocol/steps.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
@@ -49,6 +49,7 @@ import {
   type KnownPublishes,
   type MachineSettings,
   type State,
+  type StoredMessages,
   type Subscription,
   type WakeKey,
 } from "./core/mod.ts";
@@ -178,7 +179,7 @@ export class Machine {
    * of the same flush depends on them. `Channel.last` does not, so consumers cannot reach a staged message. Every
    * publish is staged once, in log order, and no other operation is applied while one is staged.
    */
-  stage(publish: Publish, last: Sequence): PackedMessages {
+  stage(publish: Publish, last: Sequence): StoredMessages {
     if (this.refusalOf(publish) !== undefined) return { ...publish.messages, count: 0 };
     return stage(this.#changing.operation(publish), publish, last);
   }

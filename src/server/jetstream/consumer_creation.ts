@@ -26,8 +26,10 @@ import { startOf } from "./consumer_start.ts";
 import { refusalByVersion } from "./errors.ts";
 import { prepareCount } from "./message_search.ts";
 import { isDurableSourcing, type NamedConfig, planSourcing, sourcingConfig } from "./mirror_consumers.ts";
+import { historyOf } from "./origin_history.ts";
 import { refusalOfReplicatedConsumer } from "./replicated_assets.ts";
 import { sharedGroups } from "./shared_groups.ts";
+import { apiTime, readStored } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
 import { onStream } from "./streams.ts";
 import { refusalOfQueue, withDisjointFilters } from "./work_queue_consumers.ts";
@@ -95,13 +97,29 @@ function createOn(deps: ConsumerDependencies, channel: StreamChannel, asked: Ask
   const { name } = config;
   // The request is checked, not the stored form: a `direct` consumer may start anywhere in a work queue.
   const problem = isDurableSourcing(config) ? workQueueProblem(asked.config, stream) : undefined;
-  return problem ?? deps.mutations.run(
-    keyOf(stream.name, name),
-    () =>
-      isDurableSourcing(config)
-        ? createOrReset(deps, channel, config)
-        : createOrUpdate(deps, channel, { ...asked, name, config }),
-  );
+  const create = () =>
+    isDurableSourcing(config)
+      ? createOrReset(deps, channel, config)
+      : createOrUpdate(deps, channel, { ...asked, name, config });
+  const isResumedCopy = asked.config.direct === true && asked.config.opt_start_seq !== undefined;
+  return problem ??
+    deps.mutations.run(keyOf(stream.name, name), isResumedCopy ? () => withHistory(deps, channel, create) : create);
+}
+
+/** Tells a mirror or source what it needs to recognize a recreated stream, because it may not read the stream's info. */
+async function withHistory(
+  deps: ConsumerDependencies,
+  channel: StreamChannel,
+  create: () => Promise<ApiReply>,
+): Promise<ApiReply> {
+  const { created, config, contents } = channel.stream;
+  const first = contents.first || channel.last + 1;
+  const oldest = await readStored(deps, channel, first, channel.last);
+  const { since } = historyOf({ created, isMirror: config.mirror !== undefined, first, firstTime: oldest?.time });
+  const reply = await create();
+  return reply === undefined || isApiError(reply)
+    ? reply
+    : { ...reply, stream_history: { since: apiTime(since), first_seq: first } };
 }
 
 /** Handles a mirror or source that connects to an interest stream or a work queue. */

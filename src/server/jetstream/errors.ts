@@ -17,9 +17,14 @@ export function refusalByAge({ outdatedMembers: [node] = [] }: Journal): ApiErro
   return { ...ApiErrors.notLeader, description };
 }
 
+/** Whether every member has announced this operations version. A standalone server has all of them. */
+export function hasVersion(journal: Journal, version: number): boolean {
+  return (journal.operationsVersion ?? version) >= version;
+}
+
 /** Refuses `setting` until every member has announced the operations version that introduced it. */
 export function refusalByVersion(journal: Journal, version: number, setting: string): ApiError | undefined {
-  if ((journal.operationsVersion ?? version) >= version) return undefined;
+  if (hasVersion(journal, version)) return undefined;
   const description = `${setting} needs every node of the cluster to be upgraded and reachable`;
   return { ...ApiErrors.notLeader, description };
 }

@@ -12,7 +12,7 @@ import {
 import { MessagePacker } from "../../protocol/message_packer.ts";
 import type { Publish } from "../../protocol/operations.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { copyMark } from "../../streaming/mod.ts";
+import { type Copied, copyMark, microsFromNanos } from "../../streaming/mod.ts";
 import type { OriginMessage } from "./mirror_reader.ts";
 import { SubjectRewriting } from "./republishing.ts";
 
@@ -44,7 +44,8 @@ export class BatchBuilder {
   readonly #streamTransform: SubjectRewriting | undefined;
   readonly #packer = new MessagePacker();
 
-  constructor(channel: string, origin: StreamSource, readonly config: StreamConfig) {
+  /** `isExact`: every node has the rules of `EXACT_STREAMS_VERSION`. */
+  constructor(channel: string, origin: StreamSource, readonly config: StreamConfig, readonly isExact: boolean) {
     this.#channel = channel;
     this.#key = sourceKey(origin);
     this.#counterStream = config.allow_msg_counter === true ? counterStreamName(origin) : undefined;
@@ -56,8 +57,8 @@ export class BatchBuilder {
 
   /**
    * Packs a prefix of `messages`, which follow the origin sequence `position`. A mirror keeps the origin's sequences and
-   * timestamps, and stores a placeholder without a subject for each sequence that the origin lacks. The messages of one
-   * operation are stored `timeStep` apart.
+   * timestamps. A gap begins a new operation; nodes of earlier releases need a placeholder without a subject for each of
+   * its sequences. The messages of one operation are stored `timeStep` apart.
    */
   build(messages: readonly OriginMessage[], position: Sequence, now: Nanos, timeStep: Nanos): Batch {
     const { mirror, max_msg_size: sizeMax } = this.config;
@@ -77,14 +78,21 @@ export class BatchBuilder {
         const missing = message.sequence - after - 1;
         if (missing > 0 || message.time !== time + BigInt(this.#packer.count) * timeStep) this.#close(operations, time);
         if (this.#packer.count === 0) time = message.time;
-        for (; after + 1 < message.sequence && entries < ENTRIES_MAX; after++, entries++) {
-          this.#add(NONE, { payload: NONE, data: 0 }, after, after + 1);
+        if (missing > 0 && !this.isExact) {
+          for (; after + 1 < message.sequence && entries < ENTRIES_MAX; after++, entries++) {
+            this.#add(NONE, { payload: NONE, data: 0 }, { after, sequence: after + 1 });
+          }
+          // Placeholders have an operation of their own, in which the time does not advance.
+          this.#close(operations, time);
+          if (after + 1 < message.sequence) break;
         }
-        // Placeholders have an operation of their own, in which the time does not advance.
-        if (missing > 0) this.#close(operations, time);
-        if (after + 1 < message.sequence) break;
       }
-      this.#add(this.#subjectOf(message), content, after, message.sequence, this.#counterSourceOf(message));
+      this.#add(this.#subjectOf(message), content, {
+        after,
+        sequence: message.sequence,
+        time: this.isExact ? microsFromNanos(message.time) : undefined,
+        counterSource: this.#counterSourceOf(message),
+      });
       after = message.sequence;
       entries++;
       bytes += content.payload.length;
@@ -106,14 +114,8 @@ export class BatchBuilder {
     return stream === undefined ? undefined : { stream, subject: decoder.decode(subject) };
   }
 
-  #add(
-    subject: Uint8Array,
-    { payload, data }: Content,
-    after: Sequence,
-    sequence: Sequence,
-    counterSource?: CounterSource,
-  ): void {
-    const mark = copyMark({ origin: this.#key, after, sequence, counterSource });
+  #add(subject: Uint8Array, { payload, data }: Content, place: Omit<Copied, "origin">): void {
+    const mark = copyMark({ ...place, origin: this.#key });
     this.#packer.addPlain(subject, payload, 0, 0, 0, data, payload.length, mark);
   }
 

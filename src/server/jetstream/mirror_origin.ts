@@ -5,6 +5,7 @@ import { parseClientJson } from "../../protocol/client_json.ts";
 import type { ApiError, StreamSource } from "../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import type { Micros } from "../../streaming/mod.ts";
 import { type ProbeDependencies, REPLY_DELAY_MAX, sendProbes } from "./mirror_probes.ts";
 import {
   apiSubject,
@@ -14,6 +15,7 @@ import {
   createRequest,
   createSubjects,
   errorIn,
+  historyInInfo,
   isNameConflict,
   objectIn,
   type OriginConsumer,
@@ -21,6 +23,7 @@ import {
   rejectsSourcing,
   type Reply,
 } from "./mirror_protocol.ts";
+import { isRecreated } from "./origin_history.ts";
 
 /** The time that an origin has to handle a request, without the time on the link. */
 const TIMEOUT: Millis = 5_000;
@@ -56,6 +59,17 @@ export interface OriginDependencies extends ProbeDependencies {
   overdue(error: ApiError): void;
 }
 
+/** How far a stream has copied its origin. */
+export interface CopyProgress extends Pick<ConsumerRequest, "position" | "wasRestarted"> {
+  /** When the origin stored the message at `position`; 0 if that is not known. */
+  readonly time: Micros;
+}
+
+export interface CheckedConsumer extends OriginConsumer {
+  /** The origin was recreated, so its sequences up to the position are not those that were copied. */
+  readonly isOfNewStream: boolean;
+}
+
 type WantedConsumer = Omit<ConsumerRequest, "roundTrip">;
 
 export class OriginApi {
@@ -75,9 +89,27 @@ export class OriginApi {
   }
 
   /** Creates or resets a consumer whose next delivery has the consumer sequence 1. */
-  async createConsumer(position: Sequence, inbox: string): Promise<OriginConsumer | ApiError> {
-    if (this.#origin.consumer !== undefined) return this.#reset(this.#origin.consumer.name, position);
-    const request = { ...this.#identity, origin: this.#origin, position, inbox, sourcing: true };
+  async createConsumer(progress: CopyProgress, inbox: string): Promise<CheckedConsumer | ApiError> {
+    const { position, time } = progress;
+    const own = this.#origin.consumer;
+    const consumer = await (own === undefined ? this.#createAfter(progress, inbox) : this.#reset(own.name));
+    if ("err_code" in consumer) return consumer;
+    const isBehind = own !== undefined && consumer.sequence < position;
+    const needsInfo = isBehind || (position > 0 && time > 0 && consumer.history === undefined);
+    // The origin need not export its stream info. It is read last, so that it is not of an earlier stream.
+    const info = needsInfo
+      ? await this.#request(apiSubject(this.#origin, "STREAM.INFO"), undefined, CHECK_TIMEOUT)
+      : {};
+    const isOfNewStream = isRecreated(consumer.history ?? historyInInfo(info), position, time);
+    // Deliveries up to `position` would be acknowledged as duplicates, which they are not if the origin was restored.
+    const last = isBehind && info.state !== undefined ? countIn(objectIn(info.state).last_seq) : position;
+    if (isOfNewStream || last >= position) return { ...consumer, isOfNewStream };
+    const problem = `the origin ends at sequence ${last}, but ${position} is already stored here`;
+    return failure(`${problem}: the origin stream was recreated or restored`);
+  }
+
+  async #createAfter({ position, wasRestarted }: CopyProgress, inbox: string): Promise<OriginConsumer | ApiError> {
+    const request = { ...this.#identity, origin: this.#origin, position, wasRestarted, inbox, sourcing: true };
     const named = await this.#create(request);
     if (!("err_code" in named)) {
       return named.isDurable || named.number === 0 ? named : this.#create({ ...request, name: undefined });
@@ -128,21 +160,14 @@ export class OriginApi {
   }
 
   /** Restarts the user's consumer after its last ack. It is checked first, so that a worker's consumer is not reset. */
-  async #reset(name: string, position: Sequence): Promise<OriginConsumer | ApiError> {
+  async #reset(name: string): Promise<OriginConsumer | ApiError> {
     const subjectOf = (operation: string) => `${apiSubject(this.#origin, operation)}.${name}`;
-    // The origin may export only the reset, so the other two requests may fail.
+    // The origin may export only the reset, so this request may fail.
     const present = consumerIn(await this.#request(subjectOf("CONSUMER.INFO"), undefined, CHECK_TIMEOUT), name);
     if (present?.isDurable === false) return NOT_FLOW_CONTROLLED;
     const reply = await this.#request(subjectOf("CONSUMER.RESET"));
     const consumer = errorIn(reply) ?? consumerIn(reply, name) ?? NO_CONSUMER;
-    if ("err_code" in consumer) return consumer;
-    if (!consumer.isDurable) return NOT_FLOW_CONTROLLED;
-    if (consumer.sequence >= position) return consumer;
-    // Deliveries up to `position` will be acknowledged as duplicates, which they are not if the origin was recreated.
-    const { state } = await this.#request(apiSubject(this.#origin, "STREAM.INFO"), undefined, CHECK_TIMEOUT);
-    const last = state === undefined ? position : countIn(objectIn(state).last_seq);
-    const problem = `the origin ends at sequence ${last}, but ${position} is already stored here`;
-    return last >= position ? consumer : failure(`${problem}: the origin stream was recreated or restored`);
+    return "err_code" in consumer || consumer.isDurable ? consumer : NOT_FLOW_CONTROLLED;
   }
 
   async #create(wanted: WantedConsumer): Promise<OriginConsumer | ApiError> {

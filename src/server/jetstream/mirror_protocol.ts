@@ -1,6 +1,7 @@
 /** The requests that a mirror or source sends to its origin stream, and the replies and deliveries that it parses. */
-import { type ApiError, MILLISECOND, type StreamSource } from "../../protocol/jetstream/mod.ts";
+import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
+import { historyOf, type OriginHistory } from "./origin_history.ts";
 
 export const HEARTBEAT: Millis = 5_000;
 /** The origin deletes an ephemeral consumer that has had no subscriber for this long. */
@@ -14,6 +15,8 @@ export interface ConsumerRequest {
   readonly origin: StreamSource;
   /** The last origin sequence that is stored here; 0 if there is none. */
   readonly position: Sequence;
+  /** The origin was recreated, so the configured start sequence does not apply. */
+  readonly wasRestarted: boolean;
   readonly inbox: string;
   /** With a name and `sourcing`, an interest stream or work queue creates a durable consumer that waits for acks. */
   readonly name: string | undefined;
@@ -37,6 +40,8 @@ export interface OriginConsumer {
   readonly sequence: Sequence;
   readonly number: number;
   readonly pending: number;
+  /** Absent unless the origin's reply has it. */
+  readonly history: OriginHistory | undefined;
 }
 
 /** The numbers in the reply subject of a delivery. */
@@ -66,11 +71,11 @@ export function createSubjects(origin: StreamSource, name: string): string[] {
 }
 
 export function createRequest(request: ConsumerRequest): object {
-  const { origin, position, inbox, name, sourcing, metadata, roundTrip } = request;
+  const { origin, inbox, name, sourcing, metadata, roundTrip } = request;
   const filters = originFilters(origin);
   const config = {
     ...(name === undefined ? {} : { name }),
-    ...startOf(origin, position),
+    ...startOf(request),
     deliver_subject: inbox,
     ack_policy: "none",
     replay_policy: "instant",
@@ -87,8 +92,9 @@ export function createRequest(request: ConsumerRequest): object {
   return { stream_name: origin.name, config };
 }
 
-function startOf({ opt_start_seq: first, opt_start_time: time }: StreamSource, position: Sequence): object {
-  const sequence = position > 0 ? position + 1 : first;
+function startOf({ origin, position, wasRestarted }: ConsumerRequest): object {
+  const { opt_start_seq: first, opt_start_time: time } = origin;
+  const sequence = position > 0 ? position + 1 : wasRestarted ? undefined : first;
   if (sequence !== undefined) return { deliver_policy: "by_start_sequence", opt_start_seq: sequence };
   return time === undefined ? { deliver_policy: "all" } : { deliver_policy: "by_start_time", opt_start_time: time };
 }
@@ -130,7 +136,28 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
     sequence: countIn(delivered.stream_seq),
     number: countIn(delivered.consumer_seq),
     pending: countIn(reply.num_pending),
+    history: historyIn(objectIn(reply.stream_history)),
   };
+}
+
+function historyIn({ since, first_seq: first }: Reply): OriginHistory | undefined {
+  return typeof since === "string" ? { since: timeIn(since), first: countIn(first) } : undefined;
+}
+
+/** Returns `undefined` unless the reply is stream info. */
+export function historyInInfo({ created, config, state }: Reply): OriginHistory | undefined {
+  if (state === undefined) return undefined;
+  const { first_seq: first, first_ts: firstTime, messages } = objectIn(state);
+  return historyOf({
+    created: timeIn(created),
+    isMirror: objectIn(objectIn(config).mirror).name !== undefined,
+    first: countIn(first),
+    firstTime: countIn(messages) > 0 ? timeIn(firstTime) : undefined,
+  });
+}
+
+function timeIn(value: unknown): Nanos {
+  return (typeof value === "string" ? parseApiTime(value) : undefined) ?? 0n;
 }
 
 /** nats-server 2.12 rejects a request with a field that it does not know. */

@@ -13,6 +13,7 @@ import type { ApiError, StreamSource } from "../../protocol/jetstream/mod.ts";
 import { externalProblem } from "../../protocol/jetstream/sources.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import type { Micros } from "../../streaming/mod.ts";
 import { type ConsumerIdentity, failure, OriginApi } from "./mirror_origin.ts";
 import {
   ackHeaders,
@@ -48,6 +49,13 @@ export interface OriginMessage extends DeliveryInfo {
 export interface MessageSink {
   /** The last origin sequence that is durably stored; 0 if there is none. */
   readonly position: Sequence;
+  /** When the origin stored that message; 0 if that is not known. */
+  readonly originTime: Micros;
+  readonly isMirror: boolean;
+  /** Whether {@link restart} has set the position to 0. */
+  readonly wasRestarted: boolean;
+  /** Tries to set the position of a source to 0, durably. No message may be waiting. */
+  restart(): Promise<void>;
   push(message: OriginMessage): void;
   /** Calls back once all messages pushed so far are stored. */
   whenStored(callback: () => void): void;
@@ -133,9 +141,11 @@ export class MirrorReader {
     if (epoch !== this.#epoch) return;
     const inbox = this.#origin.consumer?.deliver_subject ??
       `${this.#origin.external?.deliver ?? "_INBOX"}.${nuid.next()}`;
-    const consumer = await this.#api.createConsumer(position, inbox);
+    const { originTime: time, wasRestarted } = this.#sink;
+    const consumer = await this.#api.createConsumer({ position, time, wasRestarted }, inbox);
     if (epoch !== this.#epoch) return;
     if ("err_code" in consumer) return this.reconnect(consumer);
+    if (consumer.isOfNewStream) return this.#followNewStream(consumer, epoch);
     // On that release a consumer excludes all others from a work queue until it is deleted.
     if (consumer.mayReorder) this.#staleConsumer = consumer.name;
     const session: Session = this.#session = {
@@ -153,6 +163,20 @@ export class MirrorReader {
     this.#watch(session);
     // Deliveries start with the subscription, so none arrives before the reply has told how to treat it.
     this.#subscription = bus.subscribe(inbox, (message) => this.#receive(session, message));
+  }
+
+  /** The origin was recreated. A source copies it from its beginning, but a mirror has used those sequences. */
+  async #followNewStream(consumer: OriginConsumer, epoch: number): Promise<void> {
+    const problem = `the origin stream was recreated after message ${this.#sink.position}`;
+    if (this.#sink.isMirror) return this.reconnect(failure(`${problem}: recreate the mirror`));
+    // The new consumer starts at the old position, and a durable one would keep that start.
+    const isKept = consumer.isDurable && this.#origin.consumer === undefined && !await this.#api.deleteConsumer();
+    if (epoch !== this.#epoch) return;
+    if (isKept) {
+      return this.reconnect(failure(`${problem}: let this stream delete its consumer ${consumer.name} there`));
+    }
+    await this.#sink.restart();
+    if (epoch === this.#epoch) this.reconnect(this.#sink.position === 0 ? undefined : failure(problem));
   }
 
   #startAfter(delay: Millis): void {

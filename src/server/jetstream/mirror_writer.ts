@@ -6,6 +6,7 @@
  */
 import { type Clock, Pauses, sleep } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
+import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import {
   type ApiError,
@@ -18,11 +19,12 @@ import {
 import { checksum } from "../../protocol/jetstream/sources.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
-import { MARKS, type Publish } from "../../protocol/operations.ts";
+import { EXACT_STREAMS_VERSION, MARKS, type Publish } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
-import { isStrict, type Machine, type Stream } from "../../streaming/mod.ts";
+import { isStrict, lastOriginTime, type Machine, type Micros, type Stream } from "../../streaming/mod.ts";
+import { hasVersion } from "./errors.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
 import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } from "./mirror_reader.ts";
@@ -44,6 +46,7 @@ export interface WriterDependencies extends CapacityDependencies {
   readonly bus: MessageBus;
   readonly clock: Clock;
   readonly nuid: Nuid;
+  readonly log: Log;
   /** This server's JetStream domain; empty if it has none. */
   readonly domain: string;
 }
@@ -108,6 +111,39 @@ export class MirrorWriter implements MessageSink {
     else this.#waiters.push({ sequence: last.sequence, callback });
   }
 
+  get originTime(): Micros {
+    const channel = this.#deps.machine.state.channels.get(this.#channel);
+    return channel === undefined ? 0 : lastOriginTime(channel, sourceKey(this.#origin));
+  }
+
+  get isMirror(): boolean {
+    return this.#stream?.config.mirror !== undefined;
+  }
+
+  get wasRestarted(): boolean {
+    return this.#stream?.origins.get(sourceKey(this.#origin)) === 0;
+  }
+
+  async restart(): Promise<void> {
+    const { machine, journal, log } = this.#deps;
+    const { position } = this;
+    const [channel, stream] = [machine.state.channels.get(this.#channel), this.#stream];
+    if (channel === undefined || stream === undefined || !hasVersion(journal, EXACT_STREAMS_VERSION)) return;
+    const source = { channel: channel.name, incarnation: channel.incarnation, origin: sourceKey(this.#origin) };
+    try {
+      await journal.commit([{ kind: "restart source", ...source, position }]);
+    } catch (error) {
+      // The next session finds the recreated origin again.
+      if (!(error instanceof NotCommitted)) throw error;
+    }
+    this.#advance();
+    if (this.position > 0) return;
+    log.warn(
+      `Stream "${stream.config.name}": its source "${this.#origin.name}" was recreated after message ${position}, ` +
+        "and is copied from its beginning",
+    );
+  }
+
   /** The lag and the error that stream info reports. The lag includes messages that are received but not stored. */
   status(): { readonly lag: number; readonly active: number; readonly error?: ApiError } {
     const { heardAt, pending } = this.#reader;
@@ -115,7 +151,7 @@ export class MirrorWriter implements MessageSink {
     const status = { lag: pending + this.#queue.length, active };
     const error = this.#reader.error ?? this.#refusal;
     if (error === undefined) return status;
-    const isMirror = this.#stream?.config.mirror !== undefined;
+    const { isMirror } = this;
     if (error === NOT_FLOW_CONTROLLED) return { ...status, error: withoutFlowControl(isMirror) };
     const code = error.err_code || (isMirror ? MIRROR_FAILED : SOURCE_FAILED);
     return { ...status, error: { ...error, err_code: code } };
@@ -155,7 +191,10 @@ export class MirrorWriter implements MessageSink {
 
   #nextBatch(stream: Stream): Batch {
     const { config } = stream;
-    if (this.#builder?.config !== config) this.#builder = new BatchBuilder(this.#channel, this.#origin, config);
+    const isExact = hasVersion(this.#deps.journal, EXACT_STREAMS_VERSION);
+    if (this.#builder?.config !== config || this.#builder.isExact !== isExact) {
+      this.#builder = new BatchBuilder(this.#channel, this.#origin, config, isExact);
+    }
     // Replicas accept any predecessor for an origin's first message, so a refusal of it would not stop the second one.
     const count = this.position === 0 || this.#refusal !== undefined ? 1 : MESSAGES_PER_COMMIT;
     return this.#builder.build(

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
+import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { type OriginKind, ScriptedOrigin } from "../../../tests/support/scripted_origin.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
@@ -45,6 +46,7 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
   const storeLimits = { file: -1, memory: -1 };
   const copies = new Mirrors({
     storeLimits,
+    log: new RecordingLog(),
     ...{ machine, clock, domain: "", bus: net.connect("hub"), nuid: new Nuid(new SeededRandom(1)) },
     journal: { commit } as unknown as Journal,
   });

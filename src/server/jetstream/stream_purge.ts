@@ -1,17 +1,17 @@
 /** Purging a stream. */
 import { ApiErrors, FIRST_SEQUENCE_MAX, isSubject, streamNotPurged } from "../../protocol/jetstream/mod.ts";
-import { EXTENDED_STREAMS_VERSION, type Operation } from "../../protocol/operations.ts";
+import { EXACT_STREAMS_VERSION, EXTENDED_STREAMS_VERSION, type Operation } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { isIndexed, type Machine } from "../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../requests/mod.ts";
 import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
-import { errorOf } from "./errors.ts";
+import { errorOf, hasVersion } from "./errors.ts";
 import { localMirrors } from "./mirrors.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
-/** A mirror stores a placeholder for every sequence that its origin skips. */
+/** Before {@link EXACT_STREAMS_VERSION}, a mirror stores a placeholder for every sequence that its origin skips. */
 const MIRRORED_SKIP_MAX = 1_000_000;
 
 type PurgeDependencies = CommitDependencies & { readonly machine: Pick<Machine, "state"> };
@@ -63,11 +63,12 @@ export async function purge(
 function advances(deps: PurgeDependencies, { last, stream }: StreamChannel, { filter, before }: PurgeRequest): boolean {
   if (filter !== ">" || before <= last + 1 || before > FIRST_SEQUENCE_MAX) return false;
   if (stream.config.mirror !== undefined || !canAdvance(deps)) return false;
+  if (hasVersion(deps.journal, EXACT_STREAMS_VERSION)) return true;
   return before - last - 1 <= MIRRORED_SKIP_MAX || !localMirrors(deps.machine.state).has(stream.config.name);
 }
 
 function canAdvance({ journal }: CommitDependencies): boolean {
-  return (journal.operationsVersion ?? Infinity) >= EXTENDED_STREAMS_VERSION;
+  return hasVersion(journal, EXTENDED_STREAMS_VERSION);
 }
 
 /** Returns the operation that records a full purge of a stream that never had a message, if this is one. */

@@ -17,7 +17,14 @@ import {
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { findInSteps, type Steps } from "../../protocol/steps.ts";
 import { type Awaitable, handled, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
-import { type Channel, loadingChannel, type Machine, purgeFilterOf, timestampsOf } from "../../streaming/mod.ts";
+import {
+  type Channel,
+  loadingChannel,
+  type Machine,
+  purgeFilterOf,
+  type StoredMessages,
+  timestampsOf,
+} from "../../streaming/mod.ts";
 import type { Arrivals } from "./arrivals.ts";
 import { storeLoaded } from "./loaded_messages.ts";
 import type { Outbound, RefusedRecord } from "./outbound.ts";
@@ -245,12 +252,13 @@ export class OperationApplier {
     const end = ends.get(channel) ?? known ?? { last: 0, lastTimestamp: 0n };
     const stream = known?.stream;
     const isStaged = conditional === true || stream?.index !== undefined || stream?.config.sealed === true;
-    const messages = isStaged ? this.#machine.stage(publish, end.last) : publish.messages;
+    const messages: StoredMessages = isStaged ? this.#machine.stage(publish, end.last) : publish.messages;
     const { first: time, step, last: lastTimestamp } = timestampsOf(end, stream, publish.time, messages);
-    ends.set(channel, { last: end.last + messages.count, lastTimestamp });
+    const first = end.last + 1 + (messages.skipped ?? 0);
+    ends.set(channel, { last: first + messages.count - 1, lastTimestamp });
     return () => {
       this.#recordArrival(publish, end.last);
-      return this.#recorder.append({ channel, messages, step, first: end.last + 1, time });
+      return this.#recorder.append({ channel, messages, step, first, time, followsGap: first > end.last + 1 });
     };
   }
 

@@ -3,6 +3,7 @@
  * placeholders: messages without subject and content.
  */
 import type { MessageLog, MessageVisitor } from "../../ports/store.ts";
+import { SKIPPED_GAP_MIN } from "../../protocol/load_operations.ts";
 import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { writeVarint, writeVarint64 } from "../../protocol/varint.ts";
 import { splitStored } from "./stored_message.ts";
@@ -10,6 +11,10 @@ import { splitStored } from "./stored_message.ts";
 const SEQUENCE_TAG = 0x08;
 /** An empty subject, the field that marks erased messages, and the tag of the timestamp. */
 const BODY = Uint8Array.of(0x12, 0, 0x4a, 0, 0x28);
+/** The fields of a message with an empty subject. */
+const PLACEHOLDER = Uint8Array.of(0x12, 0);
+/** A store that cannot leave gaps gets at most this many placeholders in a row. It treats a longer gap as lost messages. */
+const PLACEHOLDERS_MAX = 100_000;
 
 /** Whether a stored message, whose fields were found by `splitStored`, has nothing but an empty subject. */
 export function isPlaceholder(buffer: Uint8Array, stored: { fieldsStart: Offset; fieldsEnd: Offset }): boolean {
@@ -56,4 +61,21 @@ export function readWithPlaceholders(
   };
   const read = messages.read(from, to, maxBytes, take);
   return isLater(read) ? read.then(finish) : finish(read);
+}
+
+/** Prepares the log for the append of message `next`: the sequences between its end and `next` have no messages. */
+export function leaveGap(log: MessageLog, next: Sequence, timestamp: Nanos): Awaitable<void> {
+  return next - log.last > SKIPPED_GAP_MIN ? skip(log, next, timestamp) : fill(log, next, timestamp);
+}
+
+function fill(log: MessageLog, next: Sequence, timestamp: Nanos): void {
+  while (log.last + 1 < next) log.append(log.last + 1, timestamp, PLACEHOLDER, 0, PLACEHOLDER.length);
+}
+
+async function skip(log: MessageLog, next: Sequence, timestamp: Nanos): Promise<void> {
+  // A gap must follow a stored message.
+  if (log.count === 0) fill(log, log.last + 2, timestamp);
+  if (await log.skipRemoved?.(next) === true) return;
+  if (next - log.last > PLACEHOLDERS_MAX) log.skipTo(next);
+  else fill(log, next, timestamp);
 }

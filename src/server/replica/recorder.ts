@@ -15,6 +15,7 @@ import type { ClientInfo, SubscriptionState } from "../../protocol/stored_record
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { copyKey, type Repair, type Subscription } from "../../streaming/mod.ts";
 import { CompressedLog, withCompression } from "./compressed_log.ts";
+import { leaveGap } from "./placeholders.ts";
 import { noRemovals, type Removals } from "./removals.ts";
 import { StorePins } from "./store_pins.ts";
 import { type Committed, firstDifference } from "./stored_comparison.ts";
@@ -105,6 +106,7 @@ export class Recorder {
     const store = this.#channels.get(channel);
     if (store === undefined || !this.#mayGrow(channel)) return;
     try {
+      if (committed.followsGap === true) return this.#appendAfter(this.#leaveGap(store, committed), store, committed);
       if (first <= store.messages.last) {
         const cut = this.#cutWhatDiffers(store, committed);
         if (isLater(cut)) return this.#appendAfter(cut, store, committed);
@@ -148,6 +150,11 @@ export class Recorder {
     }
   }
 
+  async #leaveGap(store: ChannelStore, committed: Committed): Promise<void> {
+    if (committed.first <= store.messages.last) await this.#cutWhatDiffers(store, committed);
+    await leaveGap(store.messages, committed.first, committed.time);
+  }
+
   /** The store's first messages were lost, not evicted. It is emptied, and stores the channel again from `from` on. */
   storeAgain({ name, messages }: ChannelStore, from: Sequence): Awaitable<void> {
     const channel = `channel ${JSON.stringify(name)}`;
@@ -167,7 +174,8 @@ export class Recorder {
       this.#deps.log.warn(`${which} are not those that were committed: they are dropped`);
       return messages.forgetAfter(from - 1);
     };
-    const from = firstDifference(messages, committed);
+    // A standalone server replays nothing. Its store is ahead only by what a gap has flushed before a write failed.
+    const from = this.#deps.clustered === false ? committed.first : firstDifference(messages, committed);
     return isLater(from) ? from.then(cut) : cut(from);
   }
 

@@ -20,6 +20,8 @@ export interface Committed {
   /** Message `i` has the timestamp `time + i * step`. */
   readonly time: Nanos;
   readonly step?: Nanos;
+  /** A mirror leaves the sequences before `first` unused. */
+  readonly followsGap?: boolean;
 }
 
 /**

@@ -65,7 +65,7 @@ export {
   selectionOf,
 } from "./selection.ts";
 export { RecordedSet } from "./recorded_set.ts";
-export type { Rollup, StagedPublish } from "./staged_publish.ts";
+export type { Rollup, StagedPublish, StoredMessages } from "./staged_publish.ts";
 export {
   type Channel,
   type Client,

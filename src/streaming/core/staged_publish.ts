@@ -14,10 +14,15 @@ export interface Rollup {
   readonly first: Sequence;
 }
 
+export interface StoredMessages extends PackedMessages {
+  /** In a mirror: the number of sequences before the first message that stay unused. */
+  readonly skipped?: number;
+}
+
 export interface StagedPublish {
   readonly stream: Stream;
   /** What is to be stored. */
-  readonly stored: PackedMessages;
+  readonly stored: StoredMessages;
   readonly unstored: readonly Unstored[];
   readonly details?: readonly (AckDetails | undefined)[];
   /** The keys of the mirror or sources from which messages were copied. */

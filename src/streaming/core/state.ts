@@ -119,7 +119,7 @@ export interface Stream {
   readonly ids: MessageIds;
   /** Messages that reached `max_deliver`. Interest and work-queue retention keep them. */
   readonly exhausted: RecordedSet;
-  /** The last sequence copied from each mirror or source, by its key. */
+  /** The last sequence copied from each mirror or source, by its key; for a source also its time, under `timeKey`. */
   readonly origins: Map<string, Sequence>;
   /** Set if the stream was loaded from nats-server, which has run its mirror or sources. */
   inherited?: readonly InheritedOrigin[];

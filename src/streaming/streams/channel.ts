@@ -127,11 +127,11 @@ export function channelLimits(state: State, { name, stream }: Pick<Channel, "nam
 export function publish(context: Context, operation: Publish, now: Millis): Outcome {
   const channel = context.state.channels.get(operation.channel);
   if (channel === undefined) return refused(Text.channelBeingDeleted);
-  const first = channel.last + 1;
   const stagedPublish = channel.stream === undefined ? undefined : takeStaged(context, operation);
   const stored = stagedPublish?.stored ?? operation.messages;
   const { count } = stored;
-  channel.last += count;
+  const first = channel.last + 1 + (stagedPublish?.stored.skipped ?? 0);
+  channel.last = first + count - 1;
   channel.lastTimestamp = timestampsOf(channel, channel.stream, operation.time, stored).last;
   if (channel.stream !== undefined && channel.stream.index === undefined) retain(context, channel, first, stored);
   channel.lastActivity = now;

@@ -1,11 +1,25 @@
 /**
  * The replicated position of mirrors and sources. Each copied message carries its origin sequence and the sequence that
  * precedes it, so replicas store it once and in order, whichever leader proposes it.
+ *
+ * From `EXACT_STREAMS_VERSION` on it also carries its time at the origin. Only such a message has these rules, so
+ * earlier log entries keep their results:
+ *
+ * - A mirror stores it under its origin sequence, without placeholders for the sequences before it.
+ * - A source records the time, by which it recognizes a recreated origin.
  */
-import type { CounterSource } from "../../protocol/jetstream/mod.ts";
-import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
-import type { Sequence } from "../../protocol/units.ts";
-import type { Channel, Context, Stream } from "../core/mod.ts";
+import { ApiErrors, type CounterSource } from "../../protocol/jetstream/mod.ts";
+import { MARKS, messageKind, type PackedMessages, type RestartSource } from "../../protocol/operations.ts";
+import { type Outcome, refused } from "../../protocol/outcomes.ts";
+import type { Nanos, Sequence } from "../../protocol/units.ts";
+import { type Channel, checkpoint, type Context, type Stream } from "../core/mod.ts";
+
+/** A wall time in microseconds, which unlike nanoseconds is a safe integer. */
+export type Micros = number;
+
+export function microsFromNanos(time: Nanos): Micros {
+  return Math.min(Math.max(0, Number(time / 1_000n)), Number.MAX_SAFE_INTEGER);
+}
 
 export interface Copied {
   /** The origin's key. */
@@ -13,14 +27,16 @@ export interface Copied {
   /** The origin sequence of the previous copied message; 0 if there is none. */
   readonly after: Sequence;
   readonly sequence: Sequence;
+  /** When the origin stored the message. */
+  readonly time?: Micros | undefined;
   /** Set if a counter stream sources the message. */
   readonly counterSource?: CounterSource | undefined;
 }
 
 /** Encodes the mark that a copied message has in place of a STAN message's guid. */
-export function copyMark({ origin, after, sequence, counterSource }: Copied): Uint8Array {
+export function copyMark({ origin, after, sequence, time, counterSource }: Copied): Uint8Array {
   const counter = counterSource === undefined ? "" : ` ${counterSource.stream} ${counterSource.subject}`;
-  return new TextEncoder().encode(`${after} ${sequence} ${origin}${counter}`);
+  return new TextEncoder().encode(`${after} ${sequence}${time === undefined ? "" : `/${time}`} ${origin}${counter}`);
 }
 
 const decoder = new TextDecoder();
@@ -31,9 +47,38 @@ export function copiedAt(messages: PackedMessages, i: number): Copied | undefine
   const { bytes, bounds } = messages;
   const mark = i * MARKS;
   const text = decoder.decode(bytes.subarray(bounds[mark + 1]!, bounds[mark + 2]!));
-  const [after, sequence, origin, stream, subject = ""] = text.split(" ");
-  const copied = { origin: origin!, after: Number(after), sequence: Number(sequence) };
+  const [after, place = "", origin = "", stream, subject = ""] = text.split(" ");
+  const [sequence = NaN, time] = place.split("/").map(Number);
+  const copied = { origin, after: Number(after), sequence, time };
   return stream === undefined ? copied : { ...copied, counterSource: { stream, subject } };
+}
+
+/** Returns the key in `Stream.origins` of a source's last origin time. No source's own key has a slash. */
+export function timeKey(origin: string): string {
+  return `${origin}/time`;
+}
+
+/** Returns the latest origin time of the messages that were copied; 0 if that is not known. */
+export function lastOriginTime({ stream, lastTimestamp }: Channel, origin: string): Micros {
+  if (stream?.config.mirror !== undefined) return microsFromNanos(lastTimestamp);
+  return stream?.origins.get(timeKey(origin)) ?? 0;
+}
+
+export function restartSource(context: Context, operation: RestartSource): Outcome {
+  const { origin, position } = operation;
+  const channel = context.state.channels.get(operation.channel);
+  if (channel?.stream === undefined || channel.incarnation !== operation.incarnation) {
+    return refused(ApiErrors.streamNotFound.description);
+  }
+  const { origins } = channel.stream;
+  if (origins.get(origin) !== position) return { kind: "done" };
+  // Recovery takes positions from the messages after the last checkpoint, and those must be of the new origin.
+  checkpoint(context, channel);
+  // If a crash keeps only the first record, the source still starts at the beginning.
+  const keys = [origin, timeKey(origin)];
+  for (const key of keys) origins.set(key, 0);
+  recordOrigins(context, channel, keys);
+  return { kind: "done" };
 }
 
 /** The prefix of the channel metadata keys that hold the position in each origin. */

@@ -24,7 +24,17 @@ export { needsIndex } from "./index_building.ts";
 export { removedRanges } from "./index_snapshot.ts";
 export { isOfInterest, retainArrival } from "./arrivals.ts";
 export { deleteMessage, forgetDeleted, isRetained, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
-export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
+export {
+  type Copied,
+  copyMark,
+  lastOriginTime,
+  type Micros,
+  microsFromNanos,
+  recordOrigins,
+  restartSource,
+  restoreOrigins,
+  restoreSourcePosition,
+} from "./mirror_positions.ts";
 export { firstRefusalOfBatch } from "./batch_check.ts";
 export { mayEndInTornBatch } from "./batch_recovery.ts";
 export { counterBefore, loadCounter, restoreCounter } from "./counters.ts";

@@ -5,7 +5,7 @@
 import { MILLISECOND } from "../../protocol/jetstream/mod.ts";
 import type { PackedMessages, Publish } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { Context, StagedPublish } from "../core/mod.ts";
+import type { Context, StagedPublish, StoredMessages } from "../core/mod.ts";
 import { stageAtomicBatch } from "./atomic_batches.ts";
 import { forgetRemovedCounters } from "./counters.ts";
 import { fastBatchReplyAt, stageFastBatchStep } from "./fast_batches.ts";
@@ -15,7 +15,7 @@ import { messageAt } from "./staged_message.ts";
 import { Staging } from "./staging.ts";
 
 /** Stages a publish whose first message would get the sequence after `last`, and returns the messages to store. */
-export function stage(context: Context, publish: Publish, last: Sequence): PackedMessages {
+export function stage(context: Context, publish: Publish, last: Sequence): StoredMessages {
   const channel = context.state.channels.get(publish.channel);
   const stream = channel?.stream;
   if (stream === undefined) return publish.messages;

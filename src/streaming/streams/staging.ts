@@ -7,7 +7,7 @@ import type { Channel, Rollup, StagedPublish, Stream } from "../core/mod.ts";
 import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
 import { isOfInterest, retainArrival } from "./arrivals.ts";
-import type { Copied } from "./mirror_positions.ts";
+import { type Copied, timeKey } from "./mirror_positions.ts";
 import { type Arrival, exceededLimit, isStrict, type Removed } from "./retention.ts";
 import { refusalToFire, refusalToSchedule } from "./schedules.ts";
 import { packKept, type StagedMessage, UNCONDITIONAL } from "./staged_message.ts";
@@ -35,6 +35,7 @@ export class Staging {
   readonly #removalsBefore: number;
   readonly #scheduleChanges: ScheduleChanges = [];
   #last: Sequence;
+  #skipped = 0;
 
   constructor(channel: Channel, messages: PackedMessages, last: Sequence, time: Millis) {
     const stream = this.stream = channel.stream!;
@@ -71,21 +72,43 @@ export class Staging {
 
   /** Stores a mirrored, sourced or restored message, or returns why not. One without a subject is a placeholder. */
   copy(message: StagedMessage, copied: Copied): Unstored["why"] | undefined {
-    const { origin, after, sequence } = copied;
-    const { origins } = this.stream;
+    const { origin, after, sequence, time } = copied;
+    const { origins, config } = this.stream;
     const known = origins.get(origin);
     if (known !== undefined && sequence <= known) return { duplicateOf: this.#last };
     if (known !== undefined && after !== known) {
       return notStored(`message ${known} was the last one of ${origin}, not ${after}`);
     }
-    const { start, end } = message.arrival!.subject;
-    if (start === end) this.store({ ...message, arrival: undefined });
-    else {
-      const refusal = this.#exceededLimit(message.arrival) ?? this.#count(message, copied);
-      if (refusal !== undefined) return refusal;
-    }
-    this.#origins.add(origin);
-    this.set(origins, origin, sequence);
+    const isMirror = config.mirror !== undefined;
+    const refusal = isMirror && time !== undefined ? this.#mirror(message, copied) : this.#storeCopy(message, copied);
+    if (refusal !== undefined) return refusal;
+    this.#setPosition(origin, sequence);
+    if (isMirror || time === undefined) return;
+    // The origin's clock may have been set back.
+    this.#setPosition(timeKey(origin), Math.max(time, origins.get(timeKey(origin)) ?? 0));
+  }
+
+  /** Stores a message under its origin sequence. The messages of a publish are consecutive, so only the first may skip. */
+  #mirror(message: StagedMessage, copied: Copied): ApiError | undefined {
+    const skipped = copied.sequence - 1 - this.#last;
+    if (skipped <= 0) return this.#storeCopy(message, copied);
+    if (this.#kept.length > 0) return notStored(`message ${copied.sequence} does not follow message ${this.#last}`);
+    this.#last += skipped;
+    const refusal = this.#storeCopy(message, copied);
+    if (refusal === undefined) this.#skipped = skipped;
+    else this.#last -= skipped;
+    return refusal;
+  }
+
+  #storeCopy(message: StagedMessage, copied: Copied): ApiError | undefined {
+    const { arrival } = message;
+    if (arrival?.subject.start === arrival?.subject.end) return void this.store({ ...message, arrival: undefined });
+    return this.#exceededLimit(arrival) ?? this.#count(message, copied);
+  }
+
+  #setPosition(key: string, value: number): void {
+    this.#origins.add(key);
+    this.set(this.stream.origins, key, value);
   }
 
   /** Stores a message that has passed all other checks, with its new value if it changes a counter. */
@@ -151,9 +174,10 @@ export class Staging {
   end(): StagedPublish {
     const { index, schedules } = this.stream;
     if (schedules !== undefined) schedules.changes = undefined;
+    const stored = packKept(this.#messages, this.#kept);
     return {
       stream: this.stream,
-      stored: packKept(this.#messages, this.#kept),
+      stored: this.#skipped === 0 ? stored : { ...stored, skipped: this.#skipped },
       unstored: this.#unstored,
       ...(this.#details.length === 0 ? {} : { details: this.#details }),
       ...(this.#origins.size === 0 ? {} : { origins: [...this.#origins] }),

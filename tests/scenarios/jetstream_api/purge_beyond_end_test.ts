@@ -81,18 +81,17 @@ Deno.test("a purge skips no sequences with a filter, beyond the maximum, or in a
   assert.equal((await server.api("STREAM.PURGE.M", { seq: 10 })).purged, 3);
   assert.deepEqual([await rangeOf(server), await rangeOf(server, "M")], [[1, 3, 3], [4, 3, 0]]);
   let last = 3;
-  // The mirror would have to store a placeholder for every sequence up to FAR.
-  for (const request of [{ seq: 2 ** 52 + 1 }, { seq: FAR }, { seq: 50, filter: "S.a" }]) {
+  for (const request of [{ seq: 2 ** 52 + 1 }, { seq: 50, filter: "S.a" }]) {
     assert.equal((await server.request("S.a", "x")).seq, ++last);
     await server.servers.clock.advance(1_000);
     assert.equal((await server.api("STREAM.PURGE.S", request)).success, true);
     assert.deepEqual(await rangeOf(server), [last + 1, last, 0]);
   }
 
-  await server.api("STREAM.PURGE.S", { seq: 50 });
+  await server.api("STREAM.PURGE.S", { seq: FAR });
   await server.request("S.a", "x");
   await server.servers.clock.advance(1_000);
-  assert.deepEqual((await server.messages("M")).map(({ seq }) => seq), [4, 5, 6, 50]);
+  assert.deepEqual((await server.messages("M")).map(({ seq }) => seq), [4, 5, FAR]);
   await server.stop();
 });
 

@@ -30,24 +30,26 @@ virtualTest(
   },
 );
 
-virtualTest("a source reports a consumer or an origin that it cannot use", standalone, async ({ client, clock }) => {
-  const errorAfter = async (time: number) => {
-    await clock.advance(time);
-    return (await client.api("STREAM.INFO.copy")).sources[0].error;
-  };
-  await createOrigin(client, { ack_policy: "explicit" });
-  await client.createStream({ name: "copy", sources: [{ name: "jobs", consumer: CONSUMER }] });
-  assert.equal((await errorAfter(100)).err_code, 10217);
-  for (const count of [2, 1]) {
-    await client.api("STREAM.DELETE.jobs");
-    await createOrigin(client);
-    for (let i = 0; i < count; i++) await client.json("jobs.a");
-    const error = await errorAfter(30_000);
-    if (count === 2) assert.equal(error, undefined);
-    else assert.match(error.description, /recreated or restored/);
-  }
-  assert.deepEqual([await client.countIn("copy"), await client.countIn("jobs")], [2, 1]);
-});
+virtualTest(
+  "a source reports an unfit consumer, and follows a recreated origin",
+  standalone,
+  async ({ client, clock }) => {
+    const errorAfter = async (time: number) => {
+      await clock.advance(time);
+      return (await client.api("STREAM.INFO.copy")).sources[0].error;
+    };
+    await createOrigin(client, { ack_policy: "explicit" });
+    await client.createStream({ name: "copy", sources: [{ name: "jobs", consumer: CONSUMER }] });
+    assert.equal((await errorAfter(100)).err_code, 10217);
+    for (const count of [2, 1]) {
+      await client.api("STREAM.DELETE.jobs");
+      await createOrigin(client);
+      for (let i = 0; i < count; i++) await client.json("jobs.a");
+      assert.equal(await errorAfter(30_000), undefined);
+    }
+    assert.deepEqual([await client.countIn("copy"), await client.countIn("jobs")], [3, 0]);
+  },
+);
 
 virtualTest("the consumer of an origin is validated", standalone, async ({ client }) => {
   const codeOf = async (config: object) =>
