@@ -48,6 +48,7 @@ export { SOURCE_HEADER, sourceKey, type StreamSource } from "./sources.ts";
 export * from "./publish_headers.ts";
 export {
   channelOf,
+  deduplicatesSources,
   isChannel,
   messageLimit,
   STREAM_CHANNEL_PREFIX,

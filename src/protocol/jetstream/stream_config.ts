@@ -60,6 +60,16 @@ export function defaultDuplicateWindow(maxAge: number): number {
   return Math.min(maxAge || Infinity, 120 * SECOND);
 }
 
+/**
+ * Whether a sourced message is dropped if its id is in the duplicate window. A stream with subjects of its own gets a
+ * window unasked, unlike on nats-server, and that one must drop nothing. A counter needs the last total of each source.
+ */
+export function deduplicatesSources(config: StreamConfig): boolean {
+  const { sources, subjects, duplicate_window: window } = config;
+  if (sources === undefined || window === 0 || config.allow_msg_counter === true) return false;
+  return subjects.length === 0 || window !== defaultDuplicateWindow(config.max_age);
+}
+
 /** The name under which the stream's messages are stored. */
 export function channelOf(config: StreamConfig): string {
   return isChannel(config) ? config.subjects[0]! : `${STREAM_CHANNEL_PREFIX}${config.name}`;

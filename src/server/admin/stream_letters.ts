@@ -27,13 +27,8 @@ export async function requeueInTwoSteps(
   if (from.stream?.config.sealed === true) return refused(`stream "${from.stream.config.name}" is sealed`);
   const { to } = letters[0]!;
   const messages = packStored(letters.map(({ fields }) => fields));
-  const [outcome] = await commit(deps, [{
-    kind: "publish",
-    channel: to,
-    time: deps.clock.wall(),
-    messages,
-    conditional: true,
-  }]);
+  const publish: Operation = { kind: "publish", channel: to, time: deps.clock.wall(), messages, conditional: true };
+  const [outcome] = await deps.publisher.writes.commit([publish], (operations) => commit(deps, operations));
   if (isRefusal(outcome!)) return outcome;
   const unstored = outcome!.kind === "published" ? outcome!.unstored ?? [] : [];
   const failures = new Map(unstored.flatMap(({ index, why }) => "duplicateOf" in why ? [] : [[index, why] as const]));

@@ -13,7 +13,7 @@ import {
 import { consumerPendingAboveLimit } from "../../protocol/jetstream/api_error.ts";
 import { type ApiError, ApiErrors, type ConsumerConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { ServerLimits } from "../../protocol/jetstream/server_limits.ts";
-import { type Channel, type State, type StorageBytes, streamsOf } from "../../streaming/mod.ts";
+import { type Channel, type State, type StorageBytes, type Stream, streamsOf } from "../../streaming/mod.ts";
 import type { Publisher } from "../requests/mod.ts";
 import type { KeyedQueue } from "./keyed_queue.ts";
 
@@ -23,7 +23,7 @@ export interface QuotaDependencies {
   /** Returns the account's current limits. Absent: it has none. */
   readonly accountLimits?: (() => AccountLimits) | undefined;
   readonly serverLimits?: ServerLimits | undefined;
-  /** The publishes that are admitted but not counted in the state yet. */
+  /** The writes that are admitted but not counted in the state yet. */
   readonly unstored?: Pick<Publisher, "unstoredBytes" | "unstoredByChannel">;
 }
 
@@ -86,17 +86,29 @@ export function refusalOfGrowth(deps: QuotaDependencies, config: StreamConfig, g
   for (const [each, bytes] of streamsOf(state, state.account).usage) {
     if (tier === ALL_TIERS || each === replicas) used += bytes[storage] * weight(tier, each);
   }
-  if (used > limit) return RESOURCES_EXCEEDED;
-  const { unstored: publisher } = deps;
-  if (publisher === undefined || used + publisher.unstoredBytes * UNSTORED_FACTOR_MAX <= limit) return undefined;
-  for (const [channel, bytes] of publisher.unstoredByChannel()) {
-    const other = state.channels.get(channel)?.stream;
-    if (other?.account !== state.account || other.config.storage !== storage) continue;
-    const { max_bytes: maxBytes, num_replicas: each } = other.config;
-    if (tierName(limits, each) !== tier) continue;
-    used += (maxBytes > 0 ? Math.min(bytes, maxBytes - other.countedBytes) : bytes) * weight(tier, each);
+  const weightOf = ({ account, config: other }: Stream) =>
+    account === state.account && other.storage === storage && tierName(limits, other.num_replicas) === tier
+      ? weight(tier, other.num_replicas)
+      : 0;
+  return exceedsWithUnstored(deps, limit - used, weightOf) ? RESOURCES_EXCEEDED : undefined;
+}
+
+/** Whether the writes in flight need more than `free` bytes, which may be negative. `weightOf`: how often a byte counts. */
+export function exceedsWithUnstored(
+  { machine: { state }, unstored }: QuotaDependencies,
+  free: number,
+  weightOf: (stream: Stream) => number,
+): boolean {
+  if (free < 0) return true;
+  if (unstored === undefined || unstored.unstoredBytes * UNSTORED_FACTOR_MAX <= free) return false;
+  let needed = 0;
+  for (const [channel, bytes] of unstored.unstoredByChannel()) {
+    const stream = state.channels.get(channel)?.stream;
+    if (stream === undefined) continue;
+    const { max_bytes: maxBytes } = stream.config;
+    needed += (maxBytes > 0 ? Math.min(bytes, maxBytes - stream.countedBytes) : bytes) * weightOf(stream);
   }
-  return used > limit ? RESOURCES_EXCEEDED : undefined;
+  return needed > free;
 }
 
 /**

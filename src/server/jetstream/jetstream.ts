@@ -3,9 +3,12 @@ import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
 import { latin1 } from "../../protocol/bytes.ts";
+import type { ApiError } from "../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
+import type { Publish } from "../../protocol/operations.ts";
+import type { Outcome } from "../../protocol/outcomes.ts";
 import { StepBudget, type Steps } from "../../protocol/steps.ts";
-import { type Consumer, selectionOf, type StreamEffect } from "../../streaming/mod.ts";
+import { type Channel, type Consumer, selectionOf, type Stream, type StreamEffect } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
 import type { CommitDependencies, PlainReplies } from "../requests/mod.ts";
@@ -25,7 +28,8 @@ import type { PageDependencies } from "./page.ts";
 import { type StreamInspector, streamInspector } from "./page_inspector.ts";
 import { pullOperations } from "./pulls.ts";
 import { FLOW_SUBJECTS } from "./push_receivers.ts";
-import type { CapacityDependencies } from "./stream_capacity.ts";
+import { republishStored } from "./republishing.ts";
+import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
 import { StreamBackups } from "./stream_backups.ts";
 import { StreamLoader } from "./stream_loader.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -91,7 +95,7 @@ export class AccountJetStream {
     });
     this.#publishes = new StreamPublishes({ ...deps, advisories });
     this.#acks = new Acks({ ...deps, services, advisories, ackProposer });
-    const mirrors = this.#mirrors = new Mirrors(deps);
+    const mirrors = this.#mirrors = new Mirrors({ ...deps, writes: deps.publisher.writes });
     const common = {
       ...deps,
       mirrors,
@@ -125,6 +129,16 @@ export class AccountJetStream {
   /** Replies to the publishes to this account's streams. */
   get replies(): PlainReplies {
     return this.#publishes;
+  }
+
+  /** Returns why the limits of the account or of the server do not admit `size` more bytes. */
+  refusalToGrow(stream: Stream, size: number): ApiError | undefined {
+    return refusalToGrow(this.#deps, stream, size);
+  }
+
+  /** Republishes the messages that the server itself has written to one of this account's streams. */
+  republish(channel: Channel, publish: Publish, outcome: Outcome): void {
+    republishStored(this.#deps.bus, channel, publish, outcome);
   }
 
   /** The request counters. */

@@ -9,7 +9,7 @@ import { MessagePacker } from "../../protocol/message_packer.ts";
 import type { Operation, Publish } from "../../protocol/operations.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../protocol/units.ts";
-import type { Channel } from "../../streaming/mod.ts";
+import { type Channel, hasExactRules, NEVER } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
 import type { Timers } from "../replica/mod.ts";
 import { readStored } from "./stored_copy.ts";
@@ -79,7 +79,11 @@ export class MessageExpirer {
       const { name, incarnation } = channel;
       const removed = runsOf(putOff.size === 0 ? due : due.filter((sequence) => !putOff.has(sequence)));
       const removal: Operation = { kind: "remove messages", channel: name, incarnation, removed, exhausted: [] };
-      await commit(this.#deps, markers === undefined ? [removal] : [markers, removal]);
+      const propose = (operations: readonly Operation[]) => commit(this.#deps, operations);
+      // A marker replaces the messages of its subject, so it is stored even above a storage limit.
+      await (markers === undefined
+        ? propose([removal])
+        : this.#deps.publisher.writes.commit([markers, removal], propose));
       return true;
     } catch (error) {
       // The next round or the next leader retries.
@@ -89,7 +93,8 @@ export class MessageExpirer {
   }
 
   /** Returns the expired sequences in ascending order. */
-  async #dueIn({ name, stream }: Channel, wall: Nanos): Promise<readonly Sequence[]> {
+  async #dueIn(channel: Channel, wall: Nanos): Promise<readonly Sequence[]> {
+    const { name, stream } = channel;
     const { index, config } = stream!;
     if (index?.isComplete !== true) return [];
     const due = index.ending.due(millisFromNanos(wall), AT_ONCE);
@@ -97,12 +102,16 @@ export class MessageExpirer {
     if (config.allow_msg_ttl !== true || config.max_age === 0 || messages === undefined) return due;
     const first = await messages.sequenceAt(wall - BigInt(config.max_age) + 1n, wall);
     if (index.first === 0 || index.first >= first) return due;
+    // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
+    const isExact = hasExactRules(this.#deps.machine, channel);
+    const all = new Set(due);
     index.visit(0, (sequence) => {
-      if (sequence >= first || due.length >= AT_ONCE) return false;
-      if (!index.ending.has(sequence)) due.push(sequence);
+      if (sequence >= first || all.size >= AT_ONCE) return false;
+      const end = index.ending.get(sequence);
+      if (end === undefined || (isExact && end < NEVER)) all.add(sequence);
       return true;
     });
-    return due.sort((a, b) => a - b);
+    return [...all].sort((a, b) => a - b);
   }
 
   /** `putOff`: messages that have to wait for the next round. */

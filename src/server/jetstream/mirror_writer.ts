@@ -17,20 +17,18 @@ import {
   type StreamSource,
 } from "../../protocol/jetstream/mod.ts";
 import { checksum } from "../../protocol/jetstream/sources.ts";
-import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
-import { EXACT_STREAMS_VERSION, MARKS, type Publish } from "../../protocol/operations.ts";
+import { EXACT_STREAMS_VERSION, type Publish } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
-import { isStrict, lastOriginTime, type Machine, type Micros, type Stream } from "../../streaming/mod.ts";
+import { type Channel, isStrict, lastOriginTime, type Machine, type Micros, type Stream } from "../../streaming/mod.ts";
+import type { StreamWrite, StreamWrites } from "../requests/mod.ts";
 import { hasVersion } from "./errors.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
 import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } from "./mirror_reader.ts";
-import { Republishing } from "./republishing.ts";
 import { resumedOrigin } from "./source_positions.ts";
-import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
 
 const MESSAGES_PER_COMMIT = 1_000;
 /** Backoff while the stream is full or the journal is busy. */
@@ -40,7 +38,8 @@ const RETRY_LAST: Millis = 2_000;
 const MIRROR_FAILED = 10029;
 const SOURCE_FAILED = 10045;
 
-export interface WriterDependencies extends CapacityDependencies {
+export interface WriterDependencies {
+  readonly writes: StreamWrites;
   readonly machine: Machine;
   readonly journal: Journal;
   readonly bus: MessageBus;
@@ -164,19 +163,19 @@ export class MirrorWriter implements MessageSink {
   }
 
   async #write(): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, machine, writes } = this.#deps;
     const pauses = new Pauses(clock);
     let retryAfter = RETRY_FIRST;
     while (!this.#isStopped && this.#queue.length > 0) {
-      const stream = this.#stream;
-      if (stream === undefined) break;
+      const [channel, stream] = [machine.state.channels.get(this.#channel), this.#stream];
+      if (channel === undefined || stream === undefined) break;
       const { operations, oversized } = this.#nextBatch(stream);
       if (operations.length === 0) {
         this.#rejectOversized(oversized!);
         continue;
       }
       const before = this.position;
-      this.#refusal = await this.#commit(stream, operations);
+      this.#refusal = await writes.run((write) => this.#commit(channel, operations, write));
       this.#advance();
       if (this.position > before) retryAfter = RETRY_FIRST;
       else if (!this.#isStopped) {
@@ -206,9 +205,8 @@ export class MirrorWriter implements MessageSink {
   }
 
   /** Returns the first refusal. */
-  async #commit(stream: Stream, operations: readonly Publish[]): Promise<ApiError | undefined> {
-    const bytes = operations.reduce((sum, { messages }) => sum + messages.bytes.length, 0);
-    const overLimit = refusalToGrow(this.#deps, stream, bytes);
+  async #commit(channel: Channel, operations: readonly Publish[], write: StreamWrite): Promise<ApiError | undefined> {
+    const overLimit = write.admit(channel, operations.reduce((sum, { messages }) => sum + messages.bytes.length, 0));
     if (overLimit !== undefined) return overLimit;
     let outcomes: readonly Outcome[];
     try {
@@ -217,21 +215,14 @@ export class MirrorWriter implements MessageSink {
       if (!(error instanceof NotCommitted)) throw error;
       return error.code === "store" || error.code === "too-large" ? notStored(error.message) : undefined;
     }
-    const { name, republish } = stream.config;
-    const republishing = republish && new Republishing(this.#deps.bus, name, republish);
-    let refusal: ApiError | undefined;
-    for (const [place, operation] of operations.entries()) {
-      const results = new PublishOutcomes(outcomes[place]!);
-      for (let i = 0; i < operation.messages.count; i++) {
+    write.committed(operations, outcomes);
+    for (const [place, outcome] of outcomes.entries()) {
+      const results = new PublishOutcomes(outcome);
+      for (let left = operations[place]?.messages.count ?? 0; left > 0; left--) {
         const result = results.next();
-        if (!("sequence" in result)) refusal ??= result;
-        else if (republishing !== undefined && !result.isDuplicate && !isPlaceholder(operation, i)) {
-          const channel = this.#deps.machine.state.channels.get(operation.channel);
-          republishing.send(operation.messages, i, result, channel, operation.time + BigInt(i) * timeStep(stream));
-        }
+        if (!("sequence" in result)) return result;
       }
     }
-    return refusal;
   }
 
   #advance(): void {
@@ -279,11 +270,4 @@ function withoutFlowControl(isMirror: boolean): ApiError {
 
 function timeStep(stream: Stream): Nanos {
   return isStrict(stream) ? 1n : 0n;
-}
-
-const parts = new MessageParts();
-
-function isPlaceholder({ messages: { bytes, bounds } }: Publish, i: number): boolean {
-  parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
-  return parts.subjectEnd === parts.subjectStart;
 }

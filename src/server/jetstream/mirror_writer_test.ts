@@ -10,7 +10,10 @@ import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import { MARKS, type Publish } from "../../protocol/operations.ts";
+import { StreamWrites } from "../requests/mod.ts";
 import { Mirrors } from "./mirrors.ts";
+import { republishStored } from "./republishing.ts";
+import { refusalToGrow } from "./stream_capacity.ts";
 
 const CHANNEL = "$JS.copy";
 const MIRROR = { mirror: { name: "O" } };
@@ -44,10 +47,16 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
     return outcomes;
   };
   const storeLimits = { file: -1, memory: -1 };
+  const bus = net.connect("hub");
+  const writes = new StreamWrites();
+  writes.rules = {
+    refusalToGrow: (stream, size) => refusalToGrow({ machine, storeLimits }, stream, size),
+    republish: (publish, outcome) => republishStored(bus, driver.channel(CHANNEL), publish, outcome),
+  };
   const copies = new Mirrors({
-    storeLimits,
+    writes,
     log: new RecordingLog(),
-    ...{ machine, clock, domain: "", bus: net.connect("hub"), nuid: new Nuid(new SeededRandom(1)) },
+    ...{ machine, clock, domain: "", bus, nuid: new Nuid(new SeededRandom(1)) },
     journal: { commit } as unknown as Journal,
   });
   const configure = async (more: Partial<StreamConfig>) => {

@@ -8,12 +8,13 @@ import {
   transformOf,
 } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
-import type { Stored } from "../../protocol/publish_outcomes.ts";
+import { MARKS, type PackedMessages, type Publish } from "../../protocol/operations.ts";
+import type { Outcome } from "../../protocol/outcomes.ts";
+import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts";
 import { type SubjectFilter, subjectFilter } from "../../protocol/subject_filter.ts";
 import { BadTransform, type SubjectTransform } from "../../protocol/subject_transform.ts";
 import type { Nanos } from "../../protocol/units.ts";
-import { type Channel, isOfInterest } from "../../streaming/mod.ts";
+import { type Channel, isOfInterest, isStrict } from "../../streaming/mod.ts";
 import { sendWithAddedHeaders } from "./added_headers.ts";
 import { apiTime } from "./stored_copy.ts";
 
@@ -73,6 +74,8 @@ export class Republishing {
     const parts = this.#parts;
     const bytes = details?.fields ?? packed.subarray(bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
     parts.find(bytes, 0, bytes.length);
+    // A mirror's placeholder has no subject.
+    if (parts.subjectStart === parts.subjectEnd) return;
     const isDropped = channel?.stream?.contents.has(sequence) === false &&
       !isOfInterest(channel, { bytes, start: parts.subjectStart, end: parts.subjectEnd });
     if (isDropped) return;
@@ -87,5 +90,22 @@ export class Republishing {
       (this.#headersOnly ? `Nats-Msg-Size: ${parts.dataEnd - parts.dataStart}\r\n` : "");
     const data = this.#headersOnly ? NONE : bytes.subarray(parts.dataStart, parts.dataEnd);
     sendWithAddedHeaders(this.#bus, to, headers, lines, data);
+  }
+}
+
+/** Republishes the messages that a publish has stored, if the stream has such a rule. */
+export function republishStored(bus: MessageBus, channel: Channel, publish: Publish, outcome: Outcome): void {
+  const { stream } = channel;
+  if (stream?.config.republish === undefined || outcome.kind !== "published") return;
+  const republishing = new Republishing(bus, stream.config.name, stream.config.republish);
+  const step = isStrict(stream) ? 1n : 0n;
+  // Applying may have raised the time. Only that of the stream's newest message is known.
+  const isNewest = channel.last === outcome.first + outcome.count - 1;
+  const firstTime = isNewest ? channel.lastTimestamp - BigInt(outcome.count - 1) * step : publish.time;
+  const results = new PublishOutcomes(outcome);
+  for (let i = 0; i < publish.messages.count; i++) {
+    const result = results.next();
+    if (!("sequence" in result) || result.isDuplicate) continue;
+    republishing.send(publish.messages, i, result, channel, firstTime + BigInt(result.sequence - outcome.first) * step);
   }
 }

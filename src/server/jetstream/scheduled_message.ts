@@ -12,7 +12,7 @@ import {
   UTC,
 } from "../../protocol/jetstream/mod.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
-import { type Channel, goneAt } from "../../streaming/mod.ts";
+import { type Channel, goneAt, hasExactRules, type Machine, NEVER } from "../../streaming/mod.ts";
 import { SubjectRewriting } from "./republishing.ts";
 import { type MessageStores, readStored, type StoredCopy } from "./stored_copy.ts";
 
@@ -49,7 +49,7 @@ export function transformedSubject({ subject_transform: rule }: StreamConfig, su
 
 /** `now` is the wall time of the publish that will store the message. Throws StoreFailed. */
 export async function scheduledMessage(
-  stores: MessageStores,
+  stores: MessageStores & { readonly machine: Machine },
   channel: Channel,
   sequence: Sequence,
   now: Millis,
@@ -58,7 +58,8 @@ export async function scheduledMessage(
   // A schedule that is staged but not applied may be rolled back.
   const own = sequence > channel.last ? CHANGED : await read(stores, channel, sequence);
   if ("retryAfter" in own) return own;
-  if (expiryOf(own, config) <= now) return EXPIRED;
+  const isExact = hasExactRules(stores.machine, channel);
+  if (expiryOf(own, config, isExact) <= now) return EXPIRED;
   const headers = readScheduleHeaders(own.headers) ?? {};
   const pattern = parseSchedulePattern(headers.pattern ?? "", headers.timeZone);
   if (pattern === undefined || !headers.target) return UNSUPPORTED;
@@ -86,8 +87,14 @@ async function read(stores: MessageStores, channel: Channel, sequence: Sequence)
 }
 
 /** After an outage, a schedule can be due although it has expired and is not removed yet. */
-function expiryOf({ headers, time }: StoredCopy, { allow_msg_ttl: hasTtl, max_age: maxAge }: StreamConfig): Millis {
+function expiryOf(
+  { headers, time }: StoredCopy,
+  { allow_msg_ttl: hasTtl, max_age: maxAge }: StreamConfig,
+  isExact: boolean,
+): Millis {
   const published = millisFromNanos(time);
   const ttl = hasTtl === true ? readPublishConditions(headers, 0, headers.length)?.ttl : undefined;
-  return goneAt(ttl, published) ?? (maxAge > 0 ? published + maxAge / 1e6 : Infinity);
+  const byTtl = goneAt(ttl, published);
+  if (byTtl !== undefined && (byTtl === NEVER || !isExact)) return byTtl;
+  return Math.min(byTtl ?? Infinity, maxAge > 0 ? published + maxAge / 1e6 : Infinity);
 }

@@ -14,10 +14,8 @@ import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import { type Channel, firingMark } from "../../streaming/mod.ts";
 import type { Timers } from "../replica/mod.ts";
-import { commit } from "../requests/mod.ts";
-import { Republishing } from "./republishing.ts";
+import { commit, type StreamWrite } from "../requests/mod.ts";
 import { type ScheduledMessage, scheduledMessage } from "./scheduled_message.ts";
-import { refusalToGrow } from "./stream_capacity.ts";
 import type { StreamDependencies } from "./streams.ts";
 
 const TIMER = "jetstream/schedules";
@@ -41,11 +39,10 @@ interface Firing {
   readonly messages: readonly ScheduledMessage[];
 }
 
-/** What a round may still fire, and what it has added to the storage so far. */
+/** What a round may still fire. */
 interface Budget {
   schedules: number;
   bytes: number;
-  growth: number;
 }
 
 export class Scheduler {
@@ -102,14 +99,14 @@ export class Scheduler {
   }
 
   async #run(): Promise<void> {
-    const { clock, journal } = this.#deps;
+    const { clock, journal, publisher } = this.#deps;
     this.#timerAt = Infinity;
     this.#isRunning = true;
     let delay = RETRY_INTERVAL;
     try {
       // A leader with a wrong clock would fire early.
       if (journal.mayServe && journal.clocksAgree !== false) {
-        await this.#round(clock.wall());
+        await publisher.writes.run((write) => this.#round(clock.wall(), write));
         delay = this.#timeToNext();
       }
     } catch (error) {
@@ -142,17 +139,17 @@ export class Scheduler {
     return clock.now() < this.#restores.get(channel)!.since + RESTORE_PAUSE;
   }
 
-  async #round(time: Nanos): Promise<void> {
+  async #round(time: Nanos, write: StreamWrite): Promise<void> {
     const { machine } = this.#deps;
     const now = millisOf(time);
-    const budget = { schedules: SCHEDULES_AT_ONCE, bytes: BYTES_AT_ONCE, growth: 0 };
+    const budget = { schedules: SCHEDULES_AT_ONCE, bytes: BYTES_AT_ONCE };
     const prepared: Firing[] = [];
     for (const name of [...this.#waiting]) {
       if (!this.#isLeading || budget.schedules === 0 || budget.bytes <= 0) break;
       if (this.#nextOf(name) > now || this.#isBeingRestored(name)) continue;
       this.#waiting.delete(name);
       this.#waiting.add(name);
-      prepared.push(await this.#prepare(machine.state.channels.get(name)!, now, budget));
+      prepared.push(await this.#prepare(machine.state.channels.get(name)!, now, budget, write));
     }
     // A stream may have been deleted, or replaced by a snapshot, while messages were read.
     const firings = prepared.filter(({ channel, messages }) =>
@@ -161,10 +158,11 @@ export class Scheduler {
     if (firings.length === 0 || !this.#isLeading) return;
     const publishes = firings.map((firing) => publishOf(firing, time));
     const outcomes = await commit(this.#deps, publishes);
+    write.committed(publishes, outcomes);
     firings.forEach((firing, i) => this.#committed(firing, publishes[i]!, outcomes[i]!));
   }
 
-  async #prepare(channel: Channel, now: Millis, budget: Budget): Promise<Firing> {
+  async #prepare(channel: Channel, now: Millis, budget: Budget, write: StreamWrite): Promise<Firing> {
     const stream = channel.stream!;
     const messages: ScheduledMessage[] = [];
     for (const sequence of stream.schedules!.due(now, budget.schedules)) {
@@ -177,25 +175,20 @@ export class Scheduler {
       }
       budget.bytes -= message.payload.length;
       // A message that replaces its schedule is stored even at the limit, or a full work queue would never drain.
-      const growth = budget.growth + message.growth;
-      const refusal = message.growth > 0 ? refusalToGrow(this.#deps, stream, growth) : undefined;
-      if (refusal === undefined) {
-        budget.growth = growth;
-        messages.push(message);
-      } else this.#postpone(channel, sequence, now + INTERVAL_MAX, refusal.description);
+      const refusal = message.growth > 0 ? write.admit(channel, message.growth) : undefined;
+      if (refusal === undefined) messages.push(message);
+      else this.#postpone(channel, sequence, now + INTERVAL_MAX, refusal.description);
     }
     return { channel, messages };
   }
 
   #committed({ channel, messages }: Firing, publish: Publish, outcome: Outcome): void {
-    const { name, republish } = channel.stream!.config;
-    const republishing = republish && new Republishing(this.#deps.bus, name, republish);
     const results = new PublishOutcomes(outcome);
-    messages.forEach(({ schedule }, i) => {
-      const result = results.next();
-      if ("sequence" in result) republishing?.send(publish.messages, i, result, channel);
-      else this.#postpone(channel, schedule, millisOf(publish.time) + RETRY_INTERVAL, undefined);
-    });
+    for (const { schedule } of messages) {
+      if ("err_code" in results.next()) {
+        this.#postpone(channel, schedule, millisOf(publish.time) + RETRY_INTERVAL, undefined);
+      }
+    }
   }
 
   #postpone({ stream }: Channel, sequence: Sequence, until: Millis, problem: string | undefined): void {

@@ -21,7 +21,6 @@ import { apiPrefixes } from "./api_subjects.ts";
 import { type AccountDependencies, AccountJetStream } from "./jetstream.ts";
 import { jetStreamPage, type PageQuery, type ShownAccount } from "./page.ts";
 import type { ServerInspector } from "./page_inspector.ts";
-import { refusalToGrow } from "./stream_capacity.ts";
 import type { StreamLoader } from "./stream_loader.ts";
 
 export interface JetStreamDependencies extends AccountDependencies {
@@ -66,10 +65,14 @@ export class JetStream {
     this.#deps = deps;
     this.#serviceOf(STREAMING_ACCOUNT);
     deps.accounts?.onChange(() => this.#followAccounts());
-    const capacity = { ...deps, ...this.#scopeOf(STREAMING_ACCOUNT) };
-    const capacityOf = (account: string) =>
-      account === STREAMING_ACCOUNT ? capacity : { storeLimits: deps.storeLimits, ...this.#scopeOf(account) };
-    deps.publisher.refusalToGrow = (stream, size) => refusalToGrow(capacityOf(stream.account), stream, size);
+    deps.publisher.writes.rules = {
+      refusalToGrow: (stream, size) => this.#serviceOf(stream.account).refusalToGrow(stream, size),
+      republish: (publish, outcome) => {
+        const channel = deps.machine.state.channels.get(publish.channel);
+        if (channel?.stream?.config.republish === undefined) return;
+        this.#services.get(channel.stream.account)?.republish(channel, publish, outcome);
+      },
+    };
     deps.journal.followerReads?.beforeRead(async () => {
       await deps.publisher.flush();
       await this.flushAcks();

@@ -1,14 +1,19 @@
 /**
  * The storage limits of the server, `max_file_store` and `max_memory_store`, and of the account. The leader checks them
- * before it proposes anything, so all nodes store the same whatever their own settings are. The server's limits do not
- * count publishes that are in flight.
+ * before it proposes anything, so all nodes store the same whatever their own settings are.
  */
 import type { Journal } from "../../ports/journal.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { type ApiError, ApiErrors, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { EXTENDED_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { reservedBytes, type StorageBytes, type Stream } from "../../streaming/mod.ts";
-import { INSUFFICIENT, type QuotaDependencies, refusalOfGrowth, refusalOfStream } from "./account_quota.ts";
+import {
+  exceedsWithUnstored,
+  INSUFFICIENT,
+  type QuotaDependencies,
+  refusalOfGrowth,
+  refusalOfStream,
+} from "./account_quota.ts";
 import { refusalByVersion } from "./errors.ts";
 import { refusalOfReplicatedStream } from "./replicated_assets.ts";
 
@@ -47,6 +52,9 @@ export function refusalToGrow(deps: CapacityDependencies, stream: Stream, size: 
   const { storage, max_bytes: maxBytes } = stream.config;
   const limit = deps.storeLimits?.[storage] ?? -1;
   const growth = maxBytes > 0 ? Math.min(size, maxBytes - stream.contents.bytes) : size;
-  if (limit >= 0 && deps.machine.state.usage[storage] + growth > limit) return ApiErrors.insufficientResources;
+  const free = limit - deps.machine.state.usage[storage] - growth;
+  if (limit >= 0 && exceedsWithUnstored(deps, free, ({ config }) => config.storage === storage ? 1 : 0)) {
+    return ApiErrors.insufficientResources;
+  }
   return refusalOfGrowth(deps, stream.config, growth);
 }

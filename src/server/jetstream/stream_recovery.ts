@@ -4,7 +4,7 @@
  */
 import { Pauses } from "../../ports/clock.ts";
 import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
-import { readPublishConditions, sourceKey } from "../../protocol/jetstream/mod.ts";
+import { deduplicatesSources, readPublishConditions, sourceKey } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { isErased } from "../../protocol/erased_message.ts";
 import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
@@ -88,6 +88,8 @@ function messageVisitor(machine: Machine, channel: Channel, replay: Replay | und
   const { name } = channel;
   const stream = channel.stream!;
   const { mirror, sources, allow_msg_ttl: hasTtl = false } = stream.config;
+  // In a stream without sources, a source header is the client's own.
+  const countsEveryId = sources === undefined || deduplicatesSources(stream.config);
   const found = new MessageParts();
   const time = new VarintReader();
   return (sequence, buffer, start, end) => {
@@ -103,8 +105,7 @@ function messageVisitor(machine: Machine, channel: Channel, replay: Replay | und
       published = time.readInt64();
     }
     const at = Math.floor(millisFromNanos(published));
-    // In a stream without sources, a source header is the client's own.
-    if (id !== undefined && (source === undefined || sources === undefined) && published >= oldest) {
+    if (id !== undefined && (source === undefined || countsEveryId) && published >= oldest) {
       machine.restoreMessageId(name, { id, sequence, time: at });
     }
     if (replay === undefined) return true;

@@ -32,6 +32,7 @@ import {
 } from "../replica/mod.ts";
 import { commit } from "./ordered_commit.ts";
 import type { Publisher } from "./publisher.ts";
+import type { StreamWrite } from "./stream_writes.ts";
 
 type Letter = Extract<Effect, { kind: "dead letter" }>;
 
@@ -78,7 +79,7 @@ export class DeadLetters {
     while (this.#waiting.length > 0) {
       const letters = this.#waiting.splice(0, AT_ONCE);
       try {
-        await this.#commitLetters(letters);
+        await this.#deps.publisher.writes.run((write) => this.#commitLetters(letters, write));
       } catch (error) {
         if (!(error instanceof NotCommitted || error instanceof StoreFailed)) throw error;
         this.#failed(letters[0]!, error.message);
@@ -88,7 +89,7 @@ export class DeadLetters {
     this.#isBusy = false;
   }
 
-  async #commitLetters(letters: readonly Letter[]): Promise<void> {
+  async #commitLetters(letters: readonly Letter[], write: StreamWrite): Promise<void> {
     const { journal: { outdatedMembers: [outdated] = [] }, outbound: { leaderEpoch } } = this.#deps;
     if (outdated !== undefined) {
       return this.#failed(letters[0]!, `node ${JSON.stringify(outdated)} is of an earlier release, which knows none`);
@@ -103,10 +104,9 @@ export class DeadLetters {
     const earlierProblem = this.#problem;
     const proposed: Letter[] = [];
     const publishes: Publish[] = [];
-    const growth = new Map<string, number>();
     for (const [letter, copy] of copies) {
       const publish = isPending(letter) ? this.#publish(letter, copy) : undefined;
-      if (publish === undefined || !this.#reserve(letter, publish, growth)) continue;
+      if (publish === undefined || !this.#admit(letter, publish, write)) continue;
       proposed.push(letter);
       publishes.push(publish);
     }
@@ -114,7 +114,9 @@ export class DeadLetters {
     const { channels } = this.#deps.machine.state;
     const missing = new Set(publishes.map(({ channel }) => channel).filter((channel) => !channels.has(channel)));
     const creations = [...missing].map((channel): Operation => ({ kind: "create channel", channel }));
-    const outcomes = await commit(this.#deps, [...creations, ...publishes]);
+    const operations = [...creations, ...publishes];
+    const outcomes = await commit(this.#deps, operations);
+    write.committed(operations, outcomes);
     if (this.#problem === earlierProblem && outcomes.every((each) => reasonOfFailure(each) === undefined)) {
       this.#problem = undefined;
     }
@@ -172,21 +174,12 @@ export class DeadLetters {
     return { kind: "publish", channel, time: clock.wall(), messages: packStored([copy]), original };
   }
 
-  /**
-   * Returns whether the storage limits admit a consumer's own dead letter. `growth` has the bytes of this commit by
-   * account. A letter from a work queue replaces its original, so it is always admitted and a full queue can drain.
-   */
-  #reserve(letter: Letter, { channel, messages }: Publish, growth: Map<string, number>): boolean {
-    const { machine, publisher } = this.#deps;
-    const { channel: source, group } = letter.subscription;
-    if (group?.consumer?.config.dead_letter === undefined || source.stream!.config.retention === "workqueue") {
-      return true;
-    }
-    const target = machine.state.channels.get(channel)!.stream!;
-    const bytes = (growth.get(target.account) ?? 0) + messages.bytes.length;
-    const refusal = publisher.refusalToGrow?.(target, bytes);
-    if (refusal === undefined) growth.set(target.account, bytes);
-    else this.#failed(letter, refusal.description);
+  /** A letter from a work queue replaces its original, so it is always admitted and a full queue can drain. */
+  #admit(letter: Letter, { channel, messages }: Publish, write: StreamWrite): boolean {
+    const target = this.#deps.machine.state.channels.get(channel);
+    if (target === undefined || letter.subscription.channel.stream?.config.retention === "workqueue") return true;
+    const refusal = write.admit(target, messages.bytes.length);
+    if (refusal !== undefined) this.#failed(letter, refusal.description);
     return refusal === undefined;
   }
 

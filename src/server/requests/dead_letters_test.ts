@@ -6,6 +6,7 @@ import { NotCommitted } from "../../ports/journal.ts";
 import { MsgProto } from "../../protocol/client_messages.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { type DeadLetterDependencies, DeadLetters } from "./dead_letters.ts";
+import { StreamWrites } from "./stream_writes.ts";
 
 /** One message at its delivery limit, and a journal that behaves as `journal` says. */
 function exhausted(journal: object) {
@@ -25,7 +26,7 @@ function exhausted(journal: object) {
       read: (_name: string, _from: number, _to: number, _most: number, visit: (...of: unknown[]) => void) =>
         visit(1, stored, 0, stored.length),
     },
-    publisher: { flush() {} },
+    publisher: { writes: new StreamWrites(), flush() {} },
     outbound: { leaderEpoch: 1, perform() {} },
     journal: { flushReports() {}, ...journal },
   };

@@ -20,3 +20,4 @@ export { type ClientRequest, clientRequests, type RequestHandlers, Router } from
 export { Sessions } from "./sessions.ts";
 export { Subscriptions } from "./subscriptions.ts";
 export type { PlainPublish } from "./publish_batch.ts";
+export { type StreamWrite, StreamWrites } from "./stream_writes.ts";

@@ -18,7 +18,7 @@ import type { Outcome } from "../../protocol/outcomes.ts";
 import type { Stored } from "../../protocol/publish_outcomes.ts";
 import { PubMsgOffsets } from "../../protocol/publish_request.ts";
 import { type Awaitable, isLater, type Millis, type Nanos } from "../../protocol/units.ts";
-import { isAhead, type KnownPublishes, type Machine, type Stream } from "../../streaming/mod.ts";
+import { isAhead, type KnownPublishes, type Machine } from "../../streaming/mod.ts";
 import { earlyRequestKey, type EarlyRequests } from "./early_requests.ts";
 import { type KnownClient, KnownNames } from "./known_names.ts";
 import {
@@ -31,6 +31,7 @@ import type { PlainPublish, PublishBatch } from "./publish_batch.ts";
 import { PublishQueue } from "./publish_queue.ts";
 import type { RefusalReason, RefusedPublishes } from "./refused_publishes.ts";
 import type { ReplyLog } from "./reply_log.ts";
+import { StreamWrites } from "./stream_writes.ts";
 
 /** A batch is closed at this size regardless of its count, which keeps log entries small. */
 const BATCH_BYTES = 512 * 1024;
@@ -62,8 +63,8 @@ export class Publisher {
   /** The number of publishes accepted since the start. */
   inMessages = 0;
   inBytes = 0;
-  /** Applies JetStream's storage limits to STAN publishes and dead letters that go to a stream. */
-  refusalToGrow: ((stream: Stream, size: number) => ApiError | undefined) | undefined;
+  /** The server's own writes to streams. Its rules also limit the STAN publishes that go to a stream. */
+  readonly writes = new StreamWrites();
   /** The time from the arrival of a batch's first message to its ack, recorded for each of its messages. */
   readonly latency = new Histogram();
   /** The recently stored STAN publishes, while publishers may retry them after a leader change. */
@@ -155,7 +156,7 @@ export class Publisher {
     const isNew = known === undefined;
     const obstacle = isNew ? this.#recorder.obstacleTo(channel) : undefined;
     if (obstacle !== undefined) return this.#refuse(message, obstacle);
-    const overLimit = known?.stream && this.refusalToGrow?.(known.stream, size);
+    const overLimit = known?.stream && this.writes.rules?.refusalToGrow(known.stream, size);
     if (overLimit !== undefined) return this.#refuse(message, `stan: ${overLimit.description}`, "limit");
     this.inMessages++;
     this.inBytes += message.payloadEnd - message.payloadStart;
@@ -210,14 +211,14 @@ export class Publisher {
     return true;
   }
 
-  /** The size of the batches that are queued or in flight. */
+  /** The size of the batches that are queued or in flight, and of the server's own writes. */
   get unstoredBytes(): number {
-    return this.#waitingBytes + this.#queue.size;
+    return this.#waitingBytes + this.#queue.size + this.writes.reservedBytes;
   }
 
-  /** Returns the sizes of the JetStream publishes that are queued or in flight, by channel. */
+  /** Returns the sizes of the JetStream publishes and own writes that are queued or in flight, by channel. */
   unstoredByChannel(): ReadonlyMap<string, number> {
-    const sizes = new Map<string, number>();
+    const sizes = new Map(this.writes.reserved);
     const add = ({ channels, plainBytes }: PublishBatch) => {
       plainBytes.forEach((bytes = 0, place) => sizes.set(channels[place]!, (sizes.get(channels[place]!) ?? 0) + bytes));
       return false;

@@ -46,6 +46,11 @@ export class MessageExpiries {
     return (this.#pages[this.#placeOf(sequence)]?.find(sequence) ?? -1) >= 0;
   }
 
+  get(sequence: Sequence): Millis | undefined {
+    const page = this.#pages[this.#placeOf(sequence)];
+    return page?.times[page.find(sequence)];
+  }
+
   /** No message is due before this wall time. */
   get next(): Millis {
     return this.#earliest ??= this.#pages.reduce((least, page) => Math.min(least, page.earliest), Infinity);

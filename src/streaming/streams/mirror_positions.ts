@@ -7,6 +7,7 @@
  *
  * - A mirror stores it under its origin sequence, without placeholders for the sequences before it.
  * - A source records the time, by which it recognizes a recreated origin.
+ * - A source passes over it if its id is in the duplicate window.
  */
 import { ApiErrors, type CounterSource } from "../../protocol/jetstream/mod.ts";
 import { MARKS, messageKind, type PackedMessages, type RestartSource } from "../../protocol/operations.ts";

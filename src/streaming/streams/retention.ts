@@ -2,7 +2,7 @@
 import { readTtl, type ScheduleHeaders } from "../../protocol/jetstream/mod.ts";
 import type { ByteRun } from "../../protocol/bytes.ts";
 import type { MessageParts } from "../../protocol/message_headers.ts";
-import { STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import { EXACT_STREAMS_VERSION, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, Context, Stream, StreamLimits } from "../core/mod.ts";
 import {
@@ -25,7 +25,8 @@ export interface Arrival {
   readonly schedule?: { readonly headers: ScheduleHeaders; readonly published: Millis } | undefined;
 }
 
-const NEVER: Millis = Number.MAX_SAFE_INTEGER;
+/** When the TTL `never` ends. */
+export const NEVER: Millis = Number.MAX_SAFE_INTEGER;
 
 /** Returns when the TTL of a message published at `time` ends; `undefined` when it has none. */
 export function goneAt(ttl: string | undefined, time: Millis): Millis | undefined {
@@ -55,6 +56,11 @@ export function sizeOf(
 /** Whether every node applies the rules of {@link STRICT_STREAMS_VERSION} to the stream. */
 export function isStrict({ version }: Stream): boolean {
   return version >= STRICT_STREAMS_VERSION;
+}
+
+/** Whether every node has the rules of {@link EXACT_STREAMS_VERSION} for the channel's stream. */
+export function hasExactRules({ isClustered }: { readonly isClustered: boolean }, { stream }: Channel): boolean {
+  return !isClustered || (stream?.version ?? 0) >= EXACT_STREAMS_VERSION;
 }
 
 /** Returns why a stream with `discard: new` refuses the message; `undefined` when it takes it. */

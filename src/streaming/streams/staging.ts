@@ -1,5 +1,12 @@
 /** Checks the messages of one publish against a stream, applies those that pass, and can roll all of them back. */
-import { type ApiError, type Counter, MILLISECOND, notStored, refusalToStore } from "../../protocol/jetstream/mod.ts";
+import {
+  type ApiError,
+  type Counter,
+  deduplicatesSources,
+  MILLISECOND,
+  notStored,
+  refusalToStore,
+} from "../../protocol/jetstream/mod.ts";
 import type { PackedMessages } from "../../protocol/operations.ts";
 import type { AckDetails, Unstored } from "../../protocol/outcomes.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
@@ -80,12 +87,27 @@ export class Staging {
       return notStored(`message ${known} was the last one of ${origin}, not ${after}`);
     }
     const isMirror = config.mirror !== undefined;
-    const refusal = isMirror && time !== undefined ? this.#mirror(message, copied) : this.#storeCopy(message, copied);
-    if (refusal !== undefined) return refusal;
+    const why = time === undefined
+      ? this.#storeCopy(message, copied)
+      : isMirror
+      ? this.#mirror(message, copied)
+      : this.#source(message, copied);
+    if (why !== undefined && "err_code" in why) return why;
     this.#setPosition(origin, sequence);
-    if (isMirror || time === undefined) return;
     // The origin's clock may have been set back.
-    this.#setPosition(timeKey(origin), Math.max(time, origins.get(timeKey(origin)) ?? 0));
+    if (!isMirror && time !== undefined) {
+      this.#setPosition(timeKey(origin), Math.max(time, origins.get(timeKey(origin)) ?? 0));
+    }
+    return why;
+  }
+
+  #source(message: StagedMessage, copied: Copied): Unstored["why"] | undefined {
+    const id = deduplicatesSources(this.stream.config) ? message.conditions.id : undefined;
+    const duplicateOf = id === undefined ? undefined : this.stream.ids.find(id);
+    if (duplicateOf !== undefined) return { duplicateOf };
+    const refusal = this.#storeCopy(message, copied);
+    if (refusal === undefined && id !== undefined) this.#addId(id);
+    return refusal;
   }
 
   /** Stores a message under its origin sequence. The messages of a publish are consecutive, so only the first may skip. */
@@ -121,7 +143,7 @@ export class Staging {
   /** Stores a message without any check. `counter` is the one that it holds. */
   store(message: StagedMessage, counter?: Counter): void {
     const { place, bytes, conditions: { id }, arrival, isCopy } = message;
-    const { ids, contents, counters } = this.stream;
+    const { contents, counters } = this.stream;
     this.#kept.push(message);
     this.#last++;
     if (bytes !== this.#messages.bytes) this.describe(place, { fields: bytes });
@@ -131,8 +153,11 @@ export class Staging {
       this.describe(place, { value: counter.value });
     }
     if (arrival !== undefined) this.#retain(arrival);
-    if (id === undefined || isCopy) return;
-    ids.add({ id, sequence: this.#last, time: this.time });
+    if (id !== undefined && !isCopy) this.#addId(id);
+  }
+
+  #addId(id: string): void {
+    this.stream.ids.add({ id, sequence: this.#last, time: this.time });
     this.#ids.push(id);
   }
 

@@ -1,10 +1,11 @@
-/** An account's limits also apply to what the server stores for it: restores, dead letters and scheduled messages. */
+/** An account's limits also apply to what the server stores for it: restores, copies, dead letters and scheduled messages. */
 import assert from "node:assert/strict";
 import { headers } from "@nats-io/transport-node";
 import { ArchiveWriter, uncompressed } from "../../../src/nats_backup/mod.ts";
 import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
+import type { Json } from "../jetstream_api/virtual_jetstream.ts";
 import { account, accounts, codeOf, Tenant } from "./support.ts";
 
 const CREATED = "2024-01-01T00:00:00Z";
@@ -97,4 +98,24 @@ scenario("schedules that fire once do not copy their source beyond the storage l
   assert.ok((await tenant.api("INFO")).storage <= 10_000);
   await setLimits("{ max_file: 1MB }");
   await eventually(async () => await copies() === 4 || undefined, "all copies");
+});
+
+scenario("sources that copy at the same time share the account's free space", async (fixture) => {
+  const { tenant } = await start(fixture, "{ max_file: 10000 }");
+  const names = Array.from({ length: 8 }, (_, i) => `C${i}`);
+  await tenant.addStream("O");
+  for (const name of names) await tenant.addStream(name, { sources: [{ name: "O" }] });
+  const until = (what: string, holds: (info: Json) => boolean) =>
+    eventually(async () => {
+      const infos = await Promise.all(names.map((name) => tenant.api(`STREAM.INFO.${name}`)));
+      return infos.every(holds) ? infos : undefined;
+    }, what);
+  await tenant.request("O.a", "first");
+  await until("the first copies", ({ state }) => state.messages === 1);
+  await tenant.request("O.a", "x".repeat(4_000));
+  const infos = await until(
+    "a copy or an error",
+    ({ state, sources }) => state.messages === 2 || "error" in sources[0],
+  );
+  assert.deepEqual(infos.map(({ sources }) => sources[0].error?.err_code ?? 0).sort(), [0, ...Array(7).fill(10002)]);
 });

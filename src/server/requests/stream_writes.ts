@@ -1,0 +1,86 @@
+/**
+ * The admission of the messages that the server itself writes to a stream: copies, scheduled messages, delete markers and
+ * dead letters. Invariants:
+ *
+ * - Admitted bytes count against the storage limits until their commit has ended, so concurrent writers and clients cannot
+ *   each take the same free space.
+ * - Each stored message is republished once, like a client's.
+ */
+import type { ApiError } from "../../protocol/jetstream/mod.ts";
+import type { Operation, Publish } from "../../protocol/operations.ts";
+import type { Outcome } from "../../protocol/outcomes.ts";
+import type { Channel, Stream } from "../../streaming/mod.ts";
+
+/** The rules of the account that owns a stream. */
+export interface StreamRules {
+  /** Returns why the storage limits do not admit `size` more bytes. */
+  refusalToGrow(stream: Stream, size: number): ApiError | undefined;
+  republish(publish: Publish, outcome: Outcome): void;
+}
+
+/** One commit of the server's own messages. */
+export interface StreamWrite {
+  /** Reserves space, or returns why there is none. A message that only replaces another needs no admission. */
+  admit(channel: Channel, size: number): ApiError | undefined;
+  /** Must follow a successful commit. */
+  committed(operations: readonly Operation[], outcomes: readonly Outcome[]): void;
+}
+
+export class StreamWrites {
+  /** Absent without JetStream. */
+  rules: StreamRules | undefined;
+  /** The sum of {@link reserved}. */
+  reservedBytes = 0;
+  readonly #reserved = new Map<string, number>();
+
+  /** The bytes that are admitted and not stored yet, by channel. */
+  get reserved(): ReadonlyMap<string, number> {
+    return this.#reserved;
+  }
+
+  /** Runs `act`. Its reservations end with it, however it ends. */
+  async run<T>(act: (write: StreamWrite) => Promise<T>): Promise<T> {
+    const own: (readonly [channel: string, size: number])[] = [];
+    const release = () => own.splice(0).forEach(([channel, size]) => this.#reserve(channel, -size));
+    const write: StreamWrite = {
+      admit: ({ name, stream }, size) => {
+        const refusal = stream && this.rules?.refusalToGrow(stream, size);
+        if (refusal !== undefined) return refusal;
+        own.push([name, size]);
+        this.#reserve(name, size);
+      },
+      committed: (operations, outcomes) => {
+        // The streams count these bytes now, and a republished message may be admitted at once.
+        release();
+        outcomes.forEach((outcome, i) => {
+          const operation = operations[i];
+          if (operation?.kind === "publish") this.rules?.republish(operation, outcome);
+        });
+      },
+    };
+    try {
+      return await act(write);
+    } finally {
+      release();
+    }
+  }
+
+  /** Commits messages that replace others, and so need no admission. */
+  commit(
+    operations: readonly Operation[],
+    propose: (operations: readonly Operation[]) => Promise<readonly Outcome[]>,
+  ): Promise<readonly Outcome[]> {
+    return this.run(async (write) => {
+      const outcomes = await propose(operations);
+      write.committed(operations, outcomes);
+      return outcomes;
+    });
+  }
+
+  #reserve(channel: string, size: number): void {
+    const total = (this.#reserved.get(channel) ?? 0) + size;
+    if (total > 0) this.#reserved.set(channel, total);
+    else this.#reserved.delete(channel);
+    this.reservedBytes += size;
+  }
+}
