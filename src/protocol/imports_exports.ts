@@ -1,4 +1,5 @@
 /** Imports and exports between NATS accounts. */
+import { byteTextOf } from "./byte_text.ts";
 import { BadTransform, intersection, inverse, numbered, patternOf, SubjectTransform } from "./subject_transform.ts";
 import { covers, hasWildcard, overlap } from "./subjects.ts";
 import type { Millis } from "./units.ts";
@@ -54,7 +55,7 @@ export function exportFor(
   return ofKind.find((one) => one.subject === subject) ?? ofKind.find((one) => covers(one.subject, subject));
 }
 
-/** The translation between an import's local and remote subjects. */
+/** The translation between an import's local and remote subjects. Its strings have one character per byte. */
 export interface ImportNames {
   /** The pattern of the local subjects. */
   readonly here: string;
@@ -65,12 +66,13 @@ export interface ImportNames {
 }
 
 /** Throws BadTransform if the translation is not reversible. */
-export function namesOf({ subject, to }: AccountImport): ImportNames {
+export function namesOf(one: AccountImport): ImportNames {
+  const [subject, to] = [byteTextOf(one.subject), byteTextOf(one.to)];
   if (to === subject) return { here: subject, inwards: same, outwards: same };
   const destination = numbered(to);
   const here = patternOf(destination);
   if (!hasWildcard(subject)) return { here, inwards: () => to, outwards: () => subject };
-  const inwards = new SubjectTransform(subject, destination);
+  const inwards = new SubjectTransform<string>(subject, destination);
   const outwards = inverse(subject, destination);
   return { here, inwards: (text) => inwards.apply(text), outwards: (text) => outwards.apply(text) };
 }

@@ -1,4 +1,5 @@
-/** Subject mappings, which redirect published messages. Strings hold one character per byte. */
+/** Subject mappings, which redirect published messages. They are given as text, and applied to a subject's bytes. */
+import { byteTextOf } from "./byte_text.ts";
 import { BadTransform, numbered, SubjectTransform } from "./subject_transform.ts";
 import { hasWildcard, matches } from "./subjects.ts";
 
@@ -57,7 +58,9 @@ export class SubjectMappings {
 
   /** The mappings must have no {@link mappingFault}. */
   constructor(mappings: readonly SubjectMapping[], random: (bound: number) => number) {
-    this.#rules = mappings.map(({ subject, destinations }) => {
+    this.#rules = mappings.map((mapping) => {
+      const subject = byteTextOf(mapping.subject);
+      const destinations = mapping.destinations.map((one) => ({ ...one, subject: byteTextOf(one.subject) }));
       const clusters = new Set(["", ...destinations.map(({ cluster }) => cluster)]);
       const choices = new Map([...clusters].map((cluster) => [cluster, choicesOf(subject, destinations, cluster)]));
       return { subject, choices };
@@ -65,7 +68,7 @@ export class SubjectMappings {
     this.#random = random;
   }
 
-  /** Returns the mapped subject on a server of `cluster`, or an empty string if the weights drop the message. */
+  /** Returns the mapped subject on a server of `cluster`, or an empty string if the weights drop the message. Both subjects have one character per byte. */
   apply(subject: string, cluster: string): string {
     const rule = this.#rules.find((one) => one.subject === subject) ??
       this.#rules.find((one) => matches(one.subject, subject));

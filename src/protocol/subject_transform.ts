@@ -26,7 +26,8 @@ const BAD = "invalid mapping destination";
 /** `partition(n)` without wildcards hashes the whole subject. */
 const WHOLE_PARTITION = /^\{\{\s*partition\s*\(\s*([1-9]\d{0,8})\s*\)\s*\}\}$/i;
 
-export class SubjectTransform {
+/** `Text`: the representation of the source, the destination and every subject. */
+export class SubjectTransform<Text extends string = string> {
   readonly source: string;
   readonly destination: string;
   readonly #parts: readonly Part[];
@@ -36,7 +37,7 @@ export class SubjectTransform {
   readonly #wildcards: readonly number[];
 
   /** Throws BadTransform. */
-  constructor(source: string, destination: string, rules: TransformRules = "mapping") {
+  constructor(source: Text, destination: Text, rules: TransformRules = "mapping") {
     this.source = source;
     this.destination = destination;
     const from = source.split(".");
@@ -65,12 +66,12 @@ export class SubjectTransform {
   }
 
   /** Transforms a subject that matches the source. */
-  apply(subject: string): string {
+  apply(subject: Text): Text {
     if (this.source === this.destination) return subject;
     const tokens = subject.split(".");
     const wildcards = this.#wildcards.map((index) => tokens[index]!);
     const parts = this.#parts.map((part) => typeof part === "string" ? part : part(wildcards, subject));
-    return (this.#head < 0 ? parts : [...parts, ...tokens.slice(this.#head)]).join(".");
+    return (this.#head < 0 ? parts : [...parts, ...tokens.slice(this.#head)]).join(".") as Text;
   }
 }
 
@@ -144,7 +145,8 @@ function partOf(token: string, wildcards: number, used: number[], rules: Transfo
   if (make === undefined || (make.rules ?? rules) !== rules) {
     throw new BadTransform(`${BAD}: unknown function in ${token}`);
   }
-  const texts = call![2]!.split(",").map((text) => text.trim());
+  // `trim` would also remove the byte 0xa0, with which a character such as `à` ends.
+  const texts = call![2]!.split(",").map((text) => text.replace(/^[ \t]+|(?<![ \t])[ \t]+$/g, ""));
   const bad = (why: string): never => {
     throw new BadTransform(`${BAD}: ${why} in ${token}`);
   };

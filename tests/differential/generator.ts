@@ -8,7 +8,7 @@ const CONSUMERS = ["A", "B", "C"];
 /** The subjects of a stream, the subjects to publish to, and filters that match some or none of those. */
 const LAYOUTS = [
   { subjects: ["a.x"], published: ["a.x"], filters: ["a.x", "a.x", "a.*", "a.y"] },
-  { subjects: ["a.*"], published: ["a.x", "a.y", "a.z"], filters: ["a.x", "a.y", "a.z", "a.*"] },
+  { subjects: ["a.*"], published: ["a.x", "a.y", "a.zö東"], filters: ["a.x", "a.y", "a.zö東", "a.*"] },
   { subjects: ["a.x", "b.y"], published: ["a.x", "b.y"], filters: ["a.x", "b.y", "*.y", ">"] },
   {
     subjects: ["a.>", "b"],

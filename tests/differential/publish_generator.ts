@@ -17,7 +17,7 @@ class PublishGenerator {
 
   constructor(random: SeededRandom) {
     this.#random = random;
-    this.#subjects = random.chance(0.25) ? ["a.x"] : ["a.x", "a.y", "a.z"];
+    this.#subjects = random.chance(0.25) ? ["a.x"] : ["a.x", "a.y", "a.zö東"];
     this.#isCounter = random.chance(0.3);
   }
 

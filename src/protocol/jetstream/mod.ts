@@ -55,7 +55,7 @@ export {
   type StreamConfig,
   takesIn,
 } from "./stream_config.ts";
-export { type RepublishRule, type SubjectRule, transformOf } from "./stream_additions.ts";
+export { type RepublishRule, type SubjectRule } from "./stream_additions.ts";
 export { readTtl } from "./message_ttl.ts";
 export { Names } from "./unique_names.ts";
 export { recordedLimits, STREAM_KEY, streamLimits } from "./stream_limits.ts";

@@ -107,7 +107,7 @@ export function readRule(given: unknown): RepublishRule | undefined {
 }
 
 /** Throws BadTransform. */
-export function transformOf({ src, dest }: SubjectRule): SubjectTransform {
+function transformOf({ src, dest }: SubjectRule): SubjectTransform {
   return new SubjectTransform(src || ">", dest, "stream");
 }
 

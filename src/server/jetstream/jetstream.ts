@@ -138,7 +138,7 @@ export class AccountJetStream {
 
   /** Republishes the messages that the server itself has written to one of this account's streams. */
   republish(channel: Channel, publish: Publish, outcome: Outcome): void {
-    republishStored(this.#deps.bus, channel, publish, outcome);
+    republishStored(this.#deps, channel, publish, outcome);
   }
 
   /** The request counters. */

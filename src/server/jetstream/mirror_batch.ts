@@ -50,9 +50,9 @@ export class BatchBuilder {
     this.#key = sourceKey(origin);
     this.#counterStream = config.allow_msg_counter === true ? counterStreamName(origin) : undefined;
     const rules = (origin.subject_transforms ?? []).filter(({ dest }) => dest !== "");
-    this.#transforms = rules.map((rule) => new SubjectRewriting(rule));
+    this.#transforms = rules.map((rule) => new SubjectRewriting(rule, isExact));
     const { subject_transform: own } = config;
-    this.#streamTransform = own === undefined || own.dest === "" ? undefined : new SubjectRewriting(own);
+    this.#streamTransform = own === undefined || own.dest === "" ? undefined : new SubjectRewriting(own, isExact);
   }
 
   /**

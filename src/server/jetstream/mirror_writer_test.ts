@@ -51,7 +51,7 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
   const writes = new StreamWrites();
   writes.rules = {
     refusalToGrow: (stream, size) => refusalToGrow({ machine, storeLimits }, stream, size),
-    republish: (publish, outcome) => republishStored(bus, driver.channel(CHANNEL), publish, outcome),
+    republish: (publish, outcome) => republishStored({ bus, machine }, driver.channel(CHANNEL), publish, outcome),
   };
   const copies = new Mirrors({
     writes,

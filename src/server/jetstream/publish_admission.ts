@@ -10,7 +10,7 @@ import {
   sourceHeaderRanges,
   timesRepublishedBy,
 } from "../../protocol/jetstream/mod.ts";
-import type { Channel, Machine } from "../../streaming/mod.ts";
+import { type Channel, hasExactRules, type Machine } from "../../streaming/mod.ts";
 import { copyOf } from "../requests/mod.ts";
 import { transformedSubject } from "./scheduled_message.ts";
 
@@ -24,10 +24,11 @@ const LOWER_CASE_BIT = 0x20;
  * republished: storing it again would multiply it, and nobody waits for its ack.
  */
 export function admitPublish(
-  { streams }: Machine["state"],
-  { stream, last }: Channel,
+  machine: Machine,
+  channel: Channel,
   message: Inbound,
 ): Inbound | ApiError | undefined {
+  const { stream, last } = channel;
   const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart } = message;
   const { config, contents } = stream!;
   const allowsCounters = config.allow_msg_counter === true;
@@ -36,12 +37,14 @@ export function admitPublish(
   const block = buffer.subarray(headersStart, payloadStart);
   const hasReturned = config.republish !== undefined && replyStart === replyEnd &&
     timesRepublishedBy(config.name, decoder.decode(block)) > 0 &&
-    isInRepublishCycle(config, streams.values().map(({ stream }) => stream!.config));
+    isInRepublishCycle(config, machine.state.streams.values().map(({ stream }) => stream!.config));
   if (hasReturned) return undefined;
   const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) => contents.lastOf(pattern);
   const context = { stream: config.name, last, lastOf, allowsCounters, hasPayload };
+  const storedSubject = () =>
+    transformedSubject(config, buffer.subarray(subjectStart, subjectEnd), hasExactRules(machine, channel));
   const problem = headersProblem(decoder.decode(block), context) ??
-    scheduleProblem(config, block, () => transformedSubject(config, buffer.subarray(subjectStart, subjectEnd)));
+    scheduleProblem(config, block, storedSubject);
   if (problem !== undefined) return problem;
   const text = byteDecoder.decode(block);
   const keywords = [...keywordRanges(text), ...sourceHeaderRanges(text)];

@@ -19,7 +19,14 @@ import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed }
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import { runAtOnce, StepBudget, type Steps } from "../../protocol/steps.ts";
 import { type Awaitable, millisFromNanos } from "../../protocol/units.ts";
-import { type Channel, firstRefusalOfBatch, isIndexed, type Machine, type Stream } from "../../streaming/mod.ts";
+import {
+  type Channel,
+  firstRefusalOfBatch,
+  hasExactRules,
+  isIndexed,
+  type Machine,
+  type Stream,
+} from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
 import { runInSlices } from "../replica/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../requests/mod.ts";
@@ -99,7 +106,8 @@ export class StreamPublishes implements PlainReplies {
   /** Updates the subscriptions for the channel's stream, which may have been created, updated or deleted. */
   follow(channel: string): void {
     const { machine, bus, publisher, clock } = this.#deps;
-    const { config, contents } = machine.state.channels.get(channel)?.stream ?? {};
+    const known = machine.state.channels.get(channel);
+    const { config, contents } = known?.stream ?? {};
     if (config?.allow_atomic !== true) this.#batches.drop(channel);
     const previous = this.#endpoints.get(channel);
     if (previous !== undefined && !this.#isLeading && previous.subjects !== config?.subjects) {
@@ -109,9 +117,10 @@ export class StreamPublishes implements PlainReplies {
     if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
     const { subjects, subject_transform: transform, republish } = config;
     const { fixedSubject } = contents!;
-    const settings = JSON.stringify([subjects, transform, republish, fixedSubject]);
+    const isExact = known !== undefined && hasExactRules(machine, known);
+    const settings = JSON.stringify([subjects, transform, republish, fixedSubject, isExact]);
     if (previous?.settings === settings) return;
-    const transformSetting = JSON.stringify(transform);
+    const transformSetting = transform && JSON.stringify([transform, isExact]);
     // Request keys cover the stored subject, and the leader may have applied either transform to a buffered publish.
     if (previous !== undefined && previous.transformSetting !== transformSetting) {
       publisher.replies.ledger.missedDecisions(clock.now());
@@ -125,8 +134,8 @@ export class StreamPublishes implements PlainReplies {
       ackPrefix: this.#ackPrefixOf(config.name),
       keySeed: streamSeed(channel),
       buffered: { keyOf: (message) => keyOf(endpoint, message), replay: (message) => this.#admit(channel, message) },
-      transform: transform && new SubjectRewriting(transform),
-      republish: republish && new Republishing(bus, config.name, republish),
+      transform: transform && new SubjectRewriting(transform, isExact),
+      republish: republish && new Republishing(bus, config.name, republish, isExact),
     };
     this.#endpoints.set(channel, endpoint);
     endpoint.subscriptions.handler = (message) => this.#receive(channel, endpoint, message);
@@ -208,14 +217,14 @@ export class StreamPublishes implements PlainReplies {
   }
 
   #admit(channel: string, received: Inbound): void {
-    const { machine: { state }, publisher } = this.#deps;
-    const known = state.channels.get(channel);
+    const { machine, publisher } = this.#deps;
+    const known = machine.state.channels.get(channel);
     const endpoint = this.#endpoints.get(channel);
     if (known?.stream === undefined || endpoint === undefined) return;
     const { stream } = known;
     const refusal = this.#refusalOf(stream, received);
     if (refusal !== undefined) return this.#refuse(stream, endpoint, received, refusal);
-    const message = admitPublish(state, known, received);
+    const message = admitPublish(machine, known, received);
     if (message === undefined) return publisher.replies.record(keyOf(endpoint, received));
     if (isFastBatchReply(received.buffer, received.replyStart, received.replyEnd)) {
       return this.#admitFast(known, endpoint, received, message);

@@ -1,20 +1,15 @@
 /** Applies a stream's subject transform, and republishes its stored messages to core NATS subscribers. */
 import type { MessageBus } from "../../ports/message_bus.ts";
-import {
-  isSubject,
-  type RepublishRule,
-  type SubjectRule,
-  timesRepublishedBy,
-  transformOf,
-} from "../../protocol/jetstream/mod.ts";
+import { bytesOf, type ByteText, byteTextIn, byteTextOf } from "../../protocol/byte_text.ts";
+import { isSubject, type RepublishRule, type SubjectRule, timesRepublishedBy } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { MARKS, type PackedMessages, type Publish } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts";
-import { type SubjectFilter, subjectFilter } from "../../protocol/subject_filter.ts";
-import { BadTransform, type SubjectTransform } from "../../protocol/subject_transform.ts";
+import { subjectFilter } from "../../protocol/subject_filter.ts";
+import { BadTransform, SubjectTransform } from "../../protocol/subject_transform.ts";
 import type { Nanos } from "../../protocol/units.ts";
-import { type Channel, isOfInterest, isStrict } from "../../streaming/mod.ts";
+import { type Channel, hasExactRules, isOfInterest, isStrict, type Machine } from "../../streaming/mod.ts";
 import { sendWithAddedHeaders } from "./added_headers.ts";
 import { apiTime } from "./stored_copy.ts";
 
@@ -27,26 +22,46 @@ const NONE = new Uint8Array(0);
  */
 const REPUBLISHES_MAX = 2;
 
+/** How a transform sees a subject. */
+interface Coding<Text extends string> {
+  ofRule(text: string): Text;
+  decode(subject: Uint8Array): Text;
+  encode(subject: Text): Uint8Array;
+}
+
+const BYTES: Coding<ByteText> = { ofRule: byteTextOf, decode: byteTextIn, encode: bytesOf };
+/** Earlier releases hash and split UTF-16 code units, and all nodes must agree on the subject that is stored. */
+const CODE_UNITS: Coding<string> = {
+  ofRule: (text) => text,
+  decode: (subject) => decoder.decode(subject),
+  encode: (subject) => encoder.encode(subject),
+};
+
 export class SubjectRewriting {
-  readonly #matches: SubjectFilter;
-  readonly #transform: SubjectTransform | undefined;
-
-  /** Never throws: an earlier release committed rules without a destination, and such a rule matches nothing. */
-  constructor(rule: SubjectRule) {
-    this.#matches = subjectFilter(rule.src || ">");
-    try {
-      this.#transform = transformOf(rule);
-    } catch (error) {
-      if (!(error instanceof BadTransform)) throw error;
-    }
-  }
-
   /** Returns `undefined` if the rule does not match, or if the result is not a subject, as for `split` of a lone delimiter. */
-  apply(subject: Uint8Array): Uint8Array | undefined {
-    const text = decoder.decode(subject);
-    const result = this.#matches(text) ? this.#transform?.apply(text) : undefined;
-    return result !== undefined && isSubject(result) ? encoder.encode(result) : undefined;
+  readonly apply: (subject: Uint8Array) => Uint8Array | undefined;
+
+  /** `isExact`: every node has the rules of `EXACT_STREAMS_VERSION`. */
+  constructor(rule: SubjectRule, isExact: boolean) {
+    this.apply = isExact ? compile(rule, BYTES) : compile(rule, CODE_UNITS);
   }
+}
+
+/** Never throws: an earlier release committed rules without a destination, and such a rule matches nothing. */
+function compile<Text extends string>({ src, dest }: SubjectRule, coding: Coding<Text>): SubjectRewriting["apply"] {
+  const source = coding.ofRule(src || ">");
+  const matches = subjectFilter(source);
+  let transform: SubjectTransform<Text> | undefined;
+  try {
+    transform = new SubjectTransform(source, coding.ofRule(dest), "stream");
+  } catch (error) {
+    if (!(error instanceof BadTransform)) throw error;
+  }
+  return (subject) => {
+    const text = coding.decode(subject);
+    const result = matches(text) ? transform?.apply(text) : undefined;
+    return result !== undefined && isSubject(result) ? coding.encode(result) : undefined;
+  };
 }
 
 export class Republishing {
@@ -56,10 +71,10 @@ export class Republishing {
   readonly #headersOnly: boolean;
   readonly #parts = new MessageParts();
 
-  constructor(bus: MessageBus, stream: string, rule: RepublishRule) {
+  constructor(bus: MessageBus, stream: string, rule: RepublishRule, isExact: boolean) {
     this.#bus = bus;
     this.#stream = stream;
-    this.#rewriting = new SubjectRewriting(rule);
+    this.#rewriting = new SubjectRewriting(rule, isExact);
     this.#headersOnly = rule.headers_only === true;
   }
 
@@ -94,10 +109,20 @@ export class Republishing {
 }
 
 /** Republishes the messages that a publish has stored, if the stream has such a rule. */
-export function republishStored(bus: MessageBus, channel: Channel, publish: Publish, outcome: Outcome): void {
+export function republishStored(
+  { bus, machine }: { readonly bus: MessageBus; readonly machine: Machine },
+  channel: Channel,
+  publish: Publish,
+  outcome: Outcome,
+): void {
   const { stream } = channel;
   if (stream?.config.republish === undefined || outcome.kind !== "published") return;
-  const republishing = new Republishing(bus, stream.config.name, stream.config.republish);
+  const republishing = new Republishing(
+    bus,
+    stream.config.name,
+    stream.config.republish,
+    hasExactRules(machine, channel),
+  );
   const step = isStrict(stream) ? 1n : 0n;
   // Applying may have raised the time. Only that of the stream's newest message is known.
   const isNewest = channel.last === outcome.first + outcome.count - 1;

@@ -43,8 +43,12 @@ const UNSUPPORTED: NotProduced = { retryAfter: 60_000, problem: "this server can
 const encoder = new TextEncoder();
 
 /** Returns the subject under which a stream stores a message that is published to `subject`. */
-export function transformedSubject({ subject_transform: rule }: StreamConfig, subject: Uint8Array): Uint8Array {
-  return (rule && new SubjectRewriting(rule).apply(subject)) ?? subject;
+export function transformedSubject(
+  { subject_transform: rule }: StreamConfig,
+  subject: Uint8Array,
+  isExact: boolean,
+): Uint8Array {
+  return (rule && new SubjectRewriting(rule, isExact).apply(subject)) ?? subject;
 }
 
 /** `now` is the wall time of the publish that will store the message. Throws StoreFailed. */
@@ -75,7 +79,7 @@ export async function scheduledMessage(
   const copied = content.headers.length + content.data.length - own.headers.length - own.data.length;
   return {
     schedule: sequence,
-    subject: transformedSubject(config, encoder.encode(headers.target)),
+    subject: transformedSubject(config, encoder.encode(headers.target), isExact),
     payload: joined([block, content.data]),
     headersLength: block.length,
     growth: due === undefined ? Math.max(0, copied) : block.length + content.data.length,

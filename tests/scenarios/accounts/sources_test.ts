@@ -1,4 +1,4 @@
-/** Sources whose origins are in other accounts. */
+/** Streams whose messages come from other accounts. */
 import assert from "node:assert/strict";
 import { eventually } from "../../support/deadline.ts";
 import { scenario } from "../../support/scenario.ts";
@@ -43,4 +43,26 @@ scenario("a stream sources two accounts that each export consumers for one filte
   await eventually(async () => (await left()).length === 1 || undefined, "the acks of both sources");
   assert.deepEqual(await left(), ["north private"]);
   assert.deepEqual((await office.payloads("ALL")).sort(), ["north public", "south private", "south public"]);
+});
+
+scenario("mappings and imports with subjects outside ASCII lead into a stream", async (fixture) => {
+  const exporter = 'exports: [{ stream: "märkte.*" }], mappings: { "städte.*": "märkte.{{wildcard(1)}}" }';
+  const importer = 'imports: [{ stream: { account: A, subject: "märkte.*" }, to: "東.*" }, ' +
+    '{ service: { account: C, subject: "früh" }, to: "spät" }]';
+  const { server } = await serverInProcess(
+    fixture,
+    accounts(
+      account("A", "enabled", exporter),
+      account("B", "enabled", importer),
+      account("C", "enabled", 'exports: [{ service: "früh" }]'),
+    ),
+  );
+  const tenant = (name: string) => Tenant.connect(fixture, server.url, name);
+  const [a, b, c] = await Promise.all([tenant("A"), tenant("B"), tenant("C")]);
+  await b.addStream("S", { subjects: ["東.*"] });
+  await c.addStream("S", { subjects: ["früh"] });
+  assert.equal((await b.request("spät", "x")).seq, 1);
+  a.connection.publish("städte.köln", "x");
+  const message = await eventually(async () => (await b.api("STREAM.MSG.GET.S", { seq: 1 })).message, "the message");
+  assert.equal(message.subject, "東.köln");
 });

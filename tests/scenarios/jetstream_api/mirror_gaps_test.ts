@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { MemoryFiles } from "../../support/memory_files.ts";
 import { StandaloneStreams } from "../../support/standalone_streams.ts";
-import { type RawClient, threeNodes, virtualTest } from "./virtual_jetstream.ts";
+import { holdUpgrade, type RawClient, threeNodes, virtualTest } from "./virtual_jetstream.ts";
 
 const FAR = 2 ** 40;
 const ORIGIN = { name: "O", subjects: ["o.*"] };
@@ -102,15 +102,12 @@ virtualTest(
   async (servers) => {
     const { client, harness } = servers;
     const advance = (time: number) => harness.pass(time);
-    const { journal } = await harness.leader();
-    assert.ok(journal);
-    assert.ok(journal);
-    Object.defineProperty(journal, "operationsVersion", { value: 3, configurable: true });
+    const upgrade = await holdUpgrade(servers);
     for (const config of [ORIGIN, MIRROR]) await client.createStream(config);
     for (const seq of [1, 1_000]) await mirrorAcrossGap(client, advance, seq);
     const storedCount = () => harness.converged((node) => node.server?.recorder.channels.get("$JS.M")?.messages.count);
     assert.equal(await storedCount(), 1_000, "placeholders, as earlier releases need them");
-    Reflect.deleteProperty(journal, "operationsVersion");
+    upgrade();
     await mirrorAcrossGap(client, advance, FAR);
     await servers.restart();
     await mirrorAcrossGap(client, advance, 2 * FAR);

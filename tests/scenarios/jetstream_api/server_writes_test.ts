@@ -2,17 +2,9 @@
 import assert from "node:assert/strict";
 import { StandaloneStreams } from "../../support/standalone_streams.ts";
 import { TestConsumer } from "./test_consumer.ts";
-import { standalone, threeNodes, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
+import { holdUpgrade, standalone, threeNodes, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
 
 const SECOND = 1e9;
-
-/** Makes the leader act as if a member were of release 1.4.0. Returns a function that ends this. */
-async function holdUpgrade({ harness }: Awaited<ReturnType<typeof threeNodes>>): Promise<() => void> {
-  const { journal } = await harness.leader();
-  assert.ok(journal);
-  Object.defineProperty(journal, "operationsVersion", { value: 3, configurable: true });
-  return () => void Reflect.deleteProperty(journal, "operationsVersion");
-}
 
 async function publishWithId({ client, clock }: VirtualJetStream, subject: string, id: string): Promise<void> {
   await client.json(subject, "x", [`Nats-Msg-Id: ${id}`]);

@@ -164,3 +164,11 @@ export function virtualTest<T extends VirtualJetStream>(
     }
   });
 }
+
+/** Makes the leader act as if a member were of release 1.4.0. Returns a function that ends this. */
+export async function holdUpgrade({ harness }: { readonly harness: Harness }): Promise<() => void> {
+  const { journal } = await harness.leader();
+  assert.ok(journal);
+  Object.defineProperty(journal, "operationsVersion", { value: 3, configurable: true });
+  return () => void Reflect.deleteProperty(journal, "operationsVersion");
+}

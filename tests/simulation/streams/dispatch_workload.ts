@@ -35,7 +35,7 @@ export class DispatchWorkload implements Workload {
     this.#environment = environment;
     this.#admin = new Client(environment, "log-admin");
     const isIndexed = environment.random.chance(0.6);
-    this.#subjects = isIndexed ? ["log.a", "log.a", "log.b", "log.b", "log.*"] : ["log"];
+    this.#subjects = isIndexed ? ["log.a", "log.a", "log.bö", "log.bö", "log.*"] : ["log"];
     this.#consumers = new Map<string, ConsumerOptions>([
       ["pull-all", { ack_policy: "all", ack_wait }],
       ["pull-none", { ack_policy: "none" }],

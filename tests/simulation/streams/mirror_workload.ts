@@ -95,7 +95,7 @@ export class MirrorWorkload implements Workload {
     for (let n = 0, bursts = 0; this.#environment.isFaulty(); await client.pause(300)) {
       const isBurst = bursts < 1 && random.chance(0.03) && ++bursts > 0;
       await Promise.all(Array.from({ length: isBurst ? 25 : 1 }, async () => {
-        const [id, subject] = [`${origin[1]}${++n}`, `${origin}.${random.pick(["a", "a", "b", "b", "*"])}`];
+        const [id, subject] = [`${origin[1]}${++n}`, `${origin}.${random.pick(["a", "a", "b", "東", "*"])}`];
         const { seq, error } = await client.publish(
           subject,
           id,
