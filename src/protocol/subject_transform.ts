@@ -142,6 +142,9 @@ function partOf(token: string, wildcards: number, used: number[], rules: Transfo
   if (partitions !== undefined) return (_, subject) => String(hash(subject) % Number(partitions));
   const call = /^\{\{\s*(\w+)\s*\((.*)\)\s*\}\}$/.exec(token);
   const make = FUNCTIONS.get(call?.[1]?.toLowerCase() ?? "");
+  if (call?.[1]?.toLowerCase() === "wildcard" && call[2]?.includes(",")) {
+    throw new BadTransform(`${BAD}: too many arguments passed to the function in ${token}`);
+  }
   if (make === undefined || (make.rules ?? rules) !== rules) {
     throw new BadTransform(`${BAD}: unknown function in ${token}`);
   }

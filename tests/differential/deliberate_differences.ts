@@ -48,6 +48,16 @@ export const DELIBERATE_DIFFERENCES: readonly KnownDifference[] = [
       switchesToInterest(step) &&
       String(at(ours, "received.reply.0.error.description")).startsWith("interest retention would delete"),
   },
+  // nats-server's reply races with the delivery. Both replies are true when they are made.
+  {
+    name: "the reply to a consumer update includes the deliveries that a higher max_ack_pending has released",
+    matches: ({ step, path, oracle, ours }) => {
+      const delivered = (side: typeof ours) => Number(at(side, "received.reply.0.delivered.consumer_seq"));
+      return step.kind === "update consumer" && "max_ack_pending" in step.fields &&
+        /^received\.reply\.0\.(delivered\.|ack_floor\.|num_(ack_pending|pending|waiting)$)/.test(path) &&
+        delivered(ours) > delivered(oracle);
+    },
+  },
   // nats-server never delivers those messages, and whether it skips them depends on the timing of pulls.
   {
     name: "a new filter applies to all messages after the last delivery, even if an idle pull had passed them",

@@ -45,6 +45,11 @@ export function isFastBatchReply(bytes: Uint8Array, start: Offset, end: Offset):
   return at > start && bytes[at + 1] === FAST_SUFFIX[1] && FAST_SUFFIX.every((byte, i) => bytes[at + i] === byte);
 }
 
+/** Returns the end of a fast batch's reply subject, from the dot before its id. A service import must preserve it. */
+export function fastBatchTokens(reply: string): string | undefined {
+  return reply.endsWith(".$FI") ? `.${reply.split(".").slice(-6).join(".")}` : undefined;
+}
+
 export function readFastBatchStep(reply: string): FastBatchStep | ApiError {
   const tokens = reply.split(".");
   const [id = "", flow, gaps, number, code] = tokens.slice(-6);

@@ -127,7 +127,7 @@ export function ruleProblem(owner: TransformOwner | string, rule: SubjectRule | 
   const plain = dest.split(".").map((token) => /^\{\{.*\}\}$/.test(token) ? token.replaceAll(" ", "") : token).join(
     ".",
   );
-  if (!isSubject(plain)) return refuse("destination", "invalid mapping destination: invalid subject");
+  if (!isSubject(plain)) return refuse("destination", "invalid mapping destination: invalid transform");
   try {
     transformOf(rule).checkPlaceholders();
     return undefined;

@@ -155,7 +155,8 @@ function pedanticProblem(given: JsonFields, config: StreamConfig): ApiError | un
   if (!given.whole("duplicate_window") && !hasOrigin && config.duplicate_window < defaultDuplicateWindow(0)) {
     return pedantic("duplicate window cannot be bigger than max age");
   }
-  if (config.subject_delete_marker_ttl !== undefined) {
+  // A TTL that is too short is refused for that.
+  if ((config.subject_delete_marker_ttl ?? 0) >= SECOND) {
     const refuse = (what: string) => invalidStream(`subject delete marker cannot be set if ${what} are disabled`);
     if (!given.flag("allow_msg_ttl")) return refuse("message TTLs");
     if (!given.flag("allow_rollup_hdrs")) return refuse("roll-ups");

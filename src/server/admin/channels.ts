@@ -2,6 +2,7 @@
 import type { ChannelView } from "../../protocol/administration.ts";
 import { isLoading } from "../../protocol/load_operations.ts";
 import { goDuration } from "../../protocol/measures.ts";
+import { EXTENDED_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import {
@@ -114,14 +115,18 @@ function timeOf(text: string): bigint {
   return BigInt(millis) * 1_000_000n;
 }
 
-/** A concurrent publish prevents the deletion, which is then retried. */
+/** Until every node is upgraded, a concurrent publish prevents the deletion, which is then retried. */
 async function remove(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const channel = findChannel(deps, request);
     if ("kind" in channel) return channel;
     const operations = admitChannelRemoval(channel, request.flag("force"));
     if ("kind" in operations) return operations;
-    const outcomes = await commit(deps, operations);
+    const ignoresLast = (deps.journal.operationsVersion ?? Infinity) >= EXTENDED_STREAMS_VERSION;
+    const deletion = operations.map((each) =>
+      ignoresLast && each.kind === "delete channel" ? { ...each, ignoresLast } : each
+    );
+    const outcomes = await commit(deps, deletion);
     if (outcomes.at(-1)!.kind === "channel deleted") return { kind: "done" };
   }
   const name = JSON.stringify(request.text("channel"));

@@ -34,7 +34,7 @@ export function keyOf(stream: string, consumer: string): string {
 export function infoOf(deps: ConsumerDependencies, channel: StreamChannel, shown: ShownConsumer): object {
   const consumer = channel.consumers.get(shown.name);
   const use = consumer === undefined ? { waiting: 0, isBound: undefined } : deps.useOf(consumer);
-  const cluster = clusterInfo(deps.journal.describe?.(), deps.clusterName, shown.config.num_replicas);
+  const cluster = clusterInfo(deps.journal.describe?.(), deps, shown.config.num_replicas);
   const now = deps.clock.wall();
   const info = { ...consumerInfo(channel, shown, messagesOf(deps, channel), use, cluster), ts: apiTime(now) };
   const left = pauseLeft(shown.config, now);

@@ -8,6 +8,7 @@ import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf 
 import { createConsumer } from "./consumer_creation.ts";
 import { invalidReset, refusalToReset } from "./consumer_reset.ts";
 import { refusalByVersion } from "./errors.ts";
+import { isListed } from "./mirror_consumers.ts";
 import { pageOf } from "./lists.ts";
 import { sharedGroups, type ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "./stored_copy.ts";
@@ -61,7 +62,7 @@ export function consumerOperations(deps: ConsumerDependencies): ApiOperations {
       isRepeatable: true,
       handle: (request) =>
         onStream(deps, request, (channel) => {
-          const { items, ...page } = pageOf(request, consumersOf(channel), NAMES_MAX);
+          const { items, ...page } = pageOf(request, consumersOf(channel).filter(isListed), NAMES_MAX);
           return { ...page, consumers: items.map(({ name }) => name) };
         }),
     },
@@ -70,7 +71,7 @@ export function consumerOperations(deps: ConsumerDependencies): ApiOperations {
       isRepeatable: true,
       handle: (request) =>
         onStream(deps, request, (channel) => {
-          const { items, ...page } = pageOf(request, consumersOf(channel), LIST_MAX);
+          const { items, ...page } = pageOf(request, consumersOf(channel).filter(isListed), LIST_MAX);
           return { ...page, consumers: items.map((consumer) => infoOf(deps, channel, consumer)) };
         }),
     },

@@ -13,12 +13,15 @@ export interface Contents {
   readonly subjects: number;
 }
 
+/** Like the channel's last sequence, the counters leave out publishes that are not stored yet. */
 export function contentsOf({ stream, last }: Channel, log: MessageLog): Contents {
-  const { contents } = stream!;
-  const first = contents.first || last + 1;
-  const count = contents.countReadable(log);
+  const { contents, staged, unstagedTotals } = stream!;
+  const unstaged = staged > 0 ? unstagedTotals : undefined;
+  const totals = unstaged ?? contents;
+  const first = totals.first || last + 1;
+  const count = unstaged?.size ?? contents.countReadable(log);
   const gone = count === 0 ? 0 : last - first + 1 - count;
-  return { first, count, bytes: contents.bytes, gone, subjects: contents.subjectCount };
+  return { first, count, bytes: totals.bytes, gone, subjects: totals.subjectCount };
 }
 
 /** Returns how many messages after `sequence` are for the consumer, plus the earlier ones that wait for their key. */

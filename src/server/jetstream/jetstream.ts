@@ -8,6 +8,7 @@ import type { Nuid } from "../../protocol/nuid.ts";
 import type { Publish } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { StepBudget, type Steps } from "../../protocol/steps.ts";
+import type { Nanos } from "../../protocol/units.ts";
 import { type Channel, type Consumer, selectionOf, type Stream, type StreamEffect } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
@@ -51,6 +52,8 @@ export interface AccountDependencies
   readonly log: Log;
   /** The name of the NATS cluster; empty if it has none. */
   readonly clusterName: string;
+  /** Returns when this server became leader; `undefined` while it follows. */
+  readonly leaderSince?: () => Nanos | undefined;
   /** Returns the account's name; empty if the server has no accounts. */
   readonly accountName?: () => string;
   /** Whether this server is a node of a Raft cluster. */

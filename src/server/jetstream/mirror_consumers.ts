@@ -42,6 +42,11 @@ export function sourcingConfig(
   };
 }
 
+/** The ephemeral consumer of a mirror or source retains nothing, so stream info and consumer lists leave it out. */
+export function isListed({ config }: { readonly config: ConsumerConfig }): boolean {
+  return config.direct !== true;
+}
+
 export function isDurableSourcing({ sourcing, ack_policy }: ConsumerConfig): boolean {
   return sourcing === true && ack_policy === "flow_control";
 }

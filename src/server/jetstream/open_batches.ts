@@ -28,6 +28,7 @@ const DEFAULT_LIMITS: Required<BatchLimits> = {
 };
 /** A batch is one log entry, and a cluster commits nothing else while that is replicated and synced. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+const OVERSIZED_MAX = 1_000;
 
 export type AbandonReason = "timeout" | "large" | "incomplete" | "unsupported";
 
@@ -57,6 +58,8 @@ export class OpenBatches {
   readonly #streams = new Map<string, Map<string, OpenBatch>>();
   /** In the order of their deadlines. */
   readonly #all = new Set<OpenBatch>();
+  /** Why batches were dropped for their size, oldest first. Their publishers may wait only for the reply to the commit. */
+  readonly #oversized = new Map<string, ApiError>();
   #bytes = 0;
   #timer: Cancel | undefined;
 
@@ -80,13 +83,15 @@ export class OpenBatches {
     if (!isBatchId(id)) return PublishErrors.atomicIdInvalid;
     if (sequence === undefined) return PublishErrors.atomicSequenceMissing;
     const count = commit === END_OF_BATCH ? sequence - 1 : sequence;
-    const batch = this.#streams.get(channel)?.get(id) ?? this.#open(channel, id, sequence, count);
+    const batch = this.#streams.get(channel)?.get(id) ?? this.#earlierRefusal(channel, id, sequence, commit) ??
+      this.#open(channel, id, sequence, count);
     if ("err_code" in batch) return batch;
     // A subject transform can make the stored subject much longer than the published one.
     const bytes = publish.message.buffer.length + publish.subject.length;
     const [refusal, reason] = this.#refusalOf(batch, headers, sequence, count, bytes) ?? [];
     if (refusal !== undefined) {
       this.#abandon(batch, reason);
+      if (reason === "large" && commit === undefined) this.#rememberOversized(batch, refusal);
       return refusal;
     }
     batch.messages.push(publish);
@@ -102,6 +107,20 @@ export class OpenBatches {
   drop(channel?: string): void {
     const batches = channel === undefined ? this.#all : this.#streams.get(channel)?.values() ?? [];
     for (const batch of [...batches]) this.#remove(batch);
+  }
+
+  #rememberOversized({ channel, id }: OpenBatch, refusal: ApiError): void {
+    const [oldest = ""] = this.#oversized.keys();
+    if (this.#oversized.size >= OVERSIZED_MAX) this.#oversized.delete(oldest);
+    this.#oversized.set(`${channel} ${id}`, refusal);
+  }
+
+  /** A batch's commit, or a new batch with its id, ends the memory of its refusal. */
+  #earlierRefusal(channel: string, id: string, sequence: number, commit: string | undefined): ApiError | undefined {
+    const key = `${channel} ${id}`;
+    const refusal = this.#oversized.get(key);
+    if (sequence === 1 || commit !== undefined) this.#oversized.delete(key);
+    return sequence === 1 ? undefined : refusal;
   }
 
   #open(channel: string, id: string, sequence: number, count: number): OpenBatch | ApiError {

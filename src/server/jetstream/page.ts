@@ -131,7 +131,8 @@ function exists({ machine, recorder }: PageDependencies, channel: StreamChannel)
 
 /** Only the leader knows the replicas' progress, so a follower lists none. */
 function metaCluster({ clusterName, outbound }: ServerDependencies, cluster: ClusterPage): object {
-  const { replicas, ...group } = (clusterInfo(cluster, clusterName) as { cluster: { replicas?: object } }).cluster;
+  const info = clusterInfo(cluster, { clusterName }) as { cluster: { replicas?: object; raft_group: string } };
+  const { replicas, raft_group: _name, ...group } = info.cluster;
   return {
     ...group,
     ...(outbound.leading ? { replicas } : {}),
@@ -147,7 +148,7 @@ async function streamDetails(
 ): Promise<object[]> {
   const { clock, mirrors, outbound } = deps;
   const pauses = new Pauses(clock);
-  const placement = clusterInfo(cluster, deps.clusterName);
+  const placement = clusterInfo(cluster, deps);
   const details: object[] = [];
   let states: (object | undefined)[] = [];
   for (const [i, channel] of channels.entries()) {

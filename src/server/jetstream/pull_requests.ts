@@ -34,8 +34,11 @@ type Limits = Pick<ConsumerConfig, "max_batch" | "max_expires" | "max_bytes" | "
 /** Returns the request, or the status that refuses it. */
 export function readPullRequest(inbox: Uint8Array, text: string, limits: Limits, now: Millis): PullRequest | string {
   try {
-    const asked = text.startsWith("{") ? read(new JsonFields(parseClientJson(text))) : readShort(text);
-    const refusal = refusalOf(asked, limits);
+    const isShort = !text.startsWith("{");
+    const asked = isShort ? readShort(text) : read(new JsonFields(parseClientJson(text)));
+    // The short form cannot name a priority group, and nats-server serves it all the same.
+    const refusal = refusalOf(asked, limits) ??
+      (isShort ? undefined : refusalOfPriorityOptions(asked.priorityOptions, limits));
     if (refusal !== undefined) return refusal;
     const request = requestOf(inbox, asked, now);
     return limits.priority_policy === undefined ? request : { ...request, priorityOptions: asked.priorityOptions };
@@ -79,13 +82,13 @@ function read(fields: JsonFields): Asked {
   };
 }
 
-function refusalOf({ batch, bytes, expires, heartbeat, priorityOptions }: Asked, limits: Limits): string | undefined {
+function refusalOf({ batch, bytes, expires, heartbeat }: Asked, limits: Limits): string | undefined {
   const { max_batch: mostMessages = 0, max_expires: longest = 0, max_bytes: mostBytes = 0 } = limits;
   if (heartbeat * 2 > expires) return "400 Bad Request - heartbeat value too large";
   if (mostMessages > 0 && batch > mostMessages) return `409 Exceeded MaxRequestBatch of ${mostMessages}`;
   if (longest > 0 && expires > longest) return `409 Exceeded MaxRequestExpires of ${goDuration(BigInt(longest))}`;
   if (mostBytes > 0 && bytes > mostBytes) return `409 Exceeded MaxRequestMaxBytes of ${mostBytes}`;
-  return refusalOfPriorityOptions(priorityOptions, limits);
+  return undefined;
 }
 
 function requestOf(inbox: Uint8Array, { batch, bytes, expires, heartbeat, noWait }: Asked, now: Millis): PullRequest {

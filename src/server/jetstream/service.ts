@@ -12,7 +12,7 @@ import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
 import { accountOfChannel, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import type { Steps } from "../../protocol/steps.ts";
-import type { Millis } from "../../protocol/units.ts";
+import type { Millis, Nanos } from "../../protocol/units.ts";
 import type { StreamEffect } from "../../streaming/mod.ts";
 import { Timers } from "../replica/mod.ts";
 import type { PlainReplies, PublishBatch } from "../requests/mod.ts";
@@ -58,6 +58,7 @@ export class JetStream {
   readonly #ready = Promise.withResolvers<void>();
   #isListening = false;
   #isLeading = false;
+  #leaderSince: Nanos = 0n;
   #skipsPublishes = false;
   #isStopped = false;
 
@@ -123,6 +124,7 @@ export class JetStream {
   /** Called when this server becomes leader. */
   lead(): void {
     this.#isLeading = true;
+    this.#leaderSince = this.#deps.clock.wall();
     for (const service of [...this.#services.values()]) service.lead();
     this.#followAccounts();
     void Promise.all(this.#services.values().map(({ ready }) => ready)).then(() => this.#ready.resolve());
@@ -273,6 +275,7 @@ export class JetStream {
       ...own,
       ...this.#scopeOf(account),
       accountName: () => this.#nameOf(account),
+      leaderSince: () => this.#isLeading ? this.#leaderSince : undefined,
       unstored: this.#deps.publisher,
     });
     this.#services.set(account, service);

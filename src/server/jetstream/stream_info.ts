@@ -6,6 +6,7 @@ import { subjectFilter } from "../../protocol/subject_filter.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
 import { contentsOf } from "./contents.ts";
+import { isListed } from "./mirror_consumers.ts";
 import { sharedGroups } from "./shared_groups.ts";
 import { apiTime, type MessageStores, readStored } from "./stored_copy.ts";
 
@@ -30,7 +31,7 @@ const COUNT_SIZE = 15;
 const SUBJECTS_PER_SLICE = 4_000;
 
 export async function streamInfo(
-  stores: MessageStores & { readonly clusterName: string; readonly clock: Clock },
+  stores: MessageStores & ClusterFacts & { readonly clock: Clock },
   channel: StreamChannel,
   cluster: ClusterPage | undefined,
   details: InfoDetails = {},
@@ -38,7 +39,10 @@ export async function streamInfo(
   const { config, created, omitsSubjects, purgedUnused } = channel.stream;
   const { messages } = stores.recorder.channels.get(channel.name)!;
   const { first, count, bytes, gone, subjects } = contentsOf(channel, messages);
-  const oldest = count === 0 ? undefined : await readStored(stores, channel, first, channel.last);
+  // The stream changes during the reads below.
+  const [last, lastAt] = [channel.last, lastTime(channel)];
+  const deleted = gone > 0 && details.deleted === true ? channel.stream.contents.gaps(first, last, DELETED_MAX) : [];
+  const oldest = count === 0 ? undefined : await readStored(stores, channel, first, last);
   const list = details.subjects === undefined ? undefined : await listSubjects(stores.clock, channel, details);
   return {
     ...list?.paging,
@@ -52,19 +56,18 @@ export async function streamInfo(
       messages: count,
       bytes,
       // nats-server reports 0 for a stream that never had a message or a purge.
-      first_seq: channel.last === 0 && !purgedUnused ? 0 : first,
+      first_seq: last === 0 && !purgedUnused ? 0 : first,
       first_ts: apiTime(oldest?.time ?? 0n),
-      last_seq: channel.last,
-      last_ts: apiTime(lastTime(channel)),
+      last_seq: last,
+      last_ts: apiTime(lastAt),
       ...(subjects === 0 ? {} : { num_subjects: subjects }),
       ...(list === undefined || list.paging.total === 0 ? {} : { subjects: list.counts }),
       ...(gone === 0 ? {} : { num_deleted: gone }),
-      ...(gone > 0 && details.deleted === true
-        ? { deleted: channel.stream.contents.gaps(first, channel.last, DELETED_MAX) }
-        : {}),
-      consumer_count: channel.consumers.size + sharedGroups(channel).size,
+      ...(gone > 0 && details.deleted === true ? { deleted } : {}),
+      consumer_count: channel.consumers.values().reduce((sum, each) => sum + Number(isListed(each)), 0) +
+        sharedGroups(channel).size,
     },
-    ...clusterInfo(cluster, stores.clusterName),
+    ...clusterInfo(cluster, stores),
   };
 }
 
@@ -100,11 +103,21 @@ function lastTime({ last, lastTimestamp }: Channel): Nanos {
   return last === 0 ? 0n : lastTimestamp;
 }
 
+export interface ClusterFacts {
+  /** The name of the NATS cluster; empty if it has none. */
+  readonly clusterName: string;
+  /** Returns when this server became leader; `undefined` while it follows. */
+  readonly leaderSince?: () => Nanos | undefined;
+}
+
+/** One Raft group holds all streams and consumers. It has the name of nats-server's group of all nodes. */
+const RAFT_GROUP = "_meta_";
+
 /**
- * Returns the leader and the replicas; empty on a standalone server. `name` is the name of the NATS cluster. If `copies`
- * is positive, only that many nodes are listed, those that lag least.
+ * Returns the leader and the replicas; empty on a standalone server. If `copies` is positive, only that many nodes are
+ * listed, those that lag least.
  */
-export function clusterInfo(cluster: ClusterPage | undefined, name: string, copies = 0): object {
+export function clusterInfo(cluster: ClusterPage | undefined, facts: ClusterFacts, copies = 0): object {
   if (cluster === undefined) return {};
   const { leader, members, last_index: last } = cluster;
   const replicas = members.filter(({ id, voter }) => voter && id !== leader).map(({ id, match = 0, silent = 0 }) => ({
@@ -120,5 +133,11 @@ export function clusterInfo(cluster: ClusterPage | undefined, name: string, copi
     replicas.sort((a, b) => Number(a.offline ?? 0) - Number(b.offline ?? 0) || (a.lag ?? 0) - (b.lag ?? 0));
     replicas.length = copies - 1;
   }
-  return { cluster: { ...(name === "" ? {} : { name }), leader, replicas } };
+  const [name, since] = [facts.clusterName, facts.leaderSince?.()];
+  const leadership = {
+    raft_group: RAFT_GROUP,
+    leader,
+    ...(since === undefined ? {} : { leader_since: apiTime(since) }),
+  };
+  return { cluster: { ...(name === "" ? {} : { name }), ...leadership, replicas } };
 }

@@ -90,6 +90,11 @@ function* skipPurged(context: Context, channel: Channel, filter: string): Steps 
     const isCovered = own.length > 0 && own.every((each) => covers(filter, each));
     const next = isCovered ? firstOfFilter ??= contents.firstOf(filter, 0) || channel.last + 1 : channel.expiredBefore;
     reportPurged(consumer, next);
+    // Unlike other removals of messages that have reached `max_deliver`, this one does not count as an ack.
+    const { undeliverable } = consumer.dispatch;
+    for (const sequence of undeliverable.keys()) {
+      if (!contents.has(sequence) && sequence < next) undeliverable.delete(sequence);
+    }
     if (next - 1 <= group.lastSent) continue;
     group.lastSent = sub.lastSent = next - 1;
     storeRecord(context, sub, "update");

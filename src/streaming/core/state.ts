@@ -131,6 +131,8 @@ export interface Stream {
   readonly fastBatches: Map<string, FastBatch>;
   /** Local: publishes that are staged and not yet applied. The index, ids and origins already include them. */
   staged: number;
+  /** Local: the index's totals without the staged publishes. Valid while there are any. */
+  unstagedTotals?: Pick<StreamContents, "first" | "size" | "bytes" | "subjectCount">;
   /** Local: this stream's share of {@link State.usage}. */
   countedBytes: number;
   /** Standalone only. */

@@ -5,7 +5,7 @@
 import { MILLISECOND } from "../../protocol/jetstream/mod.ts";
 import type { PackedMessages, Publish } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { Context, StagedPublish, StoredMessages } from "../core/mod.ts";
+import type { Context, StagedPublish, StoredMessages, Stream } from "../core/mod.ts";
 import { stageAtomicBatch } from "./atomic_batches.ts";
 import { forgetRemovedCounters } from "./counters.ts";
 import { fastBatchReplyAt, stageFastBatchStep } from "./fast_batches.ts";
@@ -20,7 +20,7 @@ export function stage(context: Context, publish: Publish, last: Sequence): Store
   const stream = channel?.stream;
   if (stream === undefined) return publish.messages;
   const { messages, time } = publish;
-  if (stream.staged === 0) forgetRemovedCounters(stream);
+  if (stream.staged === 0) beginStaging(stream);
   const staging = new Staging(channel!, messages, last, Number(time / BigInt(MILLISECOND)));
   const stageAll = () => {
     for (let i = 0; i < messages.count;) i += stageNext(staging, messages, i);
@@ -31,6 +31,13 @@ export function stage(context: Context, publish: Publish, last: Sequence): Store
   const stagedPublish = staging.end();
   context.stagedPublishes.set(publish, stagedPublish);
   return stagedPublish.stored;
+}
+
+function beginStaging(stream: Stream): void {
+  forgetRemovedCounters(stream);
+  if (stream.index === undefined) return;
+  const { first, size, bytes, subjectCount } = stream.index;
+  stream.unstagedTotals = { first, size, bytes, subjectCount };
 }
 
 /** Stages message `i`, or the atomic batch that begins with it. Returns the number of messages that it has staged. */

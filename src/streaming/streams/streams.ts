@@ -8,6 +8,7 @@ import {
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
 import {
+  EXACT_STREAMS_VERSION,
   EXTENDED_STREAMS_VERSION,
   JETSTREAM_VERSION,
   OPERATIONS_VERSION,
@@ -54,6 +55,7 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
     countUsage(state, channel.stream, 0);
     channel.stream.config = config;
     channel.stream.version = version;
+    if (config.allow_batched !== true && version >= EXACT_STREAMS_VERSION) channel.stream.fastBatches.clear();
   }
   enableSchedules(context, channel.stream, channel.last);
   registerStream(state, channel, change.addedSubjects);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { eventually } from "../../support/deadline.ts";
 import { scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
+import type { Json } from "../jetstream_api/virtual_jetstream.ts";
 import { account, accounts, Tenant } from "./support.ts";
 
 /** The accounts that own a work queue `Q`, and the only filter that each exports. */
@@ -65,4 +66,24 @@ scenario("mappings and imports with subjects outside ASCII lead into a stream", 
   a.connection.publish("städte.köln", "x");
   const message = await eventually(async () => (await b.api("STREAM.MSG.GET.S", { seq: 1 })).message, "the message");
   assert.equal(message.subject, "東.köln");
+});
+
+scenario("a fast batch keeps its id across a service import", async (fixture) => {
+  const { server } = await serverInProcess(
+    fixture,
+    accounts(
+      account("A", "enabled", 'exports: [{ service: "S.a", response: stream }]'),
+      account("B", "enabled", 'imports: [{ service: { account: A, subject: "S.a" } }]'),
+    ),
+  );
+  const [a, b] = await Promise.all([
+    Tenant.connect(fixture, server.url, "A"),
+    Tenant.connect(fixture, server.url, "B"),
+  ]);
+  await a.addStream("S", { allow_batched: true });
+  const replies: Json[] = [];
+  b.connection.subscribe("inbox.>", { callback: (_, message) => void replies.push(message.json()) });
+  for (const step of ["1.0", "2.2"]) b.connection.publish("S.a", "x", { reply: `inbox.b.10.fail.${step}.$FI` });
+  const ack = await eventually(() => replies.find(({ stream }) => stream !== undefined), "the batch's ack");
+  assert.deepEqual(ack, { stream: "S", seq: 2, batch: "b", count: 2 });
 });

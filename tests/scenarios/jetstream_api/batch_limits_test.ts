@@ -60,3 +60,23 @@ Deno.test("open batches are limited per stream and in total, until they time out
       assert.equal(await codeOf("a", "later"), undefined);
     }
   }));
+
+Deno.test("the commit of a batch above the byte limit is refused as too large, and frees its id", () =>
+  withLimits("", async (client) => {
+    for (let i = 1; i < 20; i++) client.publish("a", "x".repeat(1_000_000), "", member("b", i));
+    assert.equal((await client.json("a", "", member("b", 20, true))).error.err_code, 10199);
+    assert.equal((await client.json("a", "", member("b", 2, true))).error.err_code, 10176);
+    assert.equal((await client.json("a", "", member("b", 1, true))).count, 1);
+  }));
+
+Deno.test("turning fast batches off ends the open ones", () =>
+  withLimits("", async (client) => {
+    const replies = client.collect("inbox.>");
+    client.publish("a", "", "inbox.b.3.ok.1.0.$FI");
+    for (const allowed of [false, true]) {
+      await client.api("STREAM.UPDATE.a", { name: "a", allow_atomic: true, allow_batched: allowed });
+    }
+    client.publish("a", "", "inbox.b.3.ok.2.2.$FI");
+    assert.equal(await client.countIn("a"), 1);
+    assert.equal(JSON.parse(replies.at(-1)?.text ?? "").error.err_code, 10208);
+  }));

@@ -12,12 +12,13 @@ async function deleteWhilePublishing(
   stream: string,
   subject: string,
   during = (_i: number) => {},
+  request = () => client.send(`$JS.API.STREAM.DELETE.${stream}`),
 ) {
   net.delay = () => 20;
   const acks: Reply[][] = [];
   let deleted: Reply[] = [];
   for (let i = 0; i < 500; i++) {
-    if (i === 50) deleted = client.send(`$JS.API.STREAM.DELETE.${stream}`);
+    if (i === 50) deleted = request();
     acks.push(client.send(subject, "x".repeat(i % 25 === 0 ? 100_000 : 10)));
     during(i);
     await clock.advance(1);
@@ -76,3 +77,12 @@ for (const killedAt of [60, 120, 140, 160, 300]) {
     assert.equal(await client.countIn("S"), 0);
   });
 }
+
+virtualTest("channel rm deletes a busy channel", threeNodes, async (servers) => {
+  const { client } = servers;
+  await client.createStream({ name: "S", subjects: ["s"] });
+  const remove = () => client.send("_STAN.admin.sim.channel.rm", { channel: "s", force: true });
+  const { reply } = await deleteWhilePublishing(servers, "S", "s", undefined, remove);
+  assert.equal(reply.error, undefined);
+  assert.equal((await client.api("STREAM.INFO.S")).error?.err_code, 10059);
+});

@@ -1,5 +1,6 @@
 /** Routes replies from the account that exports a service back to the account that sent the request. */
 import type { AccountExport } from "../../../protocol/imports_exports.ts";
+import { fastBatchTokens } from "../../../protocol/jetstream/batches.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
@@ -65,7 +66,8 @@ export class ReplyRouter implements Target {
     const { random } = this.#host;
     const name = `${this.#prefix}${random.below(2 ** 32).toString(36)}${random.below(2 ** 32).toString(36)}`;
     const measured = this.#reports?.begin(request, requester);
-    const subject = measured === undefined ? name : name + this.#host.measures.mark;
+    const subject = name +
+      (fastBatchTokens(request.replyText) ?? (measured === undefined ? "" : this.#host.measures.mark));
     this.#waiting.set(subject, { reply: request.replyText, until: now + this.#threshold, measured });
     if (measured !== undefined) this.#reportExpiredLater();
     return latin1Bytes(subject);
