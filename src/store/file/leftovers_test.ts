@@ -4,7 +4,7 @@ import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { putMany, sequencesOf, start } from "../../../tests/support/store_messages.ts";
 import { Place } from "../../../tests/support/store_place.ts";
 import { versionBytes } from "./format/mod.ts";
-import { randomSurvival } from "../../../tests/support/memory_files.ts";
+import { type MemoryFiles, randomSurvival } from "../../../tests/support/memory_files.ts";
 
 async function afterPowerLoss(place: Place): Promise<number[]> {
   return await sequencesOf((await new Place(place.files.afterCrash(() => 0)).again()).foo.messages);
@@ -78,9 +78,9 @@ Deno.test("a power loss during a deletion leaves the whole channel or nothing of
   const place = new Place();
   const { store, foo } = await place.withChannel({ sliceMaxMessages: 2 });
   putMany(foo.messages, "foo", 1, 5);
-  foo.notes.set("stream", "configuration");
-  await Promise.all([foo.messages.flush(), foo.notes.flush()]);
-  const images = [];
+  foo.notes!.set("stream", "configuration");
+  await Promise.all([foo.messages.flush(), foo.notes!.flush()]);
+  const images: MemoryFiles[] = [];
   place.files.onCall = () => {
     for (let i = 0; i < 8; i++) images.push(place.files.afterCrash(randomSurvival(place.random)));
     return undefined;
@@ -91,7 +91,7 @@ Deno.test("a power loss during a deletion leaves the whole channel or nothing of
   for (const image of images) {
     const found = (await start(new Place(image).open())).channels.get("foo");
     outcomes.add(
-      found === undefined ? "nothing" : `${await sequencesOf(found.store.messages)} ${[...found.notes.keys()]}`,
+      found === undefined ? "nothing" : `${await sequencesOf(found.store.messages)} ${[...found.notes!.keys()]}`,
     );
   }
   assert.deepEqual([...outcomes].sort(), ["1,2,3,4,5 stream", "nothing"]);
