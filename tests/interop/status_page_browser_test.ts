@@ -50,7 +50,11 @@ function driverOf(page: BrowserPage, width: number) {
     go: (hash: string) => page.evaluate(`location.hash = ${JSON.stringify(hash)}`),
     text: () => page.evaluate("document.body.innerText") as Promise<string>,
     async shows(...texts: string[]) {
-      for (const text of texts) await until(`document.body.innerText.includes(${JSON.stringify(text)})`, text);
+      for (const text of texts) {
+        await until(`document.body.innerText.includes(${JSON.stringify(text)})`, text).catch(async (cause) => {
+          throw new Error(`the page lacks "${text}": ${await page.evaluate("document.body.innerText")}`, { cause });
+        });
+      }
     },
     press: (text: string) =>
       until(
