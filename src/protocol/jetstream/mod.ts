@@ -48,13 +48,14 @@ export { SOURCE_HEADER, sourceKey, type StreamSource } from "./sources.ts";
 export * from "./publish_headers.ts";
 export {
   channelOf,
+  deduplicatesSources,
   isChannel,
   messageLimit,
   STREAM_CHANNEL_PREFIX,
   type StreamConfig,
   takesIn,
 } from "./stream_config.ts";
-export { type RepublishRule, type SubjectRule, transformOf } from "./stream_additions.ts";
+export { type RepublishRule, type SubjectRule } from "./stream_additions.ts";
 export { readTtl } from "./message_ttl.ts";
 export { Names } from "./unique_names.ts";
 export { recordedLimits, STREAM_KEY, streamLimits } from "./stream_limits.ts";

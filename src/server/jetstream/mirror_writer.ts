@@ -6,6 +6,7 @@
  */
 import { type Clock, Pauses, sleep } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
+import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import {
   type ApiError,
@@ -16,19 +17,18 @@ import {
   type StreamSource,
 } from "../../protocol/jetstream/mod.ts";
 import { checksum } from "../../protocol/jetstream/sources.ts";
-import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
-import { MARKS, type Publish } from "../../protocol/operations.ts";
+import { EXACT_STREAMS_VERSION, type Publish } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
-import { isStrict, type Machine, type Stream } from "../../streaming/mod.ts";
+import { type Channel, isStrict, lastOriginTime, type Machine, type Micros, type Stream } from "../../streaming/mod.ts";
+import type { StreamWrite, StreamWrites } from "../requests/mod.ts";
+import { hasVersion } from "./errors.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
 import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } from "./mirror_reader.ts";
-import { Republishing } from "./republishing.ts";
 import { resumedOrigin } from "./source_positions.ts";
-import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
 
 const MESSAGES_PER_COMMIT = 1_000;
 /** Backoff while the stream is full or the journal is busy. */
@@ -38,12 +38,14 @@ const RETRY_LAST: Millis = 2_000;
 const MIRROR_FAILED = 10029;
 const SOURCE_FAILED = 10045;
 
-export interface WriterDependencies extends CapacityDependencies {
+export interface WriterDependencies {
+  readonly writes: StreamWrites;
   readonly machine: Machine;
   readonly journal: Journal;
   readonly bus: MessageBus;
   readonly clock: Clock;
   readonly nuid: Nuid;
+  readonly log: Log;
   /** This server's JetStream domain; empty if it has none. */
   readonly domain: string;
 }
@@ -108,6 +110,39 @@ export class MirrorWriter implements MessageSink {
     else this.#waiters.push({ sequence: last.sequence, callback });
   }
 
+  get originTime(): Micros {
+    const channel = this.#deps.machine.state.channels.get(this.#channel);
+    return channel === undefined ? 0 : lastOriginTime(channel, sourceKey(this.#origin));
+  }
+
+  get isMirror(): boolean {
+    return this.#stream?.config.mirror !== undefined;
+  }
+
+  get wasRestarted(): boolean {
+    return this.#stream?.origins.get(sourceKey(this.#origin)) === 0;
+  }
+
+  async restart(): Promise<void> {
+    const { machine, journal, log } = this.#deps;
+    const { position } = this;
+    const [channel, stream] = [machine.state.channels.get(this.#channel), this.#stream];
+    if (channel === undefined || stream === undefined || !hasVersion(journal, EXACT_STREAMS_VERSION)) return;
+    const source = { channel: channel.name, incarnation: channel.incarnation, origin: sourceKey(this.#origin) };
+    try {
+      await journal.commit([{ kind: "restart source", ...source, position }]);
+    } catch (error) {
+      // The next session finds the recreated origin again.
+      if (!(error instanceof NotCommitted)) throw error;
+    }
+    this.#advance();
+    if (this.position > 0) return;
+    log.warn(
+      `Stream "${stream.config.name}": its source "${this.#origin.name}" was recreated after message ${position}, ` +
+        "and is copied from its beginning",
+    );
+  }
+
   /** The lag and the error that stream info reports. The lag includes messages that are received but not stored. */
   status(): { readonly lag: number; readonly active: number; readonly error?: ApiError } {
     const { heardAt, pending } = this.#reader;
@@ -115,7 +150,7 @@ export class MirrorWriter implements MessageSink {
     const status = { lag: pending + this.#queue.length, active };
     const error = this.#reader.error ?? this.#refusal;
     if (error === undefined) return status;
-    const isMirror = this.#stream?.config.mirror !== undefined;
+    const { isMirror } = this;
     if (error === NOT_FLOW_CONTROLLED) return { ...status, error: withoutFlowControl(isMirror) };
     const code = error.err_code || (isMirror ? MIRROR_FAILED : SOURCE_FAILED);
     return { ...status, error: { ...error, err_code: code } };
@@ -128,19 +163,19 @@ export class MirrorWriter implements MessageSink {
   }
 
   async #write(): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, machine, writes } = this.#deps;
     const pauses = new Pauses(clock);
     let retryAfter = RETRY_FIRST;
     while (!this.#isStopped && this.#queue.length > 0) {
-      const stream = this.#stream;
-      if (stream === undefined) break;
+      const [channel, stream] = [machine.state.channels.get(this.#channel), this.#stream];
+      if (channel === undefined || stream === undefined) break;
       const { operations, oversized } = this.#nextBatch(stream);
       if (operations.length === 0) {
         this.#rejectOversized(oversized!);
         continue;
       }
       const before = this.position;
-      this.#refusal = await this.#commit(stream, operations);
+      this.#refusal = await writes.run((write) => this.#commit(channel, operations, write));
       this.#advance();
       if (this.position > before) retryAfter = RETRY_FIRST;
       else if (!this.#isStopped) {
@@ -155,7 +190,10 @@ export class MirrorWriter implements MessageSink {
 
   #nextBatch(stream: Stream): Batch {
     const { config } = stream;
-    if (this.#builder?.config !== config) this.#builder = new BatchBuilder(this.#channel, this.#origin, config);
+    const isExact = hasVersion(this.#deps.journal, EXACT_STREAMS_VERSION);
+    if (this.#builder?.config !== config || this.#builder.isExact !== isExact) {
+      this.#builder = new BatchBuilder(this.#channel, this.#origin, config, isExact);
+    }
     // Replicas accept any predecessor for an origin's first message, so a refusal of it would not stop the second one.
     const count = this.position === 0 || this.#refusal !== undefined ? 1 : MESSAGES_PER_COMMIT;
     return this.#builder.build(
@@ -167,9 +205,8 @@ export class MirrorWriter implements MessageSink {
   }
 
   /** Returns the first refusal. */
-  async #commit(stream: Stream, operations: readonly Publish[]): Promise<ApiError | undefined> {
-    const bytes = operations.reduce((sum, { messages }) => sum + messages.bytes.length, 0);
-    const overLimit = refusalToGrow(this.#deps, stream, bytes);
+  async #commit(channel: Channel, operations: readonly Publish[], write: StreamWrite): Promise<ApiError | undefined> {
+    const overLimit = write.admit(channel, operations.reduce((sum, { messages }) => sum + messages.bytes.length, 0));
     if (overLimit !== undefined) return overLimit;
     let outcomes: readonly Outcome[];
     try {
@@ -178,21 +215,14 @@ export class MirrorWriter implements MessageSink {
       if (!(error instanceof NotCommitted)) throw error;
       return error.code === "store" || error.code === "too-large" ? notStored(error.message) : undefined;
     }
-    const { name, republish } = stream.config;
-    const republishing = republish && new Republishing(this.#deps.bus, name, republish);
-    let refusal: ApiError | undefined;
-    for (const [place, operation] of operations.entries()) {
-      const results = new PublishOutcomes(outcomes[place]!);
-      for (let i = 0; i < operation.messages.count; i++) {
+    write.committed(operations, outcomes);
+    for (const [place, outcome] of outcomes.entries()) {
+      const results = new PublishOutcomes(outcome);
+      for (let left = operations[place]?.messages.count ?? 0; left > 0; left--) {
         const result = results.next();
-        if (!("sequence" in result)) refusal ??= result;
-        else if (republishing !== undefined && !result.isDuplicate && !isPlaceholder(operation, i)) {
-          const channel = this.#deps.machine.state.channels.get(operation.channel);
-          republishing.send(operation.messages, i, result, channel, operation.time + BigInt(i) * timeStep(stream));
-        }
+        if (!("sequence" in result)) return result;
       }
     }
-    return refusal;
   }
 
   #advance(): void {
@@ -240,11 +270,4 @@ function withoutFlowControl(isMirror: boolean): ApiError {
 
 function timeStep(stream: Stream): Nanos {
   return isStrict(stream) ? 1n : 0n;
-}
-
-const parts = new MessageParts();
-
-function isPlaceholder({ messages: { bytes, bounds } }: Publish, i: number): boolean {
-  parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
-  return parts.subjectEnd === parts.subjectStart;
 }

@@ -12,7 +12,7 @@ import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
 import { accountOfChannel, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import type { Steps } from "../../protocol/steps.ts";
-import type { Millis } from "../../protocol/units.ts";
+import type { Millis, Nanos } from "../../protocol/units.ts";
 import type { StreamEffect } from "../../streaming/mod.ts";
 import { Timers } from "../replica/mod.ts";
 import type { PlainReplies, PublishBatch } from "../requests/mod.ts";
@@ -21,7 +21,6 @@ import { apiPrefixes } from "./api_subjects.ts";
 import { type AccountDependencies, AccountJetStream } from "./jetstream.ts";
 import { jetStreamPage, type PageQuery, type ShownAccount } from "./page.ts";
 import type { ServerInspector } from "./page_inspector.ts";
-import { refusalToGrow } from "./stream_capacity.ts";
 import type { StreamLoader } from "./stream_loader.ts";
 
 export interface JetStreamDependencies extends AccountDependencies {
@@ -59,6 +58,7 @@ export class JetStream {
   readonly #ready = Promise.withResolvers<void>();
   #isListening = false;
   #isLeading = false;
+  #leaderSince: Nanos = 0n;
   #skipsPublishes = false;
   #isStopped = false;
 
@@ -66,10 +66,14 @@ export class JetStream {
     this.#deps = deps;
     this.#serviceOf(STREAMING_ACCOUNT);
     deps.accounts?.onChange(() => this.#followAccounts());
-    const capacity = { ...deps, ...this.#scopeOf(STREAMING_ACCOUNT) };
-    const capacityOf = (account: string) =>
-      account === STREAMING_ACCOUNT ? capacity : { storeLimits: deps.storeLimits, ...this.#scopeOf(account) };
-    deps.publisher.refusalToGrow = (stream, size) => refusalToGrow(capacityOf(stream.account), stream, size);
+    deps.publisher.writes.rules = {
+      refusalToGrow: (stream, size) => this.#serviceOf(stream.account).refusalToGrow(stream, size),
+      republish: (publish, outcome) => {
+        const channel = deps.machine.state.channels.get(publish.channel);
+        if (channel?.stream?.config.republish === undefined) return;
+        this.#services.get(channel.stream.account)?.republish(channel, publish, outcome);
+      },
+    };
     deps.journal.followerReads?.beforeRead(async () => {
       await deps.publisher.flush();
       await this.flushAcks();
@@ -120,6 +124,7 @@ export class JetStream {
   /** Called when this server becomes leader. */
   lead(): void {
     this.#isLeading = true;
+    this.#leaderSince = this.#deps.clock.wall();
     for (const service of [...this.#services.values()]) service.lead();
     this.#followAccounts();
     void Promise.all(this.#services.values().map(({ ready }) => ready)).then(() => this.#ready.resolve());
@@ -270,6 +275,7 @@ export class JetStream {
       ...own,
       ...this.#scopeOf(account),
       accountName: () => this.#nameOf(account),
+      leaderSince: () => this.#isLeading ? this.#leaderSince : undefined,
       unstored: this.#deps.publisher,
     });
     this.#services.set(account, service);

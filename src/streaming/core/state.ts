@@ -119,7 +119,7 @@ export interface Stream {
   readonly ids: MessageIds;
   /** Messages that reached `max_deliver`. Interest and work-queue retention keep them. */
   readonly exhausted: RecordedSet;
-  /** The last sequence copied from each mirror or source, by its key. */
+  /** The last sequence copied from each mirror or source, by its key; for a source also its time, under `timeKey`. */
   readonly origins: Map<string, Sequence>;
   /** Set if the stream was loaded from nats-server, which has run its mirror or sources. */
   inherited?: readonly InheritedOrigin[];
@@ -131,6 +131,8 @@ export interface Stream {
   readonly fastBatches: Map<string, FastBatch>;
   /** Local: publishes that are staged and not yet applied. The index, ids and origins already include them. */
   staged: number;
+  /** Local: the index's totals without the staged publishes. Valid while there are any. */
+  unstagedTotals?: Pick<StreamContents, "first" | "size" | "bytes" | "subjectCount">;
   /** Local: this stream's share of {@link State.usage}. */
   countedBytes: number;
   /** Standalone only. */

@@ -24,14 +24,24 @@ export { needsIndex } from "./index_building.ts";
 export { removedRanges } from "./index_snapshot.ts";
 export { isOfInterest, retainArrival } from "./arrivals.ts";
 export { deleteMessage, forgetDeleted, isRetained, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
-export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
+export {
+  type Copied,
+  copyMark,
+  lastOriginTime,
+  type Micros,
+  microsFromNanos,
+  recordOrigins,
+  restartSource,
+  restoreOrigins,
+  restoreSourcePosition,
+} from "./mirror_positions.ts";
 export { firstRefusalOfBatch } from "./batch_check.ts";
 export { mayEndInTornBatch } from "./batch_recovery.ts";
 export { counterBefore, loadCounter, restoreCounter } from "./counters.ts";
 export { stage, unstage } from "./publish_conditions.ts";
 export { conditionsOfCopy } from "./staged_message.ts";
 export { purge } from "./purge.ts";
-export { type Arrival, goneAt, isStrict, limit, sizeOf, take, trim } from "./retention.ts";
+export { type Arrival, goneAt, hasExactRules, isStrict, limit, NEVER, sizeOf, take, trim } from "./retention.ts";
 export { concatenation, fieldOf, type Pieces, type Writing } from "./snapshot_pieces.ts";
 export { addSchedule, enableSchedules, firingMark, loadSchedule, scheduleOf } from "./schedules.ts";
 export { afterStreamChange, beforeStreamChange, measured, refusalBySeal } from "./stream_changes.ts";
