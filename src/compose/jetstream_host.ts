@@ -16,6 +16,8 @@ export class JetStreamHost {
   readonly #report: Report;
   /** The options of the start, or of the last reload. */
   #options: NatsOptions;
+  /** JetStream reads this object at each admission, so a reload changes it in place. */
+  readonly #storeLimits = { file: -1, memory: -1 };
   #declarations: Promise<Declarations> | undefined;
   #stopWatching: (() => void) | undefined;
 
@@ -24,18 +26,22 @@ export class JetStreamHost {
     this.#system = system;
     this.#lifecycle = lifecycle;
     this.#report = report;
+    this.applyStoreLimits(options);
+  }
+
+  applyStoreLimits({ jetstreamLimits }: NatsOptions): void {
+    Object.assign(this.#storeLimits, { file: -1, memory: -1, ...jetstreamLimits });
   }
 
   /** Loads JetStream if it is enabled. Which accounts have it is known only once the store's owner is. */
   async load(nats: Nats): Promise<Pick<ServerDependencies, "jetstream" | "systemAccount">> {
-    const { jetstream: isEnabled, jetstreamDomain: domain, jetstreamLimits, cluster } = this.#options;
+    const { jetstream: isEnabled, jetstreamDomain: domain, cluster } = this.#options;
     if (!isEnabled) return {};
     const { JetStream } = await import("../server/jetstream/mod.ts");
-    const storeLimits = { file: -1, memory: -1, ...jetstreamLimits };
     const settings = {
       domain,
       clusterName: cluster.name,
-      storeLimits,
+      storeLimits: this.#storeLimits,
       serverLimits: this.#options.jetstreamServerLimits,
     };
     return {

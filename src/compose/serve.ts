@@ -277,13 +277,16 @@ class Serving implements RunningServer {
     await nats?.reload(options);
     if (nats?.account !== undefined) await server?.setAccount(nats.account);
     await this.#monitor?.reload?.(options.nats);
+    this.#jetstream.applyStoreLimits(options.nats);
     const applied = this.#jetstream.applyDeclarations(options.nats);
     // Without a leader each request would time out, and hold up the reload.
     if (server?.leader !== "unknown") await applied;
   }
 
   async lameDuck(): Promise<void> {
-    await this.#lifecycle.nats?.lameDuck?.();
+    const { nats, server } = this.#lifecycle;
+    // A kill at the end of a grace period then costs no election.
+    await Promise.all([server?.journal.handOver?.(), nats?.lameDuck?.()]);
   }
 
   stop(): Promise<void> {

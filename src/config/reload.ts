@@ -199,6 +199,7 @@ const RELOADABLE: readonly Reloadable[] = [
   { field: "authTimeout", group: "users", line: (nats) => `authorization timeout = ${nats.authTimeout}` },
   { field: "nkeys", group: "users", line: () => "authorization nkey users" },
   { field: "serverTags", group: "other", line: () => "tags" },
+  { field: "jetstreamLimits", group: "limits", line: () => "max_file_store and max_memory_store" },
   { field: "mappings", group: "other", line: undefined },
   { field: "cluster", group: "routes", line: () => "cluster" },
   { field: "routes", group: "routes", line: () => "cluster routes" },
@@ -233,10 +234,9 @@ function streamingWarnings(before: Options, after: Options): string[] {
 }
 
 function jetStreamWarnings(before: NatsOptions, after: NatsOptions): string[] {
-  return same(before.jetstreamLimits, after.jetstreamLimits) &&
-      same(before.jetstreamServerLimits, after.jetstreamServerLimits)
+  return same(before.jetstreamServerLimits, after.jetstreamServerLimits)
     ? []
-    : ["STREAM: Reload: the change of max_file_store, max_memory_store or limits takes effect with the next start"];
+    : ["STREAM: Reload: the change of JetStream's limits block takes effect with the next start"];
 }
 
 function shown(value: unknown): string {

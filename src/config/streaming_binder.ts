@@ -41,7 +41,13 @@ export function bindStreaming(
     throw new ConfigError(`expected streaming section to be a map/struct, got ${shownValue(section.value)}`);
   }
   const binder = new StreamingBinder(options, warnings, section === undefined, stores);
-  if (section === undefined) return binder.group("streaming", tree);
+  if (section === undefined) {
+    binder.group("streaming", tree);
+    // A variable named `password`, which users refer to, is not a login of its own.
+    const isVariable = ["password", "pass"].some((key) => tree.find(key)?.used === true);
+    if (isVariable && options.streaming.username === "") options.streaming.password = "";
+    return;
+  }
   for (const entry of tree.entries.values()) if (entry !== section) binder.outside(entry);
   binder.group("streaming", section.value as ConfigMap);
 }

@@ -2,10 +2,14 @@
  * Signals to real processes, what a reload changes while clients are connected, and log files.
  */
 import assert from "node:assert/strict";
+import { connect } from "@nats-io/transport-node";
+import { configuration } from "../../scripts/cluster.ts";
 import { startNatsServer } from "../../src/nats/embedded/mod.ts";
 import { silentLog } from "../../src/ports/log.ts";
 import { systemClock, systemNetwork, systemRandom } from "../../src/system/mod.ts";
 import { eventually } from "../support/deadline.ts";
+import { apiReply } from "../support/jetstream_dump.ts";
+import { freePort } from "../support/ports.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { isOwnServer, serverCommand, type ServerProcess } from "../support/server_process.ts";
@@ -143,6 +147,22 @@ scenario("SIGUSR2 sends clients to other servers, and ends with 0 when the last 
   await server.line(/\[INF\] Entering lame duck mode, stop accepting new clients$/);
 }, { ignore: Deno.build.os === "windows" });
 
+scenario("a leader hands over at the start of lame duck mode", async (fixture) => {
+  const ports = [0, 1, 2].map(() => ({ client: freePort(), monitor: freePort(), route: freePort() }));
+  const nodes = ports.map((_, i) => {
+    write(fixture, `${i}.conf`, `${configuration(i, ports, fixture.folder)}\nlame_duck_grace_period: "100s"`);
+    return fixture.launch(["-c", `${i}.conf`]);
+  });
+  const leader = await eventually(() => nodes.find((node) => node.isPromoted), "a leader");
+  const publisher = await fixture.client(await leader.natsUrl(), "me");
+  await publisher.publish("foo", "a follower is up to date");
+  const client = await RawNatsClient.connect(Number(new URL(await leader.natsUrl()).port));
+  await client.ask(quietConnect());
+  leader.signal("SIGUSR2");
+  await eventually(() => nodes.find((node) => node !== leader && node.isPromoted), "another leader");
+  assert.deepEqual([await client.ask(""), client.closed], ["", false]);
+}, { ignore: Deno.build.os === "windows" });
+
 scenario("signals that arrive during the start take effect after it", async (fixture) => {
   // The start waits until this external NATS server greets its clients.
   const [opening, network] = [Promise.withResolvers<void>(), systemNetwork()];
@@ -231,6 +251,23 @@ async function startWithFile(fixture: Scenario, text = ""): Promise<{ server: Se
   const server = await fixture.launch(["-c", "r.conf"]).ready();
   return { server, url: await server.natsUrl() };
 }
+
+scenario("a reload raises max_file_store", async (fixture) => {
+  const limit = (size: string) => `jetstream { store_dir: data, max_file_store: ${size} }\n`;
+  const { server, url } = await startWithFile(fixture, limit("10MB"));
+  const nc = await connect({ servers: url, reconnect: false });
+  fixture.finally(() => nc.close());
+  const create = async () => (await apiReply(nc, "STREAM.CREATE.S", { name: "S", max_bytes: 15e6 })).error?.err_code;
+  assert.equal(await create(), 10047);
+  await reload(fixture, server, limit("100MB"), /Reloaded server configuration$/);
+  assert.equal(await create(), undefined);
+});
+
+scenario("a top-level variable named password is not streaming's login", async (fixture) => {
+  write(fixture, "v.conf", "password: p\naccounts { A { users: [{ user: a, password: $password }] } }\n");
+  const { url } = await fixture.server(["-c", "v.conf"]);
+  assert.ok(await (await fixture.client(url.replace("//", "//a:p@"), "me")).publish("foo", "x"));
+});
 
 scenario("a reload writes the pid file that it names", async (fixture) => {
   const { server } = await startWithFile(fixture);
