@@ -12,7 +12,7 @@ import {
   type WebSocketHandshake,
   type WebSocketOptions,
 } from "../ports/network.ts";
-import { HTTP_HEAD_END, MAX_HTTP_HEAD, parseHttpHead } from "../protocol/http_head.ts";
+import { HTTP_HEAD_END, parseHttpHead } from "../protocol/http_head.ts";
 import type { Millis } from "../protocol/units.ts";
 import { encryptedStream } from "./encrypted_stream.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
@@ -26,6 +26,8 @@ import {
   type WebSocketLibrary,
 } from "./web_socket_library.ts";
 
+/** Bytes. Browsers also send the cookies of single sign-on services, which can take tens of kilobytes. */
+const MAX_REQUEST = 65_536;
 const ACTION = "websocket handshake error";
 const CLOSED = 3;
 /** How long the peer may take to reply to a close frame. */
@@ -65,11 +67,14 @@ function readRequest(handshake: Handshake, done: (request: UpgradeRequest, rest:
   let received = Buffer.alloc(0);
   const onData = (chunk: Uint8Array) => {
     received = Buffer.concat([received, chunk]);
-    const end = received.subarray(0, MAX_HTTP_HEAD).indexOf(HTTP_HEAD_END);
+    const end = received.subarray(0, MAX_REQUEST).indexOf(
+      HTTP_HEAD_END,
+      Math.max(0, received.length - chunk.length - 3),
+    );
     const isGet = "GET ".startsWith(received.toString("latin1", 0, 4));
-    if (isGet && end < 0 && received.length < MAX_HTTP_HEAD) return;
+    if (isGet && end < 0 && received.length < MAX_REQUEST) return;
     stream.off("data", onData).pause();
-    if (isGet && end < 0) return refuse(handshake, 400, `the request is longer than ${MAX_HTTP_HEAD} bytes`);
+    if (isGet && end < 0) return refuse(handshake, 400, `the request is longer than ${MAX_REQUEST} bytes`);
     const head = isGet ? parseHttpHead(received.toString("latin1", 0, end)) : undefined;
     const url = /^GET (\S+) HTTP\/1\.[01]$/.exec(head?.firstLine ?? "")?.[1];
     if (head === undefined || url === undefined) return refuse(handshake, 400, "not an HTTP GET request");

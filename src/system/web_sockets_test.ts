@@ -115,7 +115,7 @@ const refusals: readonly [what: string, sent: Uint8Array, response: string, reas
   ["a plain request", request({ Upgrade: "", Connection: "" }), "HTTP/1.1 400", /no request for a WebSocket/],
   ["a bad key", request({ Host: "good.test", "Sec-WebSocket-Key": "x" }), "HTTP/1.1 400", /Sec-WebSocket-Key/],
   ["what is no HTTP", new TextEncoder().encode("CONNECT {}\r\nPING\r\n\r\n"), "HTTP/1.1 400", /handshake error: ./],
-  ["a head that is too long", request({ Cookie: "x".repeat(20_000) }), "HTTP/1.1 400", /longer than 16384 bytes/],
+  ["a head that is too long", request({ Cookie: "x".repeat(70_000) }), "HTTP/1.1 400", /longer than 65536 bytes/],
   ["a malformed field", request({ "Bad Name": "x" }), "HTTP/1.1 400", /not an HTTP GET request/],
 ];
 
