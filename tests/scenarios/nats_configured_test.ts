@@ -246,3 +246,11 @@ function asClient(): string {
   const [cert, key, ca] = ["client.pem", "client.key", "authority.pem"].map(certificatePath);
   return `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", timeout: 60 }`;
 }
+
+Deno.test("a client learns its account's payload limit after its login", () =>
+  withConfigured("accounts { A { users: [{ user: a, password: p }], limits { max_payload: 5 } } }", async (server) => {
+    const client = await RawNatsClient.connect(server.address.port);
+    await client.ask(quietConnect({ user: "a", pass: "p", protocol: 1 }));
+    assert.match(await client.ask(""), /^INFO .*"max_payload":5,/);
+    await client.close();
+  }));

@@ -210,8 +210,11 @@ export abstract class Client extends Session<ClientHost> implements Target {
   protected pong(): void {
     this.write(PONG);
     this.pings.pinged();
+    // The first INFO preceded the login, so it had the server's limit.
+    const hasOwnLimit = !this.#firstPongSent && this.#limits.maxPayload !== this.server.limits.maxPayload;
     this.#firstPongSent = true;
-    this.sendChangedInfo();
+    if (hasOwnLimit && this.#acceptsInfo) this.sendInfo();
+    else this.sendChangedInfo();
   }
 
   /** Called when CONNECT has been parsed into `request`. */
