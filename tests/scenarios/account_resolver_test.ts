@@ -140,3 +140,17 @@ for (const type of ["full", "cache"]) {
     await Deno.remove(dir, { recursive: true });
   });
 }
+
+Deno.test("an account imports its own CONNZ from a system account without exports, and no other's", async () => {
+  const [operator, shop] = [new Operator(), createAccount()];
+  const account = operator.systemAccount.getPublicKey();
+  const imports = [["own", shop.getPublicKey()], ["other", account]].map(([local_subject, key]) => (
+    { type: "service", account, subject: `$SYS.REQ.ACCOUNT.${key}.CONNZ`, local_subject }
+  ));
+  await withConfigured(operator.config([[shop, { imports }]]), async (server) => {
+    const client = await connectAs(server.address.port, shop);
+    await client.send("SUB in 1\r\nPUB own in 0\r\n\r\n");
+    assert.match(await client.until((text) => text !== ""), /"num_connections":1/);
+    assert.match(await client.ask("SUB none 2\r\nPUB other none 0\r\n\r\n"), /HMSG none .*\r\nNATS\/1.0 503/);
+  });
+});

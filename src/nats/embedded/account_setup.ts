@@ -1,20 +1,16 @@
 /** Applies the limits, mappings, imports and exports of accounts, from the options or from JWTs. */
-import type { AccountExport } from "../../protocol/imports_exports.ts";
 import { SubjectMappings } from "../../protocol/subject_mappings.ts";
+import { utf8 } from "../wire/frames.ts";
 import type { Account } from "./delivery/mod.ts";
 import type { AccountOptions } from "./embedded_nats_options.ts";
 import { AccountImports, type ImportHost } from "./imports/mod.ts";
-import { systemImports } from "./system_imports.ts";
+import { SYSTEM_EXPORTS, systemImports } from "./system_imports.ts";
 
 export interface AccountSetupHost extends ImportHost {
   readonly accounts: ReadonlyMap<string, Account>;
   /** Empty outside a cluster. */
   clusterName(): string;
 }
-
-const SYSTEM_EXPORTS: readonly AccountExport[] = ["CONNZ", "STATZ"].map((page) => ({
-  ...{ kind: "service", subject: `$SYS.REQ.ACCOUNT.*.${page}`, accountToken: 4, manyReplies: true },
-}));
 
 export class AccountSetup {
   readonly #host: AccountSetupHost;
@@ -44,6 +40,8 @@ export class AccountSetup {
       account.said = { options, since: this.#host.clock.wall() };
       const rules = new SubjectMappings(mappings, (bound) => this.#host.random.below(bound));
       account.map = mappings.length === 0 ? undefined : (subject) => rules.apply(subject, this.#host.clusterName());
+      account.mappedSubjects = new Set(mappings.map(({ subject }) => utf8(subject)));
+      for (const watcher of account.watchers) watcher.mappingsChanged?.(account);
     }
     const system = this.#system();
     if (system === undefined) return this.#imports.change(changed, (name) => all.get(name));

@@ -1,5 +1,10 @@
 /** The services that every account implicitly imports from the system account. */
-import type { AccountImport } from "../../protocol/imports_exports.ts";
+import type { AccountExport, AccountImport } from "../../protocol/imports_exports.ts";
+
+/** The system account has these exports, whatever its configuration or JWT says. */
+export const SYSTEM_EXPORTS: readonly AccountExport[] = ["CONNZ", "STATZ"].map((page) => ({
+  ...{ kind: "service", subject: `$SYS.REQ.ACCOUNT.*.${page}`, accountToken: 4, manyReplies: true },
+}));
 
 /** Each account may request its own data. An explicit import of the same subject takes precedence. */
 export function systemImports(

@@ -42,6 +42,8 @@ export type LocalInterestListener = (account: Account, interest: OwnInterest) =>
 /** Receives every change of interest in a subject, local or remote. */
 export interface PlaceWatcher {
   changed(subject: string, queue: string | undefined, place: Place): void;
+  /** The account's {@link Account.mappedSubjects} have changed. */
+  mappingsChanged?(account: Account): void;
 }
 
 /** Receives each subscription, and each interest of a leaf node or hub, that is added to or removed from an account. */
@@ -69,6 +71,8 @@ export class Account {
   said: { readonly options: AccountOptions; readonly since: Nanos } | undefined = undefined;
   /** Returns the mapped subject; `undefined` if the account has no mappings. */
   map: ((subject: string) => string) | undefined = undefined;
+  /** The subjects that the mappings apply to, one character per byte. */
+  mappedSubjects: ReadonlySet<string> = new Set();
   /** `$JS.<domain>.API.`; empty if the server has no JetStream domain. */
   domainPrefix = "";
   /** Maintains the account's stream imports; `undefined` if it has none. */

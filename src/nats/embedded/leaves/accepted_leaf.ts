@@ -66,6 +66,11 @@ export class AcceptedLeaf extends Leaf {
     await this.serve();
   }
 
+  /** The account at the other end; empty if the peer does not say. */
+  get remoteAccount(): string {
+    return this.#introduction?.remoteAccount ?? "";
+  }
+
   protected override get isUnauthenticated(): boolean {
     return !this.#isKnown;
   }

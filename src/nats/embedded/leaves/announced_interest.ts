@@ -18,6 +18,8 @@ export class AnnouncedInterest implements PlaceWatcher {
   readonly #other: Listening;
   /** The weight of each `subject [queue]`. */
   readonly #told = new Map<string, number>();
+  /** The sources of mappings count as interest, because their messages are mapped on arrival. */
+  #mapped: ReadonlySet<string> = new Set();
 
   constructor(other: Listening) {
     this.#other = other;
@@ -28,6 +30,16 @@ export class AnnouncedInterest implements PlaceWatcher {
     if (line !== "") this.#other.write(latin1Bytes(line));
   }
 
+  mappingsChanged({ mappedSubjects, tree }: Account): void {
+    const removed = this.#mapped.difference(mappedSubjects);
+    this.#mapped = mappedSubjects;
+    for (const { subject, queue, place } of removed.size === 0 ? [] : tree.places()) {
+      if (queue === undefined && listenersAt(place, this.#other) > 0) removed.delete(subject);
+    }
+    const lines = [...mappedSubjects, ...removed].map((subject) => this.#news(subject, undefined, 0)).join("");
+    if (lines !== "") this.#other.write(latin1Bytes(lines));
+  }
+
   /**
    * Sends the whole interest in batches. `pause` is awaited between them, and returns `false` if the connection has
    * closed.
@@ -35,6 +47,8 @@ export class AnnouncedInterest implements PlaceWatcher {
   async announceAll(account: Account, mark: string, pause: () => Promise<boolean>): Promise<void> {
     let lines = `LS+ ${mark}\r\n`;
     let looked = 0;
+    this.#mapped = account.mappedSubjects;
+    for (const subject of this.#mapped) lines += this.#news(subject, undefined, 0);
     for (const { subject, queue, place } of account.tree.places()) {
       lines += this.#news(subject, queue, listenersAt(place, this.#other));
       if (++looked % LINES_PER_TURN !== 0) continue;
@@ -49,7 +63,7 @@ export class AnnouncedInterest implements PlaceWatcher {
   #news(subject: string, queue: string | undefined, count: number): string {
     const key = queue === undefined ? subject : `${subject} ${queue}`;
     const before = this.#told.get(key) ?? 0;
-    const now = queue === undefined ? Math.min(count, 1) : count;
+    const now = queue === undefined ? Number(count > 0 || this.#mapped.has(subject)) : count;
     if (now === before) return "";
     if (now === 0) {
       this.#told.delete(key);

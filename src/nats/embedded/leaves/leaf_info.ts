@@ -44,6 +44,8 @@ export interface LeafConnect {
   readonly isHub: boolean;
   /** Its cluster; empty if it has none. */
   readonly cluster: string;
+  /** The account that it has bound at its own end; empty if it does not say. */
+  readonly remoteAccount: string;
   /** Subjects that must not be sent to it. */
   readonly denied: readonly string[];
   /** Only clients send this, so it reveals a connection to the wrong port. */
@@ -151,10 +153,12 @@ export interface LeafRequest {
   readonly isHub: boolean;
   readonly denied: readonly string[];
   readonly credentials: JsonFields;
+  /** The local account. */
+  readonly account: string;
 }
 
 /** The leaf's CONNECT. */
-export function leafConnectLine(own: OwnLeafInfo, { isHub, denied, credentials }: LeafRequest): Uint8Array {
+export function leafConnectLine(own: OwnLeafInfo, { isHub, denied, credentials, account }: LeafRequest): Uint8Array {
   const connect = {
     version: own.version,
     ...credentials,
@@ -165,6 +169,7 @@ export function leafConnectLine(own: OwnLeafInfo, { isHub, denied, credentials }
     ...(isHub ? { is_hub: true } : {}),
     ...(own.cluster === undefined ? {} : { cluster: own.cluster }),
     headers: own.headers,
+    remote_account: account,
     ...(own.jetstream ? { jetstream: true } : {}),
     ...(denied.length === 0 ? {} : { deny_pub: denied }),
   };
@@ -187,6 +192,7 @@ export function readLeafConnect(json: Uint8Array): LeafConnect | undefined {
     headers: raw["headers"] === true,
     isHub: raw["is_hub"] === true,
     cluster: text(raw["cluster"]),
+    remoteAccount: text(raw["remote_account"]),
     denied: texts(raw["deny_pub"]),
     lang: text(raw["lang"]),
     gateway: text(raw["gateway"]),

@@ -162,13 +162,14 @@ export class Leaves implements LeafTable, LeafRegistry {
     return mark;
   }
 
-  /** An older connection from the same server to the same account is stale, and is replaced. */
+  /** An older connection between the same two accounts of the same server is stale, and is replaced. */
   joined(leaf: Leaf): void {
     if (leaf instanceof AcceptedLeaf && leaf.remoteName !== "") {
       const { remoteName, account, leafCluster } = leaf;
       for (const other of this.#leaves) {
         if (!(other instanceof AcceptedLeaf) || other.remoteName !== remoteName) continue;
         if (other.account !== account || other.leafCluster !== leafCluster) continue;
+        if (other.remoteAccount !== leaf.remoteAccount) continue;
         this.#host.log.warn(`${leaf} - Replacing connection from same server`);
         other.fail("Duplicate Remote LeafNode Connection", "Duplicate Remote LeafNode Connection");
       }

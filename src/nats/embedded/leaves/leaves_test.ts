@@ -168,3 +168,29 @@ Deno.test("a server that stops closes its unauthenticated connections, on either
   assert.equal(await outsider.read(new Uint8Array(1)), null);
   outsider.close();
 });
+
+Deno.test("a hub asks its leaf node for the sources of its mappings, also after a reload", async () => {
+  const mapping = (subject: string) => ({
+    ...hubOptions(),
+    accounts: [{ name: "$G", mappings: [{ subject, destinations: [{ subject: "to", weight: 100, cluster: "" }] }] }],
+  });
+  await withLeaf(async (hub, leaf) => {
+    serve(hub.openBus("above"), "to", "here");
+    const below = leaf.openBus("below");
+    await responds(below, "old");
+    hub.reload({ ...hub.options, accounts: mapping("new").accounts });
+    await responds(below, "new");
+    const isWanted = () => leaf.leaves.list()[0]?.interests.some(({ subject }) => subject === "old");
+    await eventually(() => isWanted() === false || undefined, "the end of the old interest");
+  }, { hub: mapping("old") });
+});
+
+Deno.test("two accounts of a leaf node can be bound to one account of a hub", async () => {
+  await withEmbedded(hubOptions(), async (hub) => {
+    const remotes = ["A", "B"].flatMap((account) => leafOptions(leafPort(hub), { account }).leafNodes?.remotes ?? []);
+    await withEmbedded({ accounts: [{ name: "A" }, { name: "B" }], leafNodes: { remotes } }, async (leaf) => {
+      await Promise.all([leafed(hub, 2), leafed(leaf, 2)]);
+      assert.deepEqual(leaf.leaves.list().map(({ accountName }) => accountName).sort(), ["A", "B"]);
+    });
+  });
+});

@@ -151,7 +151,8 @@ export class RemoteHub {
     const secret = user?.password === undefined ? { auth_token: user?.user } : { pass: user.password };
     const password = user === undefined ? {} : { user: user.user, ...secret };
     const credentials = { ...password, ...login?.respond(info.nonce) };
-    await session.run(leafConnectLine(this.#deps.own(), { isHub, denied: denyImports, credentials }));
+    const request = { isHub, denied: denyImports, credentials, account: this.#host.accountOf(account).name };
+    await session.run(leafConnectLine(this.#deps.own(), request));
     await session.ended;
     this.#session = undefined;
   }

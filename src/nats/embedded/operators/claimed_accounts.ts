@@ -5,6 +5,7 @@ import { type AccountImport, importFault } from "../../../protocol/imports_expor
 import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import type { AccountOptions, OperatorOptions } from "../embedded_nats_options.ts";
 import { loadVerifier, type Verifier } from "../security/mod.ts";
+import { SYSTEM_EXPORTS } from "../system_imports.ts";
 import {
   type AccountClaims,
   accountClaimsOf,
@@ -234,6 +235,7 @@ export class ClaimedAccounts {
         ({ claims, signed, signature }) => this.#verifier!(claims.issuer, signed, signature),
       );
       const { key: name, options, mappings, jwt } = account;
+      if (name === this.#host.systemAccount) exports.push(...SYSTEM_EXPORTS);
       this.#options.set(name, { name, ...options, mappings, exports, imports: [], jwt: jwt.text });
     }
     for (const { key, imports } of concerned) {
