@@ -150,7 +150,7 @@ Deno.test("an account imports its own CONNZ from a system account without export
   await withConfigured(operator.config([[shop, { imports }]]), async (server) => {
     const client = await connectAs(server.address.port, shop);
     await client.send("SUB in 1\r\nPUB own in 0\r\n\r\n");
-    assert.match(await client.until((text) => text !== ""), /"num_connections":1/);
+    assert.match(await client.until((text) => text !== ""), /"num_connections": ?1,/);
     assert.match(await client.ask("SUB none 2\r\nPUB other none 0\r\n\r\n"), /HMSG none .*\r\nNATS\/1.0 503/);
   });
 });
