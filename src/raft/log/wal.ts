@@ -307,6 +307,7 @@ export class Wal {
   }
 
   #write(segment: Segment, bytes: Uint8Array, chain: number, durably = false): void {
+    this.#segments.beforeWrite();
     try {
       segment.file.writeAt(bytes, segment.size, durably);
     } catch (cause) {

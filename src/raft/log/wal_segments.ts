@@ -24,6 +24,9 @@ export class WalSegments {
   /** The size of the active segment at the last check. */
   #sizeBefore = 0;
 
+  /** A new segment was removed again, and a power loss may still bring it back. */
+  #hasDiscarded = false;
+
   /** Opens the recovered segments. Throws FileFailed. */
   constructor(
     files: Files,
@@ -64,11 +67,20 @@ export class WalSegments {
     } catch (cause) {
       file.close();
       this.#files.remove(path);
+      this.#hasDiscarded = true;
       throw cause;
     }
     const segment = { number, file, size: SEGMENT_HEADER, end: SEGMENT_HEADER };
     this.#kept.push(segment);
+    this.#hasDiscarded = false;
     return segment;
+  }
+
+  /** Must precede each write: recovery takes a torn write for corruption if a segment follows it. Throws FileFailed. */
+  beforeWrite(): void {
+    if (!this.#hasDiscarded) return;
+    this.#files.syncDirectory(this.#directory);
+    this.#hasDiscarded = false;
   }
 
   /**
@@ -77,7 +89,7 @@ export class WalSegments {
    */
   preallocate(): void {
     const { active } = this;
-    if (active === undefined) return;
+    if (active === undefined || this.#hasDiscarded) return;
     const grown = active.size - this.#sizeBefore;
     this.#sizeBefore = active.size;
     const isSteady = grown > 0 && grown < FILLING.length / 4;

@@ -353,6 +353,8 @@ Deno.test("a segment that cannot be created on a full disk leaves the previous o
   wal.syncNow();
   files.capacity = files.used + 9;
   assert.throws(() => wal.append([entry(3, 1, "x".repeat(300))]), FileFailed);
+  // Releases up to 1.4.0 wrote the mark before the segment's removal was durable.
+  files.syncDirectory = () => {};
   wal.mark(2);
   assert.equal(segmentCount(files), 1);
   const left = files.afterCrash(writesOnly);
@@ -367,3 +369,15 @@ function writesOnly(change: Unsynced): number {
   if (change.kind === "truncate") return 0;
   return change.kind === "entries" && change.edits.some(({ node }) => node === undefined) ? 0 : Infinity;
 }
+
+Deno.test("a segment whose creation has failed does not come back behind a later write", () => {
+  const files = new MemoryFiles();
+  const wal = open(files, { segmentBytes: 300 });
+  wal.append([entry(1, 1)], true);
+  files.onCall = ({ kind, path }) => kind === "sync" && path === "/raft/log" ? { code: "too-many-open" } : undefined;
+  assert.throws(() => wal.append([entry(2, 1, "x".repeat(400))]), FileFailed);
+  assert.throws(() => wal.append([entry(2, 1)]), FileFailed);
+  files.onCall = undefined;
+  wal.append([entry(2, 1)], true);
+  assert.equal(open(files.afterCrash(() => 0)).lastIndex, 2);
+});
