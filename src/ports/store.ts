@@ -8,6 +8,7 @@
 import type { Awaitable, Millis, Nanos, Sequence } from "../protocol/units.ts";
 import type { ChannelLimits } from "../protocol/limits.ts";
 import type { ClientInfo, ServerInfo, SubscriptionState } from "../protocol/stored_records.ts";
+import { FileFailed } from "./files.ts";
 
 export type { ChannelLimits } from "../protocol/limits.ts";
 
@@ -37,6 +38,11 @@ export class OutcomeUnknown extends StoreFailed {
 export class MessagesUnreadable extends StoreFailed {
   constructor(readonly from: Sequence, readonly to: Sequence, problem: string, options?: { cause?: unknown }) {
     super("corrupt", problem, options);
+  }
+
+  /** A failed open or an I/O error may be transient, so it never shows that the messages are lost. */
+  get mayPass(): boolean {
+    return this.cause instanceof FileFailed && this.cause.code !== "not-found";
   }
 }
 

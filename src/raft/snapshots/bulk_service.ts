@@ -9,6 +9,7 @@ import type { ChannelLifetimes } from "./channel_lifetimes.ts";
 import { DIGEST_BYTES, digestOf } from "./message_digest.ts";
 import { BUSY_PIECE_BYTES, Pace } from "./pace.ts";
 import type { Snapshots } from "./snapshots.ts";
+import { MessagesUnreadable, type MessageVisitor } from "../../ports/store.ts";
 
 export interface BulkServiceDependencies {
   readonly bus: MessageBus;
@@ -175,7 +176,7 @@ export class BulkService {
     const found: { sequence: number; bytes: Uint8Array }[] = [];
     let size = 0;
     let stoppedAt: number | undefined;
-    const next = replica.readMessages(channel, from, to, limit, (sequence, buffer, start, end) => {
+    const visit: MessageVisitor = (sequence, buffer, start, end) => {
       if (found.length > 0 && size + end - start + 16 > limit) {
         stoppedAt = sequence;
         return false;
@@ -183,7 +184,7 @@ export class BulkService {
       size += end - start + 16;
       found.push({ sequence, bytes: buffer.slice(start, end) });
       return true;
-    });
+    };
     const finish = (readTo: number) => {
       const response = new BulkReply("ok");
       response.writer.number(stoppedAt ?? readTo);
@@ -193,7 +194,17 @@ export class BulkService {
       }
       return response.take();
     };
-    return isLater(next) ? next.then(finish) : finish(next);
+    // Silence would tell the requester that the messages are corrupt here, so a failure that may pass gets a reply.
+    const failed = (error: unknown) => {
+      if (!(error instanceof MessagesUnreadable && error.mayPass)) throw error;
+      return finish((found.at(-1)?.sequence ?? from - 1) + 1);
+    };
+    try {
+      const next = replica.readMessages(channel, from, to, limit, visit);
+      return isLater(next) ? next.then(finish, failed) : finish(next);
+    } catch (error) {
+      return failed(error);
+    }
   }
 
   async #digest({ channel, incarnation, from, to, max }: RangeRequest): Promise<Uint8Array> {

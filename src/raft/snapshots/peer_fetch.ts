@@ -82,5 +82,7 @@ async function askOne(
   while (!piece.done) messages.push({ sequence: piece.number(), bytes: piece.block() });
   if (messages[0]?.sequence === from) return { kind: "messages", messages };
   next = messages[0]?.sequence ?? next;
-  return { kind: "none", next: Math.max(next, from + 1) };
+  // The node cannot read them at the moment.
+  if (next <= from) return { kind: "silent" };
+  return { kind: "none", next };
 }

@@ -3,7 +3,6 @@
  * to be lost on every node. While it may come back, the read fails and the delivery waits.
  */
 import type { Clock } from "../../ports/clock.ts";
-import { FileFailed } from "../../ports/files.ts";
 import type { Journal } from "../../ports/journal.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
@@ -98,10 +97,7 @@ export class MessageReader {
     const known = this.#losses.finalUntil(channel, error.from);
     if (known !== undefined) return Math.min(known, to) + 1;
     if (this.#peers !== undefined) return this.#readElsewhere(this.#peers, channel, to, error, visit);
-    const { cause } = error;
-    const isOfDisk = cause instanceof FileFailed && cause.code !== "not-found";
-    // Open failures and I/O errors may be transient.
-    if (isOfDisk) throw error;
+    if (error.mayPass) throw error;
     const lost = { ...corruptionOf(channel, error), isFinal: true };
     if (this.#losses.add(lost)) this.#logLost(lost);
     return Math.min(lost.to, to) + 1;
@@ -116,7 +112,7 @@ export class MessageReader {
   ): Promise<Sequence> {
     const corruption = corruptionOf(channel, error);
     const isNew = this.#losses.add(corruption);
-    const fetched = await peers.fetch({ ...corruption, to: Math.min(error.to, wanted) }, visit);
+    const fetched = await peers.fetch({ ...corruption, to: Math.min(error.to, wanted) }, visit, error.mayPass);
     if (fetched.kind === "found") {
       if (isNew) this.#log.error(() => `${lossText(corruption)}. Another node has it, and gives it back`);
       return fetched.next;

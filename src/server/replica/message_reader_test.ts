@@ -9,7 +9,7 @@ import { Losses } from "./losses.ts";
 import { MessageReader } from "./message_reader.ts";
 
 /** Messages 1 to 10 of which some cannot be read; `cause` says why. */
-function damagedStore(bad: readonly number[], cause?: unknown) {
+function damagedStore(bad: readonly number[], cause?: unknown, journal: object = {}) {
   const clock = new VirtualClock();
   const log = new RecordingLog();
   const messages = {
@@ -27,13 +27,13 @@ function damagedStore(bad: readonly number[], cause?: unknown) {
   const channels = new Map([["foo", { name: "foo", messages } as unknown as ChannelStore]]);
   const losses = new Losses(channels);
   const machine = { state: emptyState() };
-  const reader = new MessageReader({ machine, recorder: { channels }, journal: {}, losses, clock, log });
+  const reader = new MessageReader({ machine, recorder: { channels }, journal, losses, clock, log });
   const readAll = () => {
     const given: number[] = [];
     for (let next = 1; next <= 10;) next = reader.read("foo", next, 10, 1e6, (at) => given.push(at) > 0) as number;
     return given;
   };
-  return { clock, log, messages, losses, readAll };
+  return { clock, log, messages, losses, reader, readAll };
 }
 
 Deno.test("messages after a corrupt one are delivered; the corrupt one is logged once and remembered", () => {
@@ -67,4 +67,14 @@ Deno.test("a file that cannot be opened is retried, and a missing one is not", a
     assert.throws(readAll, StoreFailed);
   }
   assert.equal(damagedStore([3], new FileFailed("not-found", "x", "gone")).readAll().length, 9);
+});
+
+Deno.test("a cluster node skips no message for a failed open, although no other node can read it either", async () => {
+  const bad = [1];
+  const recall = () => Promise.resolve({ kind: "lost", next: 2 });
+  const { losses, reader } = damagedStore(bad, new FileFailed("too-many-open", "x", "too many open files"), { recall });
+  await assert.rejects(async () => await reader.read("foo", 1, 10, 1e6, () => true), StoreFailed);
+  reader.maintain(1_000);
+  await new Promise((resolve) => setTimeout(resolve));
+  assert.equal(losses.finalUntil("foo", 1), undefined);
 });

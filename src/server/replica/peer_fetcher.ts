@@ -2,7 +2,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { FetchResult, Journal } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
-import { type ChannelStore, type MessageVisitor, StoreFailed } from "../../ports/store.ts";
+import { type ChannelStore, MessagesUnreadable, type MessageVisitor, StoreFailed } from "../../ports/store.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { State } from "../../streaming/mod.ts";
 import { type Losses, type LostMessages, rangeText } from "./losses.ts";
@@ -40,14 +40,22 @@ export class PeerFetcher {
     this.#log = deps.log;
   }
 
-  /** Visits the first messages of the range, and repairs the store with them where possible. */
-  async fetch({ channel, from, to, problem }: LostMessages, visit: MessageVisitor): Promise<FetchResult> {
+  /**
+   * Visits the first messages of the range, and repairs the store with them where possible. They are not
+   * lost if the local failure `mayPass`, whatever the other nodes reply.
+   */
+  async fetch(
+    { channel, from, to, problem }: LostMessages,
+    visit: MessageVisitor,
+    mayPass: boolean,
+  ): Promise<FetchResult> {
     const incarnation = this.#machine.state.channels.get(channel)?.incarnation ?? 0;
     let stored = from;
-    const fetched = await this.#fetchFromPeers(channel, incarnation, from, to, (sequence, buffer, start, end) => {
+    const found = await this.#fetchFromPeers(channel, incarnation, from, to, (sequence, buffer, start, end) => {
       if (sequence === stored && this.#repair(channel, sequence, buffer, start, end)) stored++;
       return visit(sequence, buffer, start, end);
     });
+    const fetched: FetchResult = found.kind === "lost" && mayPass ? { kind: "unknown" } : found;
     if (stored > from) this.#losses.regained(channel, from, stored - 1);
     if (fetched.kind === "lost") this.#losses.add({ channel, from, to: fetched.next - 1, problem, isFinal: true });
     else if (stored <= to) this.#losses.add({ channel, from: stored, to, problem, isFinal: false });
@@ -55,11 +63,11 @@ export class PeerFetcher {
   }
 
   /** Reads locally first, because the disk failure may have been transient. */
-  async #readableUntil({ channel, to }: LostMessages, from: Sequence): Promise<Sequence> {
+  async #readableUntil({ channel, to }: LostMessages, from: Sequence): Promise<Sequence | StoreFailed> {
     try {
       return await this.#channels.get(channel)?.messages.read(from, to, READ_BYTES, () => true) ?? to + 1;
     } catch (error) {
-      if (error instanceof StoreFailed) return from;
+      if (error instanceof StoreFailed) return error;
       throw error;
     }
   }
@@ -85,12 +93,13 @@ export class PeerFetcher {
     for (const each of corrupt) {
       for (let from = each.from; from <= each.to;) {
         const readable = await this.#readableUntil(each, from);
-        if (readable > from) {
+        if (typeof readable === "number" && readable > from) {
           this.#losses.regained(each.channel, from, readable - 1);
           from = readable;
           continue;
         }
-        const fetched = await this.fetch({ ...each, from }, () => true);
+        const mayPass = readable instanceof MessagesUnreadable && readable.mayPass;
+        const fetched = await this.fetch({ ...each, from }, () => true, mayPass);
         if (fetched.kind === "unknown") return;
         from = fetched.next;
       }

@@ -91,8 +91,11 @@ export class StorageWorkload {
     if (problem !== undefined) violated("no message is skipped", problem);
     await this.#checkLetterCount();
     // The disk has space again, so the server must have resumed by itself.
-    const { error } = await this.#admin.publish("log.a", "last");
-    if (error !== undefined) violated("recovery", `a publish is still refused: ${error.description}`);
+    const refusal = await converge(
+      this.#environment,
+      async () => (await this.#admin.publish("log.a", "last")).error?.description,
+    );
+    if (refusal !== undefined) violated("recovery", `a publish is still refused: ${refusal}`);
     this.#isDrained = true;
   }
 
