@@ -90,8 +90,9 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     seed: 4,
     changes: [{
       file: "server/replica/operation_applier.ts",
-      find: "first: end.last + 1, time });",
-      replace: "time, first: Math.max(end.last, this.#recorder.channels.get(channel)?.messages.last ?? 0) + 1 });",
+      find: "step, first, time, followsGap: first > end.last + 1 });",
+      replace:
+        "step, time, first: Math.max(end.last, this.#recorder.channels.get(channel)?.messages.last ?? 0) + 1 });",
     }],
     caughtBy: ["state machine safety", "stored once", "no gaps"],
     favourites: ["kill", "restartAll"],
