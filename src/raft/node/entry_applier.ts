@@ -282,7 +282,7 @@ export class EntryApplier {
     const { index } = run[run.length - 1]!.entry;
     if (operations.some(({ kind }) => kind === "delete channel")) this.#events.deleting(index);
     try {
-      const outcomes = mayTakeLong(operations)
+      const outcomes = mayTakeLong(operations, this.#replica)
         ? applyLongEntry(this.#clock, this.#events, () => this.#replica.apply(operations, index))
         : this.#replica.apply(operations, index);
       if (isLater(outcomes)) return this.#applyLater(outcomes, run);

@@ -15,6 +15,8 @@ const REMOVING: ReadonlySet<Operation["kind"]> = new Set([
   "restart consumer",
   "delete consumer",
 ]);
+/** Removing fewer messages takes far less than any timeout. */
+const MANY_MESSAGES = 50_000;
 /** A shorter block is far from any timeout. */
 const LONG: Millis = 100;
 /** A longer block is probably a pause of the process, which says nothing about the others. */
@@ -27,8 +29,8 @@ export interface LongEntryEvents {
   afterLongEntry(took: Millis): void;
 }
 
-export function mayTakeLong(operations: readonly Operation[]): boolean {
-  return operations.some(({ kind }) => REMOVING.has(kind));
+export function mayTakeLong(operations: readonly Operation[], replica: { readonly messageCount: number }): boolean {
+  return operations.some(({ kind }) => REMOVING.has(kind)) && replica.messageCount >= MANY_MESSAGES;
 }
 
 /** Calls `apply`, and times its synchronous part. */

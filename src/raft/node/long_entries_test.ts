@@ -6,6 +6,7 @@ const PURGE: Operation = { kind: "purge", channel: "m", incarnation: 1, filter: 
 
 /** A purge blocks the node: its clock jumps ahead, and nothing of it runs until the others have caught up. */
 function blockInPurges({ replica, clock, cluster }: TestNode, duration: number): void {
+  replica.messages.length = 1_000_000;
   const apply = replica.apply.bind(replica);
   replica.apply = (operations, index) => {
     if (operations[0]?.kind === "purge") {
