@@ -141,14 +141,17 @@ for (const kind of kinds) {
     at,
   ) => {
     const { server, url } = await fixture.server(args);
-    const client = await fixture.client(url, "me");
+    // A publish that is in flight when the database dies gets no reply.
+    const client = await fixture.client(url, "me", { ackTimeout: 2_000 });
     const acknowledged = new Set<string>();
+    const refused = new Set<string>();
     let next = 0;
     let isOver = false;
     const publish = async () => {
       while (!isOver) {
         const text = String(++next);
-        await client.publish("foo", text).then(() => acknowledged.add(text), () => {});
+        const failed = ({ message }: Error) => message.startsWith("sql: ") && refused.add(text);
+        await client.publish("foo", text).then(() => acknowledged.add(text), failed);
         isOver ||= !server.running;
       }
     };
@@ -165,7 +168,7 @@ for (const kind of kinds) {
     isOver = true;
     await Promise.all(all);
     const found = (await readAll(client, "foo", acknowledged)).map(({ text }) => text);
-    assert.equal(found.length, acknowledged.size);
+    assert.deepEqual([new Set(found).size, found.filter((text) => refused.has(text))], [found.length, []]);
     assert.ok(server.running);
   });
 
