@@ -125,7 +125,7 @@ for (const kind of kinds) {
     await at.stop();
     for (const channel of ["foo", "bar"]) {
       const removed = await order(["channel", "rm", channel, "--yes", "-nats_server", url]);
-      assert.deepEqual([removed.code, removed.errors], [0, ""]);
+      assert.match(removed.errors, /the outcome is unknown, and the command may take effect/);
     }
     await at.start();
     await eventually(() => client.publish("foo", "new").then(() => true, () => undefined), "publishing again");
