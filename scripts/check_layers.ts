@@ -9,10 +9,17 @@ interface Layer {
 }
 
 const throughPorts = "talk through an interface in src/ports and let a plugin in src/compose/plugins/ connect the two";
-const infrastructure = ["src/store/", "src/nats/", "src/raft/", "src/go_cluster/", "src/disk_stall/", "src/system/"];
+const infrastructure = [
+  "src/store/",
+  "src/nats/",
+  "src/raft/",
+  "src/interop/go_cluster/",
+  "src/disk_stall/",
+  "src/system/",
+];
 
 /** The formats of nats-server's stores and backups. */
-const natsFormats = ["src/nats_store/mod.ts", "src/nats_backup/mod.ts"];
+const natsFormats = ["src/interop/nats_store/mod.ts", "src/interop/nats_backup/mod.ts"];
 const belowServer = ["src/ports/", "src/protocol/", "src/streaming/"];
 /** Each folder of the server, followed by the lower folders that it may import. */
 const serverLayers = [
@@ -46,19 +53,19 @@ const layers: readonly Layer[] = [
   { place: "src/streaming/", mayImport: ["src/protocol/"], remedy: "return an effect and let src/server perform it" },
   { place: "src/raft/", mayImport: ["src/raft/core/", "src/ports/", "src/protocol/"], remedy: throughPorts },
   ...infrastructure.map((place) => ({ place, mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts })),
-  { place: "src/nats_store/", mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts },
+  { place: "src/interop/nats_store/", mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts },
   {
-    place: "src/nats_backup/",
-    mayImport: ["src/nats_store/formats.ts", "src/ports/", "src/protocol/"],
+    place: "src/interop/nats_backup/",
+    mayImport: ["src/interop/nats_store/formats.ts", "src/ports/", "src/protocol/"],
     remedy: throughPorts,
   },
   {
-    place: "src/nats_import/",
-    mayImport: ["src/nats_store/mod.ts", "src/ports/", "src/protocol/"],
+    place: "src/interop/nats_import/",
+    mayImport: ["src/interop/nats_store/mod.ts", "src/ports/", "src/protocol/"],
     remedy: "pass what it needs as an argument, and have src/compose connect it to the server",
   },
   {
-    place: "src/migrate/",
+    place: "src/interop/migrate/",
     mayImport: [...natsFormats, "src/config/language/", "src/ports/", "src/protocol/"],
     remedy: "pass what it needs as an argument, or have src/commands connect the two",
   },
@@ -84,7 +91,7 @@ const layers: readonly Layer[] = [
   {
     place: "src/compose/",
     mayImport: [
-      "src/nats_import/mod.ts",
+      "src/interop/nats_import/mod.ts",
       "src/server/",
       "src/disk_stall/mod.ts",
       "src/streaming/",
@@ -137,9 +144,9 @@ const layers: readonly Layer[] = [
       "src/compose/mod.ts",
       "src/compose/stopped_server.ts",
       "src/compose/plugins/",
-      "src/go_cluster/",
-      "src/nats_import/mod.ts",
-      "src/migrate/mod.ts",
+      "src/interop/go_cluster/",
+      "src/interop/nats_import/mod.ts",
+      "src/interop/migrate/mod.ts",
       "src/raft/mod.ts",
       "src/store/",
       "src/config/",

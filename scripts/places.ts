@@ -36,7 +36,7 @@ const pureFiles = [
     "progress",
     "consumer_place",
   ]
-    .map((name) => `src/migrate/${name}.ts`),
+    .map((name) => `src/interop/migrate/${name}.ts`),
   "src/raft/log/wal_format.ts",
   "src/store/retention.ts",
   "src/store/file/format/record.ts",

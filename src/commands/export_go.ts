@@ -1,6 +1,6 @@
 /** `export-go`: converts a stopped node's state into a directory that the Go server can start on. */
 import { type Options, parentFolder, parseCommandLine } from "../config/mod.ts";
-import { writeGoNode } from "../go_cluster/mod.ts";
+import { writeGoNode } from "../interop/go_cluster/mod.ts";
 import type { StoppedNode } from "../raft/mod.ts";
 import { FileFailed, type Files } from "../ports/files.ts";
 import { StoreFailed } from "../ports/store.ts";

@@ -59,7 +59,7 @@ export async function examineImport(query: ImportQuery, io: CommandIo): Promise<
   if (decision === "done" || decision === "off") {
     return { ...nothing, imports: false, is_imported: decision === "done", outcome: reason! };
   }
-  const { LocalSource, planImport, Progress } = await import("../nats_import/mod.ts");
+  const { LocalSource, planImport, Progress } = await import("../interop/nats_import/mod.ts");
   const { clock } = io.systemWith(files);
   const progress = new Progress(clock, (text) => io.printError(`${text}\n`));
   const settings = {

@@ -4,7 +4,7 @@
  * is done before any client is admitted, so it runs once.
  */
 import type { Options } from "../config/mod.ts";
-import type { LocalSource, Progress } from "../nats_import/mod.ts";
+import type { LocalSource, Progress } from "../interop/nats_import/mod.ts";
 import { FileFailed } from "../ports/files.ts";
 import { NotCommitted } from "../ports/journal.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
@@ -82,7 +82,7 @@ export class ImportHost {
       if (this.#source === undefined) return this.#finished.resolve();
       if (decision !== "first start") return;
       // On its first start the store has only the Go server's channels. A conflict must leave it as that server wrote it.
-      const { checkPlan, planImport } = await import("../nats_import/mod.ts");
+      const { checkPlan, planImport } = await import("../interop/nats_import/mod.ts");
       const channels = [...recovered?.channels.keys() ?? []];
       const existing = { account, channels, streams: [], storageLimit: this.#storageLimit };
       checkPlan(planImport([this.#source.inventory()], existing, this.#options.streaming.cluster.clustered));
@@ -124,7 +124,7 @@ export class ImportHost {
     const { nats: { jetstreamImport: mode, jetstreamImportSkip: skip }, streaming } = this.#options;
     this.#lifecycle.importing = "verifying the directory";
     log.notice(`JetStream import: verifying ${root}, which a nats-server wrote. Clients wait until the import is done`);
-    const { LocalSource } = await import("../nats_import/mod.ts");
+    const { LocalSource } = await import("../interop/nats_import/mod.ts");
     this.#source = await LocalSource.open({ root, key, skip, isPartial: mode === "partial" }, {
       ...{ files, clock, progress: await this.#progress() },
       destination: streaming.store === "FILE" ? streaming.dir : "",
@@ -139,7 +139,7 @@ export class ImportHost {
     if (this.#decision === "served before") return this.#warnOfStreams(root, ASK);
     if (this.#decision !== "done" || this.#options.nats.jetstreamImport === "off") return;
     if (describeStreams(files, root) === undefined) return;
-    const { fingerprintOf } = await import("../nats_import/mod.ts");
+    const { fingerprintOf } = await import("../interop/nats_import/mod.ts");
     try {
       if (record === DONE + fingerprintOf(files, root)) return;
     } catch (error) {
@@ -159,7 +159,7 @@ export class ImportHost {
   }
 
   async #runAlone(server: StreamingServer, nats: Nats): Promise<"done" | "stopped"> {
-    const { checkPlan, runImport } = await import("../nats_import/mod.ts");
+    const { checkPlan, runImport } = await import("../interop/nats_import/mod.ts");
     const source = this.#source!;
     await server.jetstream?.ready;
     if (this.#lifecycle.isStopping) return "stopped";
@@ -171,7 +171,7 @@ export class ImportHost {
   async #runInCluster(server: StreamingServer, nats: Nats, bus: MessageBus, source: LocalSource | undefined) {
     this.#isRunning = true;
     try {
-      const { ClusterImport } = await import("../nats_import/mod.ts");
+      const { ClusterImport } = await import("../interop/nats_import/mod.ts");
       const { journal } = server;
       const nuid = new Nuid(this.#system.random);
       return await new ClusterImport({
@@ -229,7 +229,7 @@ export class ImportHost {
   }
 
   async #progress(): Promise<Progress> {
-    const { Progress } = await import("../nats_import/mod.ts");
+    const { Progress } = await import("../interop/nats_import/mod.ts");
     return new Progress(this.#system.clock, (text) => {
       if (this.#lifecycle.importing !== undefined) this.#lifecycle.importing = text;
       this.#system.log.notice(`JetStream import: ${text}`);
@@ -243,7 +243,7 @@ export class ImportHost {
     } catch (cause) {
       const isOperating = cause instanceof FileFailed || cause instanceof StoreFailed || cause instanceof NotCommitted;
       if (isOperating && this.#lifecycle.isStopping) return;
-      const { ImportStopped } = await import("../nats_import/mod.ts");
+      const { ImportStopped } = await import("../interop/nats_import/mod.ts");
       const stopped = isOperating ? new ImportStopped([`${cause.message}. The next start resumes it`]) : cause;
       throw stopped instanceof ImportStopped ? new StartFailed(stopped.message, 1, { cause }) : cause;
     }

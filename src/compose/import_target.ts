@@ -1,5 +1,5 @@
 /** A running server as the import of a nats-server's directory sees it. */
-import type { ImportTarget } from "../nats_import/mod.ts";
+import type { ImportTarget } from "../interop/nats_import/mod.ts";
 import { accountOfChannel } from "../protocol/jetstream/account_channels.ts";
 import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
 import type { StreamingServer } from "../server/mod.ts";

@@ -1,7 +1,7 @@
 /** Data directories of whole clusters that the Go server wrote, and the state that it recovers from them. */
 import { createHash } from "node:crypto";
 import { gunzipSync } from "node:zlib";
-import { type Channel, groupLastSent, type State, subscriptionsOf } from "../../src/go_cluster/mod.ts";
+import { type Channel, groupLastSent, type State, subscriptionsOf } from "../../src/interop/go_cluster/mod.ts";
 import { inspectMessages } from "./store_inspection.ts";
 import { AES, masterKey, Sealer } from "../../src/store/encryption/sealer.ts";
 import { systemFiles } from "../../src/system/mod.ts";

@@ -6,7 +6,7 @@ import { inspect } from "../../src/commands/inspect.ts";
 import type { CommandIo } from "../../src/commands/command.ts";
 import { serve } from "../../src/compose/mod.ts";
 import { parseCommandLine } from "../../src/config/mod.ts";
-import { metaSum } from "../../src/nats_store/mod.ts";
+import { metaSum } from "../../src/interop/nats_store/mod.ts";
 import { FileFailed, type Files } from "../../src/ports/files.ts";
 import { systemWith } from "../../src/process/mod.ts";
 import { systemFiles } from "../../src/system/mod.ts";

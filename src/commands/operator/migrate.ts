@@ -1,5 +1,5 @@
 /** `jetstream`: migrates channels to another JetStream server without downtime. The implementation is loaded lazily. */
-import type { ConsumerPlan, StreamPlan, Target } from "../../migrate/mod.ts";
+import type { ConsumerPlan, StreamPlan, Target } from "../../interop/migrate/mod.ts";
 import { sleep } from "../../ports/clock.ts";
 import type { CopiedSubscription, SubscriptionView } from "../../protocol/administration.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";

@@ -1,5 +1,5 @@
 /** `jetstream bridge`: lets publishers move to JetStream before the subscribers do. */
-import type { Bridge, StreamPlan, Target } from "../../migrate/mod.ts";
+import type { Bridge, StreamPlan, Target } from "../../interop/migrate/mod.ts";
 import { CommandFailed } from "../command.ts";
 import { NotPermitted } from "./permission_errors.ts";
 import { chosenOf, type JetStreamModule, listAll, load, TO, TO_USAGE, withTarget } from "./migrate_places.ts";

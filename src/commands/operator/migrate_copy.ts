@@ -1,5 +1,5 @@
 /** `jetstream copy`: copies whole streams once, and then copies and follows channels. */
-import type { Source } from "../../migrate/mod.ts";
+import type { Source } from "../../interop/migrate/mod.ts";
 import type { ChannelView } from "../../protocol/administration.ts";
 import { CommandFailed } from "../command.ts";
 import {

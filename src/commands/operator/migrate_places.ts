@@ -1,6 +1,6 @@
 /** The inputs of the `jetstream` command: the source servers, the target servers and the plan. */
 import type { Options } from "../../config/mod.ts";
-import type { Source, StreamPlan, Target } from "../../migrate/mod.ts";
+import type { Source, StreamPlan, Target } from "../../interop/migrate/mod.ts";
 import type { ChannelView, SubscriptionView } from "../../protocol/administration.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
@@ -10,14 +10,14 @@ import { parseArguments } from "./arguments.ts";
 import { shown } from "./table.ts";
 
 /** The lazily loaded implementation. */
-export type JetStreamModule = typeof import("../../migrate/mod.ts");
+export type JetStreamModule = typeof import("../../interop/migrate/mod.ts");
 
 /** The options that select the target. */
 export const TO = { "to": "value", "to-config": "value" } as const;
 export const TO_USAGE = "[--to <url>]";
 
 export function load(): Promise<JetStreamModule> {
-  return import("../../migrate/mod.ts");
+  return import("../../interop/migrate/mod.ts");
 }
 
 interface Around {

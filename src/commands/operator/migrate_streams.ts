@@ -1,5 +1,5 @@
 /** The streams that `jetstream copy` and `verify` treat as a whole rather than as channels. */
-import type { Comparison, Target, WholeCopies } from "../../migrate/mod.ts";
+import type { Comparison, Target, WholeCopies } from "../../interop/migrate/mod.ts";
 import type { ChannelView, SubscriptionView } from "../../protocol/administration.ts";
 import { CommandFailed } from "../command.ts";
 import { type JetStreamModule, wholeOf } from "./migrate_places.ts";

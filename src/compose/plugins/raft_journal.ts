@@ -1,6 +1,6 @@
 /** Options → the Raft journal. */
 import { type NatsOptions, type Options, parseListenAddress } from "../../config/mod.ts";
-import { goPredecessors } from "../../go_cluster/mod.ts";
+import { goPredecessors } from "../../interop/go_cluster/mod.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import { checkOptions, openForcedMembership, openRaftJournal, type RaftOptions } from "../../raft/mod.ts";

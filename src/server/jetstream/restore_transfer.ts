@@ -78,7 +78,7 @@ export class RestoreTransfer {
   }
 
   async #fill(load: StreamLoad): Promise<void> {
-    const { BadArchive, readArchive } = await import("../../nats_backup/mod.ts");
+    const { BadArchive, readArchive } = await import("../../interop/nats_backup/mod.ts");
     const pauses = new Pauses(this.#deps.clock);
     const sink = {
       set created(time: bigint) {

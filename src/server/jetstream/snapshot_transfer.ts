@@ -103,7 +103,7 @@ export class SnapshotTransfer {
   }
 
   async #sendArchive(): Promise<void> {
-    const { ArchiveWriter, BadArchive, compressed } = await import("../../nats_backup/mod.ts");
+    const { ArchiveWriter, BadArchive, compressed } = await import("../../interop/nats_backup/mod.ts");
     const { config: { name }, created } = this.#stream;
     const writer = new ArchiveWriter(name);
     const messages = this.#messages;

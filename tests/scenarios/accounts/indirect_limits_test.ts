@@ -1,7 +1,7 @@
 /** An account's limits also apply to what the server stores for it: restores, copies, dead letters and scheduled messages. */
 import assert from "node:assert/strict";
 import { headers } from "@nats-io/transport-node";
-import { ArchiveWriter, uncompressed } from "../../../src/nats_backup/mod.ts";
+import { ArchiveWriter, uncompressed } from "../../../src/interop/nats_backup/mod.ts";
 import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";

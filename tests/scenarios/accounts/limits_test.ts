@@ -1,6 +1,6 @@
 /** The JetStream limits of an account in the configuration file. */
 import assert from "node:assert/strict";
-import { ArchiveWriter, uncompressed } from "../../../src/nats_backup/mod.ts";
+import { ArchiveWriter, uncompressed } from "../../../src/interop/nats_backup/mod.ts";
 import { TEST_TIMEOUT } from "../../support/deadline.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";

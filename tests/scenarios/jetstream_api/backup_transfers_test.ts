@@ -1,6 +1,6 @@
 /** `STREAM.SNAPSHOT` and `STREAM.RESTORE` with clients that are slow, vanish or send something else. */
 import assert from "node:assert/strict";
-import { ArchiveWriter, readArchive, uncompressed } from "../../../src/nats_backup/mod.ts";
+import { ArchiveWriter, readArchive, uncompressed } from "../../../src/interop/nats_backup/mod.ts";
 import type { LoadedMessage } from "../../../src/protocol/jetstream/mod.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { Download, END, upload } from "./backup_clients.ts";

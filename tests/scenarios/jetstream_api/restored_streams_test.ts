@@ -1,7 +1,7 @@
 /** What a restore makes of resets, schedules and key ordering, and of archives that no server would write. */
 import assert from "node:assert/strict";
-import { ArchiveWriter, compressed } from "../../../src/nats_backup/mod.ts";
-import { TAR_END, tarFile } from "../../../src/nats_backup/tar.ts";
+import { ArchiveWriter, compressed } from "../../../src/interop/nats_backup/mod.ts";
+import { TAR_END, tarFile } from "../../../src/interop/nats_backup/tar.ts";
 import { writeVarint64 } from "../../../src/protocol/varint.ts";
 import { Download, END, upload } from "./backup_clients.ts";
 import { type Json, standalone, threeNodes, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";

@@ -1,7 +1,7 @@
 /** A standalone server or three nodes in virtual time, and a client that sends them raw requests. */
 import assert from "node:assert/strict";
 // Virtual time does not wait for a module that the server loads on demand.
-import "../../../src/nats_backup/mod.ts";
+import "../../../src/interop/nats_backup/mod.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
 import { Harness } from "../../simulation/servers/harness.ts";
 import type { MemoryBus, MemoryNet } from "../../support/memory_bus.ts";

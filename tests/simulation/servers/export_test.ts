@@ -3,7 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { runCommand } from "../../../src/commands/mod.ts";
-import { readNodePast } from "../../../src/go_cluster/mod.ts";
+import { readNodePast } from "../../../src/interop/go_cluster/mod.ts";
 import type { Files } from "../../../src/ports/files.ts";
 import { silentLog } from "../../../src/ports/log.ts";
 import type { System } from "../../../src/compose/registry.ts";

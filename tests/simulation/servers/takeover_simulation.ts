@@ -1,6 +1,6 @@
 /** The nodes of a Go cluster, each running this server on its disk in virtual time, and the expected result. */
 import assert from "node:assert/strict";
-import { goPredecessors } from "../../../src/go_cluster/mod.ts";
+import { goPredecessors } from "../../../src/interop/go_cluster/mod.ts";
 import type { Subscription } from "../../../src/streaming/mod.ts";
 import {
   goClusterInMemory,

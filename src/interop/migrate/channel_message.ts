@@ -1,0 +1,39 @@
+/** Decodes a batch of a channel's stored messages. */
+import { COPIED_HEAD } from "../../protocol/administration.ts";
+import { bytes as data, int64, message } from "../../protocol/schema.ts";
+import type { Nanos, Sequence } from "../../protocol/units.ts";
+
+export interface ChannelMessage {
+  readonly sequence: Sequence;
+  readonly data: Uint8Array;
+  readonly timestamp: Nanos;
+  /** Set if a JetStream client published it with headers, which a channel's copy leaves out. */
+  readonly hasHeaders?: true;
+}
+
+/** Consecutive messages of a channel. No other message exists below `next`. */
+export interface Row {
+  readonly messages: readonly ChannelMessage[];
+  readonly next: Sequence;
+}
+
+/** The fields of a stored message that a stream needs. */
+const Stored = message({ data: data(4), timestamp: int64(5), headers: data(100) });
+
+/** `first`: the first message's sequence. Throws RangeError or Malformed for an invalid batch. */
+export function messagesIn(bytes: Uint8Array, first: Sequence): ChannelMessage[] {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const messages: ChannelMessage[] = [];
+  for (let at = 0; at < bytes.length;) {
+    const start = at + COPIED_HEAD;
+    at = start + view.getUint32(at, true);
+    const { data, timestamp, headers } = Stored.decode(bytes, start, at);
+    messages.push({
+      sequence: first + messages.length,
+      data,
+      timestamp,
+      ...headers.length > 0 && { hasHeaders: true },
+    });
+  }
+  return messages;
+}
