@@ -4,7 +4,8 @@
 const openFolders = ["src/ports", "src/compose/plugins", "src/protocol"];
 
 function isOpen(folder: string): boolean {
-  return folder === "src" || openFolders.includes(folder);
+  // The folders of the JetStream service are one module, with one entry point above them.
+  return folder === "src" || openFolders.includes(folder) || folder.startsWith("src/server/jetstream/");
 }
 
 /** `files` maps paths from the repository root to their text. Returns one message per violation, with the remedy. */

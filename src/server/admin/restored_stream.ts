@@ -19,7 +19,7 @@ import { Malformed } from "../../protocol/varint.ts";
 import type { Channel } from "../../streaming/mod.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
-/** The part of `jetstream/stream_load.ts` that a restore uses. */
+/** The part of `jetstream/load/stream_load.ts` that a restore uses. */
 export interface Load {
   readonly config: StreamConfig;
   readonly channel: Channel;
@@ -29,7 +29,7 @@ export interface Load {
   prepare(end: LoadEnd): Promise<void>;
 }
 
-/** The part of `jetstream/stream_loader.ts` that a restore uses. */
+/** The part of `jetstream/load/stream_loader.ts` that a restore uses. */
 export interface Loader {
   open(config: StreamConfig, options: { isTrusted: true; indexed: boolean | undefined }): Promise<Load>;
   publish(load: Load): Promise<void>;

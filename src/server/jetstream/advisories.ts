@@ -4,7 +4,7 @@ import type { MessageBus } from "../../ports/message_bus.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import type { Consumer } from "../../streaming/mod.ts";
-import type { PinChange } from "./priority_group.ts";
+import type { PinChange } from "./consume/priority_group.ts";
 
 export type Action = "create" | "delete" | "modify";
 

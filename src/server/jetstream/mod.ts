@@ -4,5 +4,5 @@
  * Must not know configuration, nor how NATS brings messages under other subjects.
  */
 export { JetStream, type JetStreamDependencies } from "./service.ts";
-export { detachedLoaders, type StreamLoader } from "./stream_loader.ts";
+export { detachedLoaders, type StreamLoader } from "./load/stream_loader.ts";
 export type { PageQuery } from "./page.ts";

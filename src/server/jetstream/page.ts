@@ -6,15 +6,15 @@ import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import { reservedBytes } from "../../streaming/mod.ts";
 import { runInSlices } from "../replica/mod.ts";
-import { usageOf } from "./account_quota.ts";
-import type { ConsumerDependencies } from "./consumer_commits.ts";
-import { consumersOf } from "./consumers.ts";
-import { consumerInfo } from "./consumer_info.ts";
-import { contentsOf } from "./contents.ts";
-import { sharedGroups } from "./shared_groups.ts";
-import { apiTime } from "./stored_copy.ts";
-import { clusterInfo, type StreamChannel, streamInfo } from "./stream_info.ts";
-import { messagesOf } from "./streams.ts";
+import { usageOf } from "./limits/account_quota.ts";
+import type { ConsumerDependencies } from "./api/consumer_commits.ts";
+import { consumersOf } from "./api/consumers.ts";
+import { consumerInfo } from "./api/consumer_info.ts";
+import { contentsOf } from "./read/contents.ts";
+import { sharedGroups } from "./api/shared_groups.ts";
+import { apiTime } from "./read/stored_copy.ts";
+import { clusterInfo, type StreamChannel, streamInfo } from "./api/stream_info.ts";
+import { messagesOf } from "./api/streams.ts";
 
 /** The options of `/jsz`. `consumers` implies `streams`, which implies `accounts`. */
 export interface PageQuery {

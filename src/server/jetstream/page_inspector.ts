@@ -1,10 +1,10 @@
 /** Read-only access to the JetStream state that the status page cannot derive from the state machine. */
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import type { Channel, Consumer } from "../../streaming/mod.ts";
-import type { Usage } from "./account_quota.ts";
-import type { ConsumerDependencies } from "./consumer_commits.ts";
-import { contentsOf } from "./contents.ts";
-import { sharedGroups } from "./shared_groups.ts";
+import type { Usage } from "./limits/account_quota.ts";
+import type { ConsumerDependencies } from "./api/consumer_commits.ts";
+import { contentsOf } from "./read/contents.ts";
+import { sharedGroups } from "./api/shared_groups.ts";
 
 /** Replication state of a mirror or source, as in `STREAM.INFO`. */
 export interface SourceState {

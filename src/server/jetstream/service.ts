@@ -16,12 +16,12 @@ import type { Millis, Nanos } from "../../protocol/units.ts";
 import type { StreamEffect } from "../../streaming/mod.ts";
 import { Timers } from "../replica/mod.ts";
 import type { PlainReplies, PublishBatch } from "../requests/mod.ts";
-import { usageOf } from "./account_quota.ts";
-import { apiPrefixes } from "./api_subjects.ts";
+import { usageOf } from "./limits/account_quota.ts";
+import { apiPrefixes } from "./api/api_subjects.ts";
 import { type AccountDependencies, AccountJetStream } from "./jetstream.ts";
 import { jetStreamPage, type PageQuery, type ShownAccount } from "./page.ts";
 import type { ServerInspector } from "./page_inspector.ts";
-import type { StreamLoader } from "./stream_loader.ts";
+import type { StreamLoader } from "./load/stream_loader.ts";
 
 export interface JetStreamDependencies extends AccountDependencies {
   /** Absent: only the streaming account has JetStream, without limits. */

@@ -20,7 +20,7 @@ import {
 } from "../../streaming/mod.ts";
 import { loadCounters } from "./counter_recovery.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
-import type { StreamDependencies } from "./streams.ts";
+import type { StreamDependencies } from "./api/streams.ts";
 
 /** Other work runs after this many bytes were read. */
 const BYTES_AT_ONCE = 1024 * 1024;

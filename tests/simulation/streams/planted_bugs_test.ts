@@ -1,13 +1,13 @@
 /** The bugs that the stream and storage simulations must find. */
 import { DecisionTracker } from "../../../src/server/failover/decision_tracker.ts";
-import { MirrorWriter } from "../../../src/server/jetstream/mirror_writer.ts";
+import { MirrorWriter } from "../../../src/server/jetstream/mirror/mirror_writer.ts";
 import { Recorder } from "../../../src/server/replica/recorder.ts";
 import { KeyOrder } from "../../../src/streaming/core/key_order.ts";
 import { Machine } from "../../../src/streaming/machine.ts";
 import { simulateStreams } from "./stream_simulation.ts";
 import { type PlantedBug, replace, testCatching } from "./planted_bugs.ts";
 import { simulateStorage } from "./storage_simulation.ts";
-import { AckProposer } from "../../../src/server/jetstream/ack_proposer.ts";
+import { AckProposer } from "../../../src/server/jetstream/consume/ack_proposer.ts";
 import { WritePolicy } from "../../../src/server/replica/write_policy.ts";
 
 const BUGS: readonly PlantedBug[] = [

@@ -1,0 +1,220 @@
+/** The requests that create or update a consumer. */
+import { yieldAfter } from "../../../ports/clock.ts";
+import { readConsumerRequest, workQueueProblem } from "../../../protocol/jetstream/consumer_request.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  changedByLimits,
+  type ConsumerConfig,
+  consumerNamesProblem,
+  extendedSettingOf,
+  invalidConsumer,
+  isSameConsumer,
+  JsonFields,
+  ORDER_NEEDS_INDEX,
+  refusalToChangeConsumer,
+} from "../../../protocol/jetstream/mod.ts";
+import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
+import { EXTENDED_STREAMS_VERSION, type Operation, type Start } from "../../../protocol/operations.ts";
+import { type Awaitable, isLater } from "../../../protocol/units.ts";
+import { consumerGroup, filtersOf, SubjectPatterns } from "../../../streaming/mod.ts";
+import { runInSlices } from "../../replica/mod.ts";
+import { withinAckLimit, withinConsumerLimit } from "../limits/account_quota.ts";
+import { type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
+import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
+import { startOf } from "./consumer_start.ts";
+import { refusalByVersion } from "../errors.ts";
+import { prepareCount } from "../read/message_search.ts";
+import { isDurableSourcing, type NamedConfig, planSourcing, sourcingConfig } from "../mirror/mirror_consumers.ts";
+import { historyOf } from "../mirror/origin_history.ts";
+import { refusalOfReplicatedConsumer } from "../limits/replicated_assets.ts";
+import { sharedGroups } from "./shared_groups.ts";
+import { apiTime, readStored } from "../read/stored_copy.ts";
+import type { StreamChannel } from "./stream_info.ts";
+import { onStream } from "./streams.ts";
+import { refusalOfQueue, withDisjointFilters } from "./work_queue_consumers.ts";
+
+/** With more filters, metadata or backoff values, other work runs between the stages of a request. */
+const LONG_LIST = 500;
+
+interface Asked {
+  /** The name in the request's subject; empty if it has none. */
+  readonly name: string;
+  readonly action: string;
+  readonly config: ConsumerConfig;
+}
+
+/** `durably`: the request is the legacy `CONSUMER.DURABLE.CREATE`. */
+export function createConsumer(
+  deps: ConsumerDependencies,
+  request: ApiRequest,
+  durably: boolean,
+): ApiReply | Promise<ApiReply> {
+  const fields = fieldsOf(request);
+  const [stream, name = "", ...filter] = request.names;
+  const action = fields.text("action") ?? "";
+  const given = fields.value("config") ?? {};
+  const isPedantic = fields.flag("pedantic");
+  if (fields.text("stream_name") !== stream) return ApiErrors.streamMismatch;
+  const { unknown } = fields;
+  if (unknown !== undefined) return invalidConsumer(`this server does not support "${unknown}"`);
+  const problem = consumerNamesProblem(name, filter.join("."), new JsonFields(given), durably);
+  return problem ?? onStream(deps, request, (channel) => {
+    const changed = isPedantic ? changedByLimits(given, channel.stream.config) : undefined;
+    if (changed !== undefined) return changed;
+    // As on nats-server, the subject's name replaces that of a durable's configuration.
+    const named = name !== "" && new JsonFields(given).text("durable_name") === name ? { ...given, name } : given;
+    const steps = readConsumerRequest(named, channel.stream.config, deps.journal.describe !== undefined);
+    const createFrom = (read: ConsumerConfig | ApiError) => {
+      const config = isApiError(read) ? read : withinLimits(deps, channel, read, given);
+      return isApiError(config) ? config : createOn(deps, channel, { name, action, config });
+    };
+    const read = runInSlices(steps, deps.clock);
+    return isLater(read) ? read.then(createFrom) : createFrom(read);
+  });
+}
+
+/** Applies the limits of the server, the account and the cluster's version. `given`: the configuration in the request. */
+function withinLimits(
+  deps: ConsumerDependencies,
+  { stream }: StreamChannel,
+  read: ConsumerConfig,
+  given: unknown,
+): ConsumerConfig | ApiError {
+  const config = withinBatchLimit(deps.serverLimits ?? {}, read);
+  if (isApiError(config)) return config;
+  if (config.order_by !== undefined && stream.index === undefined) return ORDER_NEEDS_INDEX;
+  const setting = extendedSettingOf(config);
+  const outdated = setting === undefined
+    ? undefined
+    : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, setting);
+  return outdated ?? withinAckLimit(deps, stream.config, config, !new JsonFields(given).whole("max_ack_pending"));
+}
+
+function createOn(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Awaitable<ApiReply> {
+  const { config: stream } = channel.stream;
+  const config = sourcingConfig(asked.config, asked.name || asked.config.name || "", stream, () => deps.nuid.next());
+  const { name } = config;
+  // The request is checked, not the stored form: a `direct` consumer may start anywhere in a work queue.
+  const problem = isDurableSourcing(config) ? workQueueProblem(asked.config, stream) : undefined;
+  const create = () =>
+    isDurableSourcing(config)
+      ? createOrReset(deps, channel, config)
+      : createOrUpdate(deps, channel, { ...asked, name, config });
+  const isResumedCopy = asked.config.direct === true && asked.config.opt_start_seq !== undefined;
+  return problem ??
+    deps.mutations.run(keyOf(stream.name, name), isResumedCopy ? () => withHistory(deps, channel, create) : create);
+}
+
+/** Tells a mirror or source what it needs to recognize a recreated stream, because it may not read the stream's info. */
+async function withHistory(
+  deps: ConsumerDependencies,
+  channel: StreamChannel,
+  create: () => Promise<ApiReply>,
+): Promise<ApiReply> {
+  const { created, config, contents } = channel.stream;
+  const first = contents.first || channel.last + 1;
+  const oldest = await readStored(deps, channel, first, channel.last);
+  const { since } = historyOf({ created, isMirror: config.mirror !== undefined, first, firstTime: oldest?.time });
+  const reply = await create();
+  return reply === undefined || isApiError(reply)
+    ? reply
+    : { ...reply, stream_history: { since: apiTime(since), first_seq: first } };
+}
+
+/** Handles a mirror or source that connects to an interest stream or a work queue. */
+async function createOrReset(
+  deps: ConsumerDependencies,
+  channel: StreamChannel,
+  wanted: NamedConfig,
+): Promise<ApiReply> {
+  const { name } = wanted;
+  const requested = await startOf(deps, channel, wanted);
+  if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
+  const present = channel.consumers.get(name);
+  if (present !== undefined && present.config.sourcing !== true) return ApiErrors.consumerNameExists;
+  const plan = planSourcing(wanted, requested.kind === "sequence" ? requested.sequence : channel.last + 1, present);
+  const start: Start = { kind: "sequence", sequence: plan.start };
+  const group = present?.group ?? { name: consumerGroup(name, true) };
+  const setting = settingOf(deps, channel, { name, config: plan.config, group }, start);
+  const reset: Operation = { kind: "restart consumer", channel: channel.name, consumer: name, start };
+  const operations = present === undefined ? [setting] : [setting, reset];
+  const refusal = await withDisjointFilters(deps, channel, { ...plan.config, name }, () => commitOn(deps, operations));
+  if (refusal !== undefined) return refusal;
+  if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
+  const consumer = channel.consumers.get(name);
+  if (consumer === undefined) return ApiErrors.consumerNotFound;
+  return infoOf(deps, channel, asBegun({ ...consumer, begunAt: Math.min(plan.start - 1, channel.last) }));
+}
+
+async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
+  const { name } = asked;
+  const filters = filtersOf(asked.config);
+  if (hasLongList(asked.config)) await yieldAfter(deps.clock, Infinity);
+  if (filters.length > 0) await prepareCount(deps, channel, new SubjectPatterns(filters), 0);
+  if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
+  const present = channel.consumers.get(name);
+  // Only a pause request changes the pause of an existing consumer.
+  const { pause_until: askedPause, ...settings } = asked.config;
+  const pause = present === undefined ? askedPause : present.config.pause_until;
+  const reset = present?.config.reset_seq;
+  const config: ConsumerConfig = {
+    ...settings,
+    name,
+    ...(pause === undefined ? {} : { pause_until: pause }),
+    ...(reset === undefined ? {} : { reset_seq: reset }),
+  };
+  if (present === undefined && asked.action === "update") return ApiErrors.consumerMissing;
+  if (present !== undefined) {
+    if (isSameConsumer(present.config, config)) {
+      // A repeated request may find the consumer of an earlier one whose records are still waiting.
+      await deps.recorder.policy.whenResumed(channel.name);
+      const isDeleted = deps.machine.state.channels.get(channel.name) !== channel;
+      return isDeleted ? ApiErrors.streamNotFound : infoOf(deps, channel, present);
+    }
+    if (asked.action === "create") return ApiErrors.consumerExists;
+  }
+  return withDisjointFilters(deps, channel, config, () => setConsumer(deps, channel, name, config));
+}
+
+async function setConsumer(
+  deps: ConsumerDependencies,
+  channel: StreamChannel,
+  name: string,
+  config: ConsumerConfig,
+): Promise<ApiReply> {
+  const present = channel.consumers.get(name);
+  if (present !== undefined) {
+    const refusal = refusalToChangeConsumer(present.config, config);
+    if (refusal !== undefined) return refusal;
+    // Queue workers that start together each bring an inbox. The first one wins, and the others must join it.
+    const { deliver_subject: subject } = present.config;
+    const isMoved = subject !== undefined && subject !== config.deliver_subject;
+    if (isMoved && deps.bus.isHeard!(new TextEncoder().encode(subject))) return ApiErrors.consumerNameExists;
+  }
+  const unfit = (present === undefined ? refusalOfQueue(channel, config) : undefined) ??
+    refusalOfReplicatedConsumer(deps, channel, config);
+  if (unfit !== undefined) return unfit;
+  // The checks, the commit and the reply each take a turn of their own.
+  const isLong = hasLongList(config);
+  if (isLong) await yieldAfter(deps.clock, Infinity);
+  const shared = sharedGroups(channel).get(name)?.group.name;
+  const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);
+  const start = present === undefined ? await startOf(deps, channel, config) : undefined;
+  const setting = settingOf(deps, channel, { name, config, group: { name: group } }, start);
+  const propose = () => withinConsumerLimit(deps, channel, config, () => commitOn(deps, [setting]));
+  const refusal = await (present === undefined ? deps.services.whileCreating(channel, name, propose) : propose());
+  if (refusal !== undefined) return refusal;
+  if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
+  if (isLong) {
+    await yieldAfter(deps.clock, Infinity);
+    if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
+  }
+  const consumer = channel.consumers.get(name);
+  if (consumer === undefined) return ApiErrors.consumerNotFound;
+  return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
+}
+
+function hasLongList({ filter_subjects: filters = [], metadata = {}, backoff = [] }: ConsumerConfig): boolean {
+  return filters.length + Object.keys(metadata).length + backoff.length > LONG_LIST;
+}

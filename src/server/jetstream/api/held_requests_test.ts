@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { ReplyLog } from "../../requests/mod.ts";
+import type { ApiOperation } from "./api.ts";
+import { type HeldRequest, HeldRequests } from "./held_requests.ts";
+
+const repeatable: ApiOperation = { replyType: "a", isRepeatable: true, handle: () => undefined };
+const once: ApiOperation = { replyType: "b", handle: () => undefined };
+
+function held(operation: ApiOperation, at: number): HeldRequest {
+  return { operation, request: { names: [String(at)], text: "", reply: new Uint8Array(0) }, at };
+}
+
+function times(requests: readonly HeldRequest[]): number[] {
+  return requests.map(({ at }) => at);
+}
+
+Deno.test("a request without a reply for three seconds is overdue once, and is not executed later", () => {
+  const requests = new HeldRequests();
+  for (const each of [held(repeatable, 1_000), held(once, 2_000), held(repeatable, 3_000)]) requests.keep(each);
+  assert.deepEqual(times(requests.overdue(3_999)), []);
+  const overdue = requests.overdue(5_000);
+  assert.deepEqual([times(overdue), times(requests.overdue(5_000))], [[1_000, 2_000], []]);
+  requests.drop(overdue);
+  assert.deepEqual(times(requests.take(5_000).others), [3_000]);
+});
+
+Deno.test("a request that only this server received is executed however late, but pull requests expire", () => {
+  const requests = new HeldRequests();
+  const lasting = { position: () => 0, resume: () => {} };
+  requests.keepOnly(held(once, 1_000));
+  requests.keepOnly(held({ ...repeatable, lasting }, 1_001));
+  assert.deepEqual(requests.take(60_000).others.map(({ operation }) => operation), [once]);
+});
+
+Deno.test("the next leader replays neither an acknowledged write nor a read whose reply subject is shared", async () => {
+  const clock = new VirtualClock();
+  const follower = new ReplyLog({}, clock);
+  const leader = new ReplyLog({
+    commitReplies: (keys) => Promise.resolve(keys.forEach((key) => follower.ledger.decided(key, 0))),
+  }, clock);
+  const create: ApiOperation = { ...repeatable, replyType: "stream_create_response" };
+  const request = (operation: ApiOperation, at: number, inbox: number) => {
+    const { request } = held(operation, at);
+    return { operation, at, request: { ...request, reply: Uint8Array.of(inbox) } };
+  };
+  const [refused, late] = [request(create, 1, 1), request(create, 6, 6)];
+  const requests = new HeldRequests({ replies: follower, clock });
+  const reads = [request(repeatable, 3, 3), request(repeatable, 4, 3), request(repeatable, 5, 5)];
+  for (const each of [refused, request(create, 2, 2), ...reads]) requests.keep(each);
+  let sent = 0;
+  const previous = new HeldRequests({ replies: leader, clock });
+  for (const each of [refused, late]) previous.reply(create, each.request, true, () => sent++);
+  assert.equal(sent, 0, "a refusal waits for its commit");
+  await clock.settle();
+  assert.equal(sent, 2);
+  assert.deepEqual(times(requests.take(10).others), [2, 5]);
+  assert.ok(requests.takeReplied(create, late.request));
+});
+
+Deno.test("a held pull request is forgotten once it is old and its inbox has no subscriber", () => {
+  const requests = new HeldRequests();
+  for (const [inbox, at] of [[1, 1_000], [2, 2_000], [3, 20_000]] as const) {
+    const pull = held(once, at);
+    requests.keepPull(`${inbox}`, { ...pull, request: { ...pull.request, reply: Uint8Array.of(inbox) }, position: 0 });
+  }
+  requests.forgetAbandonedPulls(40_000, ([inbox]) => inbox === 2);
+  assert.deepEqual(times(requests.take(40_000).pulls), [2_000, 20_000]);
+});

@@ -1,0 +1,75 @@
+/** The requests of the JetStream API that get or delete single messages. */
+import { Buffer } from "node:buffer";
+import { ApiErrors, COUNTER_CHANGED, messageNotDeleted, sequenceNotFound } from "../../../protocol/jetstream/mod.ts";
+import { isRefusal } from "../../../protocol/outcomes.ts";
+import { commit } from "../../requests/mod.ts";
+import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
+import { contentsOf } from "../read/contents.ts";
+import { counterAfterDeletion } from "../counter_recovery.ts";
+import { getDirectly } from "../read/direct_gets.ts";
+import { FollowerGets } from "../read/follower_gets.ts";
+import { apiTime, readStored, type StoredCopy } from "../read/stored_copy.ts";
+import type { StreamChannel } from "./stream_info.ts";
+import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
+import { findMessage, isContradictory, readGetRequest, selectsNothing } from "../read/wanted_message.ts";
+
+export function messageOperations(deps: StreamDependencies): ApiOperations {
+  const followerGets = new FollowerGets(deps);
+  return {
+    "STREAM.MSG.GET": {
+      replyType: "stream_msg_get_response",
+      isRepeatable: true,
+      handle: (request) => {
+        const wanted = readGetRequest(fieldsOf(request));
+        const isBatch = wanted.batch > 0 || wanted.maxBytes > 0 || wanted.multiLast.length > 0;
+        if (isBatch || selectsNothing(wanted) || isContradictory(wanted)) return ApiErrors.badRequest;
+        return onStream(deps, request, async (channel) => {
+          const message = await findMessage(deps, channel, wanted);
+          return message === undefined ? ApiErrors.noMessageFound : { message: jsonOf(message, wanted.omitsHeaders) };
+        });
+      },
+    },
+    "STREAM.MSG.DELETE": {
+      replyType: "stream_msg_delete_response",
+      handle: (request) => onStream(deps, request, (channel) => remove(deps, channel, request)),
+    },
+    "DIRECT.GET": {
+      replyType: "",
+      isRepeatable: true,
+      handle: (request) => getDirectly(deps, request),
+      onFollower: (request) => followerGets.prepare(request),
+    },
+  };
+}
+
+function jsonOf({ sequence, subject, headers, data, time }: StoredCopy, omitsHeaders: boolean): object {
+  return {
+    subject,
+    seq: sequence,
+    ...(headers.length === 0 || omitsHeaders ? {} : { hdrs: base64(headers) }),
+    ...(data.length === 0 ? {} : { data: base64(data) }),
+    time: apiTime(time),
+  };
+}
+
+function base64(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
+}
+
+async function remove(deps: StreamDependencies, channel: StreamChannel, request: ApiRequest): Promise<ApiReply> {
+  const { sealed, deny_delete: isDenied } = channel.stream.config;
+  if (request.text === "") return ApiErrors.badRequest;
+  if (sealed) return ApiErrors.streamSealed;
+  if (isDenied) return messageNotDeleted("message delete not permitted");
+  const sequence = fieldsOf(request).sequence("seq") ?? 0;
+  if (sequence > channel.last) return messageNotDeleted("stream store EOF");
+  if (sequence < contentsOf(channel, messagesOf(deps, channel)).first) return messageNotDeleted("no message found");
+  if (await readStored(deps, channel, sequence) === undefined) return sequenceNotFound(sequence);
+  const { name, incarnation } = channel;
+  const counter = await counterAfterDeletion(deps, channel, sequence);
+  const [outcome] = await commit(deps, [{ kind: "delete message", channel: name, incarnation, sequence, ...counter }]);
+  if (isRefusal(outcome!)) {
+    return outcome.text === COUNTER_CHANGED ? messageNotDeleted(outcome.text) : sequenceNotFound(sequence);
+  }
+  return { success: true };
+}

@@ -1,0 +1,143 @@
+/** Builds the stream info of the JetStream API. */
+import { type Clock, Pauses } from "../../../ports/clock.ts";
+import type { ClusterPage } from "../../../ports/journal.ts";
+import { shownStreamConfig } from "../../../protocol/jetstream/mod.ts";
+import { subjectFilter } from "../../../protocol/subject_filter.ts";
+import type { Nanos } from "../../../protocol/units.ts";
+import type { Channel } from "../../../streaming/mod.ts";
+import { contentsOf } from "../read/contents.ts";
+import { isListed } from "../mirror/mirror_consumers.ts";
+import { sharedGroups } from "./shared_groups.ts";
+import { apiTime, type MessageStores, readStored } from "../read/stored_copy.ts";
+
+/** A channel that is a stream. */
+export type StreamChannel = Channel & { readonly stream: NonNullable<Channel["stream"]> };
+
+/** The optional parts of stream info. */
+export interface InfoDetails {
+  readonly deleted?: boolean;
+  /** Selects the subjects whose message counts are listed; absent for none. */
+  readonly subjects?: string;
+  /** The number of matching subjects to skip. */
+  readonly offset?: number;
+  /** The byte budget for the subjects of one reply. */
+  readonly budget?: number;
+}
+
+/** The maximum number of subjects in one reply. */
+const SUBJECTS_MAX = 100_000;
+/** The bytes that a subject's entry takes in addition to its name. */
+const COUNT_SIZE = 15;
+const SUBJECTS_PER_SLICE = 4_000;
+
+export async function streamInfo(
+  stores: MessageStores & ClusterFacts & { readonly clock: Clock },
+  channel: StreamChannel,
+  cluster: ClusterPage | undefined,
+  details: InfoDetails = {},
+): Promise<object> {
+  const { config, created, omitsSubjects, purgedUnused } = channel.stream;
+  const { messages } = stores.recorder.channels.get(channel.name)!;
+  const { first, count, bytes, gone, subjects } = contentsOf(channel, messages);
+  // The stream changes during the reads below.
+  const [last, lastAt] = [channel.last, lastTime(channel)];
+  const deleted = gone > 0 && details.deleted === true ? channel.stream.contents.gaps(first, last, DELETED_MAX) : [];
+  const oldest = count === 0 ? undefined : await readStored(stores, channel, first, last);
+  const list = details.subjects === undefined ? undefined : await listSubjects(stores.clock, channel, details);
+  return {
+    ...list?.paging,
+    config: {
+      ...shownStreamConfig(config, stores.recorder.compresses(channel.name)),
+      // A promoted mirror has subjects.
+      ...(config.mirror !== undefined && omitsSubjects && { subjects: undefined }),
+    },
+    created: apiTime(created),
+    state: {
+      messages: count,
+      bytes,
+      // nats-server reports 0 for a stream that never had a message or a purge.
+      first_seq: last === 0 && !purgedUnused ? 0 : first,
+      first_ts: apiTime(oldest?.time ?? 0n),
+      last_seq: last,
+      last_ts: apiTime(lastAt),
+      ...(subjects === 0 ? {} : { num_subjects: subjects }),
+      ...(list === undefined || list.paging.total === 0 ? {} : { subjects: list.counts }),
+      ...(gone === 0 ? {} : { num_deleted: gone }),
+      ...(gone > 0 && details.deleted === true ? { deleted } : {}),
+      consumer_count: channel.consumers.values().reduce((sum, each) => sum + Number(isListed(each)), 0) +
+        sharedGroups(channel).size,
+    },
+    ...clusterInfo(cluster, stores),
+  };
+}
+
+/** Returns one page of the matching subjects with their message counts. A long list is read while the stream changes. */
+async function listSubjects(clock: Clock, { stream }: StreamChannel, details: InfoDetails) {
+  const { subjects: pattern, offset = 0, budget = Infinity } = details;
+  const pauses = new Pauses(clock);
+  const entries: [string, number][] = [];
+  const limitFor = (length: number) => Math.max(1, Math.min(SUBJECTS_MAX, Math.floor(budget / (length + COUNT_SIZE))));
+  let [total, limit] = [0, limitFor(1)];
+  for (const subject of stream.contents.subjects(pattern)) {
+    // Clients expect the same limit on every page, so it depends on all names.
+    limit = Math.min(limit, limitFor(subject.nameLength));
+    if (total >= offset && entries.length < limit) entries.push([subject.name, subject.count]);
+    if (++total % SUBJECTS_PER_SLICE === 0) await pauses.pause();
+  }
+  // A list that fits into one page shows nats-server's page size.
+  const shown = total === 0 ? 0 : total <= limit ? SUBJECTS_MAX : limit;
+  // If all subjects matched at the start, the index does not check those that were added during a pause.
+  const isWanted = subjectFilter(pattern ?? ">");
+  const counts: Record<string, number> = Object.create(null);
+  for (const [i, [name, count]] of entries.slice(0, limit).entries()) {
+    if (isWanted(name)) counts[name] = count;
+    if ((i + 1) % SUBJECTS_PER_SLICE === 0) await pauses.pause();
+  }
+  return { paging: { total, offset, limit: shown }, counts };
+}
+
+/** The maximum number of deleted sequences in one reply. */
+const DELETED_MAX = 100_000;
+
+function lastTime({ last, lastTimestamp }: Channel): Nanos {
+  return last === 0 ? 0n : lastTimestamp;
+}
+
+export interface ClusterFacts {
+  /** The name of the NATS cluster; empty if it has none. */
+  readonly clusterName: string;
+  /** Returns when this server became leader; `undefined` while it follows. */
+  readonly leaderSince?: () => Nanos | undefined;
+}
+
+/** One Raft group holds all streams and consumers. It has the name of nats-server's group of all nodes. */
+const RAFT_GROUP = "_meta_";
+
+/**
+ * Returns the leader and the replicas; empty on a standalone server. If `copies` is positive, only that many nodes are
+ * listed, those that lag least.
+ */
+export function clusterInfo(cluster: ClusterPage | undefined, facts: ClusterFacts, copies = 0): object {
+  if (cluster === undefined) return {};
+  const { leader, members, last_index: last } = cluster;
+  const replicas = members.filter(({ id, voter }) => voter && id !== leader).map(({ id, match = 0, silent = 0 }) => ({
+    name: id,
+    peer: id,
+    current: match >= last,
+    ...(silent > 0 ? { offline: true } : {}),
+    // 0 would mean that the replica was never seen.
+    active: Math.max(1, silent * 1_000_000_000),
+    ...(match < last ? { lag: last - match } : {}),
+  }));
+  if (copies > 0 && copies <= replicas.length) {
+    replicas.sort((a, b) => Number(a.offline ?? 0) - Number(b.offline ?? 0) || (a.lag ?? 0) - (b.lag ?? 0));
+    replicas.length = copies - 1;
+  }
+  const [name, since] = [facts.clusterName, facts.leaderSince?.()];
+  const leadership = {
+    raft_group: RAFT_GROUP,
+    leader,
+    ...(since === undefined ? {} : { leader_since: apiTime(since) }),
+  };
+  return { cluster: { ...(name === "" ? {} : { name }), ...leadership, replicas } };
+}

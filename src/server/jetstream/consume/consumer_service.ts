@@ -1,0 +1,209 @@
+/** One consumer while this server leads: its receivers, its dispatch passes and its timer. */
+import type { Clock } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { MessageBus } from "../../../ports/message_bus.ts";
+import { MILLISECOND, pauseLeft } from "../../../protocol/jetstream/mod.ts";
+import { isLater, type Millis, millisFromNanos, type Offset, type Sequence } from "../../../protocol/units.ts";
+import { ackCapacity, type Consumer, DELIVERY_BATCH, hasDeliveries } from "../../../streaming/mod.ts";
+import { PAUSED_DELIVERY_RETRY, type Recorder, type Timers } from "../../replica/mod.ts";
+import type { CommitDependencies, Deliverer } from "../../requests/mod.ts";
+import { DispatchPass, type PassDependencies, type PassEnd } from "./dispatch_pass.ts";
+import { KeyCommits } from "./key_commits.ts";
+import { type Envelope, envelopeOf, type OutgoingMessage } from "./outgoing_message.ts";
+import { isPaced, Pacer } from "./pacer.ts";
+import type { Receivers } from "./receivers.ts";
+import { SentTimestamps } from "./sent_timestamps.ts";
+import type { AckProposer } from "./ack_proposer.ts";
+
+export interface ServiceDependencies extends PassDependencies, CommitDependencies {
+  readonly recorder: Recorder;
+  readonly ackProposer: AckProposer;
+  readonly deliverer: Deliverer;
+  readonly timers: Timers;
+  readonly bus: MessageBus;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** The JetStream domain; empty if there is none. */
+  readonly domain: string;
+  /** Shared by all consumers: only one message is sent at a time. */
+  readonly message: OutgoingMessage;
+  /** Runs {@link ConsumerService.dispatch} at the end of the turn, once this server holds its lease. */
+  readonly schedule: (service: ConsumerService) => void;
+  /** The consumer has been inactive for its `inactive_threshold`. */
+  readonly abandoned: (consumer: Consumer) => void;
+}
+
+/** The wait before a failed read is repeated. */
+const READ_RETRY: Millis = 1_000;
+/** The bounds of the interval at which a consumer with an inactive threshold is checked for clients. */
+const ACTIVITY_CHECK_MIN: Millis = 10;
+const ACTIVITY_CHECK_MAX: Millis = 1_000;
+
+export class ConsumerService {
+  readonly consumer: Consumer;
+  readonly receivers: Receivers;
+  /** Present in a domain, where the acks of another server's consumer of the same name can arrive. */
+  readonly timestamps: SentTimestamps | undefined;
+  /** When the consumer was last known to be active. */
+  activeAt: Millis;
+  sentAt: Millis | undefined;
+  ackedAt: Millis | undefined;
+  readonly #deps: ServiceDependencies;
+  readonly #envelope: Envelope;
+  readonly #pacer: Pacer;
+  readonly #keyCommits: KeyCommits;
+  /** A pass waits for the store or for a slow receiver. Invariant: at most one pass runs at a time. */
+  #isBusy = false;
+  /** No pass runs before this time: the next message is paced, or could not be read. */
+  #notBefore: Millis = -Infinity;
+  /** The time that the timer is set to. */
+  #wakeAt: Millis = Infinity;
+  #isClosed = false;
+
+  constructor(deps: ServiceDependencies, consumer: Consumer, receivers: Receivers) {
+    const { channel } = consumer.sub;
+    const { max_msg_size: largest } = channel.stream!.config;
+    this.#deps = deps;
+    this.consumer = consumer;
+    this.receivers = receivers;
+    this.timestamps = deps.domain === "" ? undefined : new SentTimestamps();
+    this.activeAt = deps.clock.now();
+    this.#envelope = envelopeOf(consumer);
+    this.#keyCommits = new KeyCommits(deps, consumer, () => deps.schedule(this));
+    this.#pacer = new Pacer(channel.last, largest > 0 ? largest : deps.bus.maxPayload);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    if (this.#wakeAt < Infinity) this.#deps.timers.cancel(this.#timerKey);
+  }
+
+  /** Sends what the receivers can take now. */
+  dispatch(): void {
+    const { machine, recorder, clock } = this.#deps;
+    const log = recorder.channels.get(this.consumer.sub.channel.name)?.messages;
+    if (this.#isBusy || this.#isClosed || log === undefined) return;
+    if (!recorder.policy.mayDeliver(this.consumer.sub.channel.name)) {
+      this.#notBefore = Math.max(this.#notBefore, clock.now() + PAUSED_DELIVERY_RETRY);
+    }
+    const limit = Math.min(this.#demand(clock.now()), DELIVERY_BATCH);
+    const sequences = machine.nextDeliveries(this.consumer, limit, log.first);
+    const offer = (sequence: Sequence, prior: number, stored: Uint8Array, start: Offset, end: Offset) => {
+      this.#deps.message.set(this.#envelope, sequence, stored, start, end, prior, log);
+      return this.#offer(end - start);
+    };
+    const pass = new DispatchPass(this.#deps, this.consumer, sequences, offer);
+    const end = pass.run();
+    const isCutShort = sequences.length === limit && limit > 0;
+    if (!isLater(end)) return this.#endPass(end, pass.bytes, isCutShort);
+    this.#isBusy = true;
+    // Requests that arrived during the read have not been served yet.
+    void end.then((result) => this.#endPass(result, pass.bytes, sequences.length > 0));
+  }
+
+  #demand(now: Millis): number {
+    return now < this.#notBefore || this.#pauseLeft() > 0 ? 0 : this.receivers.demand;
+  }
+
+  #offer(storedSize: number): boolean {
+    const { machine, deliverer, message, clock } = this.#deps;
+    const { consumer } = this;
+    const now = clock.now();
+    const paced = isPaced(consumer.config);
+    if (paced && (this.#notBefore = this.#pacer.dueAt(consumer.config, message)) > now) return false;
+    if (!this.receivers.send(message, now)) return false;
+    machine.markSent(consumer, message.sequence, now);
+    if (paced) this.#pacer.sent(consumer.config, message, now);
+    this.timestamps?.add(message.sequence, message.timestamp, consumer.sub.pending);
+    deliverer.countSent(consumer.sub, message.sequence, storedSize);
+    this.activeAt = this.sentAt = now;
+    return true;
+  }
+
+  /** `mayHaveMore`: more messages may be waiting than the pass was given. */
+  #endPass(end: PassEnd, bytes: number, mayHaveMore: boolean): void {
+    const { machine, outbound, bus, clock, log, schedule, maxBytes } = this.#deps;
+    this.#isBusy = false;
+    if (this.#isClosed) return outbound.perform(machine.takeEffects());
+    const now = clock.now();
+    if (end.kind === "failed") {
+      log.error(`Error looking up message ${this.consumer.sub.channel.name}:${end.sequence} (${end.error.message})`);
+      this.#notBefore = now + READ_RETRY;
+    }
+    const demand = this.#demand(now);
+    machine.endDispatch(this.consumer, demand, now);
+    outbound.perform(machine.takeEffects());
+    this.#keyCommits.start();
+    const isWaiting = hasDeliveries(this.consumer);
+    // As on nats-server, a pause ends no-wait requests, and `max_ack_pending` keeps them waiting.
+    this.receivers.passEnded(this.#pauseLeft() > 0 || (!isWaiting && ackCapacity(this.consumer) > 0), now);
+    this.#arm(now);
+    const { lastSubject } = this.receivers;
+    // Backpressure: a receiver that is sent more than it reads would be dropped as a slow consumer.
+    const caughtUp = bytes >= maxBytes / 4 && lastSubject !== undefined ? bus.caughtUp?.(lastSubject) : undefined;
+    if (caughtUp !== undefined) {
+      this.#isBusy = true;
+      void caughtUp.then(() => {
+        this.#isBusy = false;
+        schedule(this);
+      });
+    } else if (isWaiting && demand > 0 && (end.kind !== "complete" || mayHaveMore)) schedule(this);
+  }
+
+  #pauseLeft(): Millis {
+    const { config } = this.consumer;
+    return config.pause_until === undefined ? 0 : millisFromNanos(pauseLeft(config, this.#deps.clock.wall()));
+  }
+
+  #arm(now: Millis): void {
+    const resumeAt = Math.max(this.#notBefore, now + this.#pauseLeft());
+    const at = Math.min(this.receivers.wakeAt, this.#activityCheckAt(now), resumeAt > now ? resumeAt : Infinity);
+    // A timer that fires early finds nothing to do.
+    if (at >= this.#wakeAt) return;
+    this.#wakeAt = at;
+    this.#deps.timers.set(this.#timerKey, at, () => this.#wake());
+  }
+
+  #wake(): void {
+    const now = this.#deps.clock.now();
+    this.#wakeAt = Infinity;
+    this.#checkActivity(now);
+    this.receivers.wake(now);
+    this.#deps.schedule(this);
+    this.#arm(now);
+  }
+
+  /** The bus does not report that a subscriber has gone, so the service polls several times per threshold. */
+  #activityCheckAt(now: Millis): Millis {
+    const threshold = this.#inactiveThreshold;
+    if (threshold === Infinity) return Infinity;
+    const interval = Math.max(ACTIVITY_CHECK_MIN, Math.min(threshold / 4, ACTIVITY_CHECK_MAX));
+    const expiry = this.activeAt + threshold;
+    return now - this.activeAt < interval ? Math.min(now + interval, expiry) : expiry;
+  }
+
+  #checkActivity(now: Millis): void {
+    const threshold = this.#inactiveThreshold;
+    if (threshold === Infinity) return;
+    if (this.receivers.isActive()) this.activeAt = now;
+    if (now < this.activeAt + threshold) return;
+    // A worker that has pulled a message counts as active for the whole ack wait.
+    const { config, sub } = this.consumer;
+    for (const deadline of config.deliver_subject === undefined ? sub.pending.values() : []) {
+      this.activeAt = Math.max(this.activeAt, Math.min(deadline, now));
+    }
+    if (now < this.activeAt + threshold) return;
+    // If the deletion fails, it is proposed again after another threshold.
+    this.activeAt = now;
+    this.#deps.abandoned(this.consumer);
+  }
+
+  get #inactiveThreshold(): Millis {
+    const { inactive_threshold: threshold = 0 } = this.consumer.config;
+    return threshold > 0 ? Math.max(threshold / MILLISECOND, ACTIVITY_CHECK_MIN) : Infinity;
+  }
+
+  get #timerKey(): string {
+    return `consumer/${this.consumer.sub.channel.name}/${this.consumer.name}`;
+  }
+}

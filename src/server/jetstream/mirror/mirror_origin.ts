@@ -1,0 +1,230 @@
+/** The JetStream API of the origin of a mirror or source. The origin may be local, remote, or a nats-server. */
+import type { Cancel } from "../../../ports/clock.ts";
+import type { BusReply } from "../../../ports/message_bus.ts";
+import { parseClientJson } from "../../../protocol/client_json.ts";
+import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
+import type { Nuid } from "../../../protocol/nuid.ts";
+import type { Millis, Sequence } from "../../../protocol/units.ts";
+import type { Micros } from "../../../streaming/mod.ts";
+import { type ProbeDependencies, REPLY_DELAY_MAX, sendProbes } from "./mirror_probes.ts";
+import {
+  apiSubject,
+  consumerIn,
+  type ConsumerRequest,
+  countIn,
+  createRequest,
+  createSubjects,
+  errorIn,
+  historyInInfo,
+  isNameConflict,
+  objectIn,
+  type OriginConsumer,
+  originFilters,
+  rejectsSourcing,
+  type Reply,
+} from "./mirror_protocol.ts";
+import { isRecreated } from "./origin_history.ts";
+
+/** The time that an origin has to handle a request, without the time on the link. */
+const TIMEOUT: Millis = 5_000;
+/** For a request whose failure does not stop the copy. */
+const CHECK_TIMEOUT: Millis = 2_000;
+const NO_MESSAGE_FOUND = 10037;
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+/** It names no stream, so it creates no consumer. */
+const CREATE_PROBE = encoder.encode("{}");
+/** Its sequence is not a number, so it resets no consumer. */
+const RESET_PROBE = encoder.encode('{"seq":"probe"}');
+
+/** A failure without an API error of the origin has the error code 0. */
+export function failure(description: string): ApiError {
+  return { code: 503, err_code: 0, description };
+}
+
+/** The consumer that a configuration names has another ack policy than `flow_control`. */
+export const NOT_FLOW_CONTROLLED = failure("the consumer's ack policy is not flow_control");
+
+const NO_CONSUMER = failure("the origin's reply names no consumer");
+
+export interface ConsumerIdentity {
+  /** Stable across restarts and leader changes, and unique to the mirror or source. */
+  readonly name: string;
+  readonly metadata: ConsumerRequest["metadata"];
+}
+
+export interface OriginDependencies extends ProbeDependencies {
+  readonly nuid: Nuid;
+  /** A request has had no reply for its timeout. It stays open, because the link may be slow. */
+  overdue(error: ApiError): void;
+}
+
+/** How far a stream has copied its origin. */
+export interface CopyProgress extends Pick<ConsumerRequest, "position" | "wasRestarted"> {
+  /** When the origin stored the message at `position`; 0 if that is not known. */
+  readonly time: Micros;
+}
+
+export interface CheckedConsumer extends OriginConsumer {
+  /** The origin was recreated, so its sequences up to the position are not those that were copied. */
+  readonly isOfNewStream: boolean;
+}
+
+type WantedConsumer = Omit<ConsumerRequest, "roundTrip">;
+
+export class OriginApi {
+  readonly #deps: OriginDependencies;
+  readonly #origin: StreamSource;
+  readonly #identity: ConsumerIdentity;
+  /** Each ends the wait for one reply. */
+  readonly #waits = new Set<Cancel>();
+  /** Which of the {@link createSubjects} is tried first. */
+  #form = 0;
+  #roundTrip: Millis = 0;
+
+  constructor(deps: OriginDependencies, origin: StreamSource, identity: ConsumerIdentity) {
+    this.#deps = deps;
+    this.#origin = origin;
+    this.#identity = identity;
+  }
+
+  /** Creates or resets a consumer whose next delivery has the consumer sequence 1. */
+  async createConsumer(progress: CopyProgress, inbox: string): Promise<CheckedConsumer | ApiError> {
+    const { position, time } = progress;
+    const own = this.#origin.consumer;
+    const consumer = await (own === undefined ? this.#createAfter(progress, inbox) : this.#reset(own.name));
+    if ("err_code" in consumer) return consumer;
+    const isBehind = own !== undefined && consumer.sequence < position;
+    const needsInfo = isBehind || (position > 0 && time > 0 && consumer.history === undefined);
+    // The origin need not export its stream info. It is read last, so that it is not of an earlier stream.
+    const info = needsInfo
+      ? await this.#request(apiSubject(this.#origin, "STREAM.INFO"), undefined, CHECK_TIMEOUT)
+      : {};
+    const isOfNewStream = isRecreated(consumer.history ?? historyInInfo(info), position, time);
+    // Deliveries up to `position` would be acknowledged as duplicates, which they are not if the origin was restored.
+    const last = isBehind && info.state !== undefined ? countIn(objectIn(info.state).last_seq) : position;
+    if (isOfNewStream || last >= position) return { ...consumer, isOfNewStream };
+    const problem = `the origin ends at sequence ${last}, but ${position} is already stored here`;
+    return failure(`${problem}: the origin stream was recreated or restored`);
+  }
+
+  async #createAfter({ position, wasRestarted }: CopyProgress, inbox: string): Promise<OriginConsumer | ApiError> {
+    const request = { ...this.#identity, origin: this.#origin, position, wasRestarted, inbox, sourcing: true };
+    const named = await this.#create(request);
+    if (!("err_code" in named)) {
+      return named.isDurable || named.number === 0 ? named : this.#create({ ...request, name: undefined });
+    }
+    if (rejectsSourcing(named)) return this.#create({ ...request, name: undefined, sourcing: false });
+    return isNameConflict(named) ? this.#create({ ...request, name: undefined }) : named;
+  }
+
+  /** Returns whether the origin has decided: the consumer is gone, or it cannot be deleted. */
+  async deleteConsumer(name = this.#identity.name): Promise<boolean> {
+    const subject = `${apiSubject(this.#origin, "CONSUMER.DELETE")}.${name}`;
+    return errorIn(parsed(subject, await this.#deps.bus.request(subject, payloadOf(), TIMEOUT)))?.code !== 503;
+  }
+
+  /** Calls back once all that the origin has sent so far has arrived or is lost: see `mirror_probes.ts`. */
+  whenDrained(callback: (roundTrip: Millis) => void): Cancel {
+    const { consumer } = this.#origin;
+    const forms = consumer === undefined
+      ? createSubjects(this.#origin, this.#identity.name)
+      : [`${apiSubject(this.#origin, "CONSUMER.RESET")}.${consumer.name}`];
+    const first = this.#form;
+    const subjects = [...forms.slice(first), ...forms.slice(0, first)];
+    const payload = consumer === undefined ? CREATE_PROBE : RESET_PROBE;
+    return sendProbes(this.#deps, { subjects, payload }, (index, roundTrip) => {
+      // A permission drops a request without a reply.
+      this.#form = (first + index) % forms.length;
+      callback(roundTrip);
+    });
+  }
+
+  /** Stops waiting for replies. The calls in progress never return. */
+  abandon(): void {
+    for (const cancel of this.#waits) cancel();
+  }
+
+  /** Returns the first matching sequence from `from` on that the origin has; Infinity if it has none. */
+  async nextSequence(from: Sequence): Promise<Sequence | ApiError> {
+    const filters = originFilters(this.#origin);
+    let next = Infinity;
+    for (const filter of filters.length === 0 ? [">"] : filters) {
+      const subject = apiSubject(this.#origin, "STREAM.MSG.GET");
+      const reply = await this.#request(subject, { seq: from, next_by_subj: filter });
+      const error = errorIn(reply);
+      if (error === undefined) next = Math.min(next, countIn(objectIn(reply.message).seq));
+      else if (error.err_code !== NO_MESSAGE_FOUND) return error;
+    }
+    return next;
+  }
+
+  /** Restarts the user's consumer after its last ack. It is checked first, so that a worker's consumer is not reset. */
+  async #reset(name: string): Promise<OriginConsumer | ApiError> {
+    const subjectOf = (operation: string) => `${apiSubject(this.#origin, operation)}.${name}`;
+    // The origin may export only the reset, so this request may fail.
+    const present = consumerIn(await this.#request(subjectOf("CONSUMER.INFO"), undefined, CHECK_TIMEOUT), name);
+    if (present?.isDurable === false) return NOT_FLOW_CONTROLLED;
+    const reply = await this.#request(subjectOf("CONSUMER.RESET"));
+    const consumer = errorIn(reply) ?? consumerIn(reply, name) ?? NO_CONSUMER;
+    return "err_code" in consumer || consumer.isDurable ? consumer : NOT_FLOW_CONTROLLED;
+  }
+
+  async #create(wanted: WantedConsumer): Promise<OriginConsumer | ApiError> {
+    // The subject with the filter needs a name.
+    const name = wanted.name ?? this.#deps.nuid.next();
+    const forms = createSubjects(this.#origin, name);
+    for (let left = forms.length;; this.#form = (this.#form + 1) % forms.length) {
+      const subject = forms[this.#form] ?? "";
+      const body = createRequest({ ...wanted, ...(this.#form > 0 && { name }), roundTrip: this.#roundTrip });
+      const received = await this.#exchange(subject, body, TIMEOUT);
+      if (received.kind === "no responders" && --left > 0) continue;
+      if (received.kind === "no responders") this.#form = 0;
+      const reply = parsed(received.kind === "no responders" ? forms.join(" or ") : subject, received);
+      return errorIn(reply) ?? consumerIn(reply, this.#identity.name) ?? NO_CONSUMER;
+    }
+  }
+
+  async #request(subject: string, body?: object, timeout = TIMEOUT): Promise<Reply> {
+    return parsed(subject, await this.#exchange(subject, body, timeout));
+  }
+
+  /** A request times out only after the origin has answered a later probe. */
+  #exchange(subject: string, body: object | undefined, timeout: Millis): Promise<BusReply> {
+    const { bus, clock, overdue } = this.#deps;
+    const { promise, resolve } = Promise.withResolvers<BusReply>();
+    const sentAt = clock.now();
+    const end = () => {
+      cancel();
+      return this.#waits.delete(end);
+    };
+    const settle = (reply: BusReply) => {
+      if (!end()) return;
+      this.#roundTrip = reply.kind === "reply" ? clock.now() - sentAt : 0;
+      resolve(reply);
+    };
+    let cancel = clock.wakeAt(sentAt + timeout, () => {
+      overdue(failure(`timeout: ${subject}`));
+      cancel = this.whenDrained((roundTrip) => {
+        // The request may have reached the origin only just before the probe.
+        cancel = clock.wakeAt(clock.now() + Math.min(roundTrip, timeout), () => settle({ kind: "timeout" }));
+      });
+    });
+    this.#waits.add(end);
+    void bus.request(subject, payloadOf(body), REPLY_DELAY_MAX).then(settle);
+    return promise;
+  }
+}
+
+function payloadOf(body?: object): Uint8Array {
+  return encoder.encode(body === undefined ? "" : JSON.stringify(body));
+}
+
+function parsed(subject: string, reply: BusReply): Reply {
+  if (reply.kind !== "reply") return { error: failure(`${reply.kind}: ${subject}`) };
+  try {
+    return objectIn(parseClientJson(decoder.decode(reply.payload), reply.payload.length));
+  } catch {
+    return { error: failure(`the reply to ${subject} is not JSON`) };
+  }
+}

@@ -1,0 +1,211 @@
+/** The requests that a mirror or source sends to its origin stream, and the replies and deliveries that it parses. */
+import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../../../protocol/jetstream/mod.ts";
+import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
+import { historyOf, type OriginHistory } from "./origin_history.ts";
+
+export const HEARTBEAT: Millis = 5_000;
+/** The origin deletes an ephemeral consumer that has had no subscriber for this long. */
+const INACTIVE_THRESHOLD: Millis = 30_000;
+
+const INVALID_JSON = 10025;
+const CONSUMER_NAME_IN_USE = 10013;
+const CONSUMER_EXISTS = 10148;
+
+export interface ConsumerRequest {
+  readonly origin: StreamSource;
+  /** The last origin sequence that is stored here; 0 if there is none. */
+  readonly position: Sequence;
+  /** The origin was recreated, so the configured start sequence does not apply. */
+  readonly wasRestarted: boolean;
+  readonly inbox: string;
+  /** With a name and `sourcing`, an interest stream or work queue creates a durable consumer that waits for acks. */
+  readonly name: string | undefined;
+  readonly sourcing: boolean;
+  /** How long the last reply took. The consumer must outlast the time until this server subscribes. */
+  readonly roundTrip: Millis;
+  /** Tells the origin's operator which stream the consumer belongs to. */
+  readonly metadata: Readonly<Record<string, string>>;
+}
+
+/** The consumer that the origin created or reset. */
+export interface OriginConsumer {
+  readonly name: string;
+  /** The origin retains each message until a flow control reply acknowledges it. */
+  readonly isDurable: boolean;
+  /** The origin may be the first release of this server, whose push consumers can deliver out of order. */
+  readonly mayReorder: boolean;
+  /** The start sequence in its configuration; 0 if it has none. */
+  readonly start: Sequence;
+  /** The stream sequence and the consumer sequence before its next delivery. */
+  readonly sequence: Sequence;
+  readonly number: number;
+  readonly pending: number;
+  /** Absent unless the origin's reply has it. */
+  readonly history: OriginHistory | undefined;
+}
+
+/** The numbers in the reply subject of a delivery. */
+export interface DeliveryInfo {
+  readonly sequence: Sequence;
+  /** The consumer sequence. */
+  readonly number: number;
+  readonly time: Nanos;
+  /** How many later messages match the consumer's filters. */
+  readonly pending: number;
+}
+
+export function apiSubject({ name, external }: StreamSource, operation: string): string {
+  return `${external?.api ?? "$JS.API"}.${operation}.${name}`;
+}
+
+/** Returns the subject filters of an origin; none means all subjects. */
+export function originFilters({ filter_subject: filter, subject_transforms: transforms = [] }: StreamSource): string[] {
+  return filter === undefined ? transforms.map(({ src }) => src || ">") : [filter];
+}
+
+/** The subjects on which an origin creates a consumer. An export or a permission may allow only the one with the filter. */
+export function createSubjects(origin: StreamSource, name: string): string[] {
+  const plain = apiSubject(origin, "CONSUMER.CREATE");
+  const filters = originFilters(origin);
+  return filters.length === 1 ? [plain, `${plain}.${name}.${filters[0]}`] : [plain];
+}
+
+export function createRequest(request: ConsumerRequest): object {
+  const { origin, inbox, name, sourcing, metadata, roundTrip } = request;
+  const filters = originFilters(origin);
+  const config = {
+    ...(name === undefined ? {} : { name }),
+    ...startOf(request),
+    deliver_subject: inbox,
+    ack_policy: "none",
+    replay_policy: "instant",
+    max_deliver: 1,
+    idle_heartbeat: HEARTBEAT * MILLISECOND,
+    flow_control: true,
+    inactive_threshold: Math.max(INACTIVE_THRESHOLD, 4 * Math.ceil(roundTrip)) * MILLISECOND,
+    direct: true,
+    ...(sourcing ? { sourcing } : {}),
+    metadata,
+    ...(filters.length === 1 ? { filter_subject: filters[0] } : {}),
+    ...(filters.length > 1 ? { filter_subjects: filters } : {}),
+  };
+  return { stream_name: origin.name, config };
+}
+
+function startOf({ origin, position, wasRestarted }: ConsumerRequest): object {
+  const { opt_start_seq: first, opt_start_time: time } = origin;
+  const sequence = position > 0 ? position + 1 : wasRestarted ? undefined : first;
+  if (sequence !== undefined) return { deliver_policy: "by_start_sequence", opt_start_seq: sequence };
+  return time === undefined ? { deliver_policy: "all" } : { deliver_policy: "by_start_time", opt_start_time: time };
+}
+
+/** A reply comes from another server, so no field is trusted to exist or to have its type. */
+export type Reply = Readonly<Record<string, unknown>>;
+
+export function objectIn(value: unknown): Reply {
+  return typeof value === "object" && value !== null ? value as Reply : {};
+}
+
+export function countIn(value: unknown): number {
+  return Number.isSafeInteger(value) && (value as number) > 0 ? value as number : 0;
+}
+
+/** Returns `undefined` unless the reply reports an error. */
+export function errorIn({ error }: Reply): ApiError | undefined {
+  if (error === undefined) return undefined;
+  const { code, err_code, description } = objectIn(error);
+  const text = typeof description === "string" && description !== "" ? description : "refused";
+  return { code: countIn(code) || 500, err_code: countIn(err_code), description: text };
+}
+
+/**
+ * An origin that implements sourcing makes the consumer durable or appends a suffix to `requestedName`. Older
+ * nats-servers drop the `sourcing` field. Only the first release of this server echoes the field and does neither.
+ */
+export function consumerIn(reply: Reply, requestedName: string): OriginConsumer | undefined {
+  const { name } = reply;
+  if (typeof name !== "string") return undefined;
+  const config = objectIn(reply.config);
+  const delivered = objectIn(reply.delivered);
+  const isDurable = config.ack_policy === "flow_control";
+  return {
+    name,
+    isDurable,
+    mayReorder: config.sourcing === true && !isDurable && !name.startsWith(`${requestedName}-`),
+    start: countIn(config.opt_start_seq),
+    sequence: countIn(delivered.stream_seq),
+    number: countIn(delivered.consumer_seq),
+    pending: countIn(reply.num_pending),
+    history: historyIn(objectIn(reply.stream_history)),
+  };
+}
+
+function historyIn({ since, first_seq: first }: Reply): OriginHistory | undefined {
+  return typeof since === "string" ? { since: timeIn(since), first: countIn(first) } : undefined;
+}
+
+/** Returns `undefined` unless the reply is stream info. */
+export function historyInInfo({ created, config, state }: Reply): OriginHistory | undefined {
+  if (state === undefined) return undefined;
+  const { first_seq: first, first_ts: firstTime, messages } = objectIn(state);
+  return historyOf({
+    created: timeIn(created),
+    isMirror: objectIn(objectIn(config).mirror).name !== undefined,
+    first: countIn(first),
+    firstTime: countIn(messages) > 0 ? timeIn(firstTime) : undefined,
+  });
+}
+
+function timeIn(value: unknown): Nanos {
+  return (typeof value === "string" ? parseApiTime(value) : undefined) ?? 0n;
+}
+
+/** nats-server 2.12 rejects a request with a field that it does not know. */
+export function rejectsSourcing({ err_code }: ApiError): boolean {
+  return err_code === INVALID_JSON;
+}
+
+/** An origin without sourcing cannot reset the consumer that an earlier request created under the same name. */
+export function isNameConflict({ err_code, description }: ApiError): boolean {
+  return err_code === CONSUMER_NAME_IN_USE || err_code === CONSUMER_EXISTS ||
+    /can not be updated|already (exists|in use)/.test(description);
+}
+
+/** The long form of an ack subject has a domain and an account before the stream, and may end with more tokens. */
+export function deliveryIn(ackSubject: string): DeliveryInfo | undefined {
+  const tokens = ackSubject.split(".");
+  const from = tokens.length > 9 ? 7 : 5;
+  const numbers = tokens.slice(from, from + 4);
+  if (numbers.length < 4 || !numbers.every((token) => /^\d{1,19}$/.test(token))) return undefined;
+  const [sequence, number, time, pending] = numbers as [string, string, string, string];
+  const info = { sequence: Number(sequence), number: Number(number), pending: Number(pending) };
+  return Number.isSafeInteger(info.sequence) ? { ...info, time: BigInt.asIntN(64, BigInt(time)) } : undefined;
+}
+
+export interface Status {
+  readonly code: number;
+  /** In a heartbeat: the consumer sequence of the origin's last delivery. */
+  readonly lastNumber: number | undefined;
+  /** Where the origin waits for a flow control reply. */
+  readonly flowSubject: string | undefined;
+}
+
+/** The origin chooses the subject that this server publishes to, so only flow control subjects are accepted. */
+const FLOW_SUBJECT = /^(_GR_\.[^.]+\.[^.]+\.)?\$JS\.FC\./;
+
+export function statusIn(headers: string, reply: string): Status {
+  const last = /^Nats-Last-Consumer: *(\d+)/mi.exec(headers)?.[1];
+  // Across a route or a leaf connection, the first release appends `@<inbox>` to the subject that it expects.
+  const subject = reply.replace(/^(.*\$JS\.FC\.[^.]+\.[^.]+\.[^.@]+)@.*$/, "$1") ||
+    (/^Nats-Consumer-Stalled: *(\S+)/mi.exec(headers)?.[1] ?? "");
+  return {
+    code: Number(/^NATS\/1\.0 (\d+)/.exec(headers)?.[1] ?? 0),
+    lastNumber: last === undefined ? undefined : Number(last),
+    flowSubject: FLOW_SUBJECT.test(subject) ? subject : undefined,
+  };
+}
+
+/** The headers of a flow control reply that acknowledges all deliveries up to this one. */
+export function ackHeaders({ sequence, number }: Pick<DeliveryInfo, "sequence" | "number">): string {
+  return `NATS/1.0\r\nNats-Last-Consumer: ${number}\r\nNats-Last-Stream: ${sequence}\r\n\r\n`;
+}

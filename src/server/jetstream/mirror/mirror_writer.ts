@@ -1,0 +1,280 @@
+/**
+ * Replicates one origin stream into a mirror or a sourcing stream, in order and without duplicates.
+ *
+ * Each entry names the origin sequence that precedes it, and replicas store it only in that place, so a commit with an
+ * unknown outcome can be repeated. A message that the stream refuses blocks the ones after it: it is never skipped.
+ */
+import { type Clock, Pauses, sleep } from "../../../ports/clock.ts";
+import { type Journal, NotCommitted } from "../../../ports/journal.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { MessageBus } from "../../../ports/message_bus.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  MILLISECOND,
+  notStored,
+  sourceKey,
+  type StreamSource,
+} from "../../../protocol/jetstream/mod.ts";
+import { checksum } from "../../../protocol/jetstream/sources.ts";
+import type { Nuid } from "../../../protocol/nuid.ts";
+import { EXACT_STREAMS_VERSION, type Publish } from "../../../protocol/operations.ts";
+import type { Outcome } from "../../../protocol/outcomes.ts";
+import { PublishOutcomes } from "../../../protocol/publish_outcomes.ts";
+import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
+import {
+  type Channel,
+  isStrict,
+  lastOriginTime,
+  type Machine,
+  type Micros,
+  type Stream,
+} from "../../../streaming/mod.ts";
+import type { StreamWrite, StreamWrites } from "../../requests/mod.ts";
+import { hasVersion } from "../errors.ts";
+import { type Batch, BatchBuilder } from "./mirror_batch.ts";
+import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
+import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } from "./mirror_reader.ts";
+import { resumedOrigin } from "./source_positions.ts";
+
+const MESSAGES_PER_COMMIT = 1_000;
+/** Backoff while the stream is full or the journal is busy. */
+const RETRY_FIRST: Millis = 50;
+const RETRY_LAST: Millis = 2_000;
+/** nats-server's error codes for a mirror and a source that cannot read their origin. */
+const MIRROR_FAILED = 10029;
+const SOURCE_FAILED = 10045;
+
+export interface WriterDependencies {
+  readonly writes: StreamWrites;
+  readonly machine: Machine;
+  readonly journal: Journal;
+  readonly bus: MessageBus;
+  readonly clock: Clock;
+  readonly nuid: Nuid;
+  readonly log: Log;
+  /** This server's JetStream domain; empty if it has none. */
+  readonly domain: string;
+}
+
+export class MirrorWriter implements MessageSink {
+  readonly #deps: WriterDependencies;
+  readonly #channel: string;
+  readonly #origin: StreamSource;
+  readonly #reader: MirrorReader;
+  readonly #created: Nanos;
+  /** The name of its consumer on the origin. */
+  readonly consumerName: string;
+  /** Updated only between commits: during one, the machine's value may be ahead of the store and may be rolled back. */
+  position: Sequence;
+  /** Messages after `position`, in ascending order. */
+  #queue: OriginMessage[] = [];
+  /** Callbacks that wait for `position` to reach a sequence, in ascending order. */
+  #waiters: { readonly sequence: Sequence; readonly callback: () => void }[] = [];
+  #builder: BatchBuilder | undefined;
+  /** Why the next message cannot be stored. */
+  #refusal: ApiError | undefined;
+  #isWriting = false;
+  #isStopped = false;
+
+  constructor(deps: WriterDependencies, copy: ReadOrigin & { readonly channel: string }) {
+    const { channel, origin, identity } = copy;
+    this.#deps = deps;
+    this.#channel = channel;
+    this.#origin = origin;
+    const stream = deps.machine.state.channels.get(channel)!.stream!;
+    this.#created = stream.created;
+    this.position = stream.origins.get(sourceKey(origin)) ?? 0;
+    this.consumerName = identity.name;
+    this.#reader = new MirrorReader(deps, { ...copy, origin: resumedOrigin(stream, origin) }, this);
+  }
+
+  start(): void {
+    this.#reader.start();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#reader.stop();
+  }
+
+  /** Stops, and deletes the consumer on the origin. */
+  retire(done: () => void): void {
+    this.#isStopped = true;
+    this.#reader.retire(done);
+  }
+
+  push(message: OriginMessage): void {
+    this.#queue.push(message);
+    if (this.#isWriting) return;
+    this.#isWriting = true;
+    this.#deps.clock.soon(() => void this.#write());
+  }
+
+  whenStored(callback: () => void): void {
+    const last = this.#queue.at(-1);
+    if (last === undefined) callback();
+    else this.#waiters.push({ sequence: last.sequence, callback });
+  }
+
+  get originTime(): Micros {
+    const channel = this.#deps.machine.state.channels.get(this.#channel);
+    return channel === undefined ? 0 : lastOriginTime(channel, sourceKey(this.#origin));
+  }
+
+  get isMirror(): boolean {
+    return this.#stream?.config.mirror !== undefined;
+  }
+
+  get wasRestarted(): boolean {
+    return this.#stream?.origins.get(sourceKey(this.#origin)) === 0;
+  }
+
+  async restart(): Promise<void> {
+    const { machine, journal, log } = this.#deps;
+    const { position } = this;
+    const [channel, stream] = [machine.state.channels.get(this.#channel), this.#stream];
+    if (channel === undefined || stream === undefined || !hasVersion(journal, EXACT_STREAMS_VERSION)) return;
+    const source = { channel: channel.name, incarnation: channel.incarnation, origin: sourceKey(this.#origin) };
+    try {
+      await journal.commit([{ kind: "restart source", ...source, position }]);
+    } catch (error) {
+      // The next session finds the recreated origin again.
+      if (!(error instanceof NotCommitted)) throw error;
+    }
+    this.#advance();
+    if (this.position > 0) return;
+    log.warn(
+      `Stream "${stream.config.name}": its source "${this.#origin.name}" was recreated after message ${position}, ` +
+        "and is copied from its beginning",
+    );
+  }
+
+  /** The lag and the error that stream info reports. The lag includes messages that are received but not stored. */
+  status(): { readonly lag: number; readonly active: number; readonly error?: ApiError } {
+    const { heardAt, pending } = this.#reader;
+    const active = heardAt === undefined ? -1 : Math.round((this.#deps.clock.now() - heardAt) * MILLISECOND);
+    const status = { lag: pending + this.#queue.length, active };
+    const error = this.#reader.error ?? this.#refusal;
+    if (error === undefined) return status;
+    const { isMirror } = this;
+    if (error === NOT_FLOW_CONTROLLED) return { ...status, error: withoutFlowControl(isMirror) };
+    const code = error.err_code || (isMirror ? MIRROR_FAILED : SOURCE_FAILED);
+    return { ...status, error: { ...error, err_code: code } };
+  }
+
+  /** Returns `undefined` once the stream is deleted, even if another one has taken its name. */
+  get #stream(): Stream | undefined {
+    const stream = this.#deps.machine.state.channels.get(this.#channel)?.stream;
+    return stream?.created === this.#created ? stream : undefined;
+  }
+
+  async #write(): Promise<void> {
+    const { clock, machine, writes } = this.#deps;
+    const pauses = new Pauses(clock);
+    let retryAfter = RETRY_FIRST;
+    while (!this.#isStopped && this.#queue.length > 0) {
+      const [channel, stream] = [machine.state.channels.get(this.#channel), this.#stream];
+      if (channel === undefined || stream === undefined) break;
+      const { operations, oversized } = this.#nextBatch(stream);
+      if (operations.length === 0) {
+        this.#rejectOversized(oversized!);
+        continue;
+      }
+      const before = this.position;
+      this.#refusal = await writes.run((write) => this.#commit(channel, operations, write));
+      this.#advance();
+      if (this.position > before) retryAfter = RETRY_FIRST;
+      else if (!this.#isStopped) {
+        await sleep(clock, retryAfter);
+        retryAfter = Math.min(2 * retryAfter, RETRY_LAST);
+      }
+      // A standalone server may commit without yielding to the event loop.
+      if (pauses.isDue) await pauses.pause();
+    }
+    this.#isWriting = false;
+  }
+
+  #nextBatch(stream: Stream): Batch {
+    const { config } = stream;
+    const isExact = hasVersion(this.#deps.journal, EXACT_STREAMS_VERSION);
+    if (this.#builder?.config !== config || this.#builder.isExact !== isExact) {
+      this.#builder = new BatchBuilder(this.#channel, this.#origin, config, isExact);
+    }
+    // Replicas accept any predecessor for an origin's first message, so a refusal of it would not stop the second one.
+    const count = this.position === 0 || this.#refusal !== undefined ? 1 : MESSAGES_PER_COMMIT;
+    return this.#builder.build(
+      this.#queue.slice(0, count),
+      this.position,
+      this.#deps.clock.wall(),
+      timeStep(stream),
+    );
+  }
+
+  /** Returns the first refusal. */
+  async #commit(channel: Channel, operations: readonly Publish[], write: StreamWrite): Promise<ApiError | undefined> {
+    const overLimit = write.admit(channel, operations.reduce((sum, { messages }) => sum + messages.bytes.length, 0));
+    if (overLimit !== undefined) return overLimit;
+    let outcomes: readonly Outcome[];
+    try {
+      outcomes = await this.#deps.journal.commit(operations);
+    } catch (error) {
+      if (!(error instanceof NotCommitted)) throw error;
+      return error.code === "store" || error.code === "too-large" ? notStored(error.message) : undefined;
+    }
+    write.committed(operations, outcomes);
+    for (const [place, outcome] of outcomes.entries()) {
+      const results = new PublishOutcomes(outcome);
+      for (let left = operations[place]?.messages.count ?? 0; left > 0; left--) {
+        const result = results.next();
+        if (!("sequence" in result)) return result;
+      }
+    }
+  }
+
+  #advance(): void {
+    const position = this.position = this.#stream?.origins.get(sourceKey(this.#origin)) ?? this.position;
+    const stored = this.#queue.findIndex(({ sequence }) => sequence > position);
+    this.#queue = stored < 0 ? [] : this.#queue.slice(stored);
+    while (this.#waiters.length > 0 && this.#waiters[0]!.sequence <= position) this.#waiters.shift()!.callback();
+  }
+
+  /** Reads the origin again later: by then the limit may be raised, or the message deleted there. */
+  #rejectOversized(sequence: Sequence): void {
+    this.#reader.pending += this.#queue.length;
+    this.#queue = [];
+    this.#waiters = [];
+    const { description, ...codes } = ApiErrors.messageTooLarge;
+    const remedy = `raise max_msg_size, or delete message ${sequence} from "${this.#origin.name}"`;
+    this.#reader.reconnect({ ...codes, description: `${description}: ${remedy}` });
+  }
+}
+
+/**
+ * Two streams that shared a durable consumer would acknowledge each other's messages, so the name depends on the
+ * creation time too: the origin's other mirrors may have the same stream name and no domain.
+ */
+export function consumerIdentities(
+  { config, created, inherited = [] }: Stream,
+  domain: string,
+): (origin: StreamSource) => ConsumerIdentity {
+  const [prefix, kind] = config.mirror === undefined ? ["JS_SRC", "src"] : ["JS_MIRROR", "mirror"];
+  const metadata = { [`_nats.${kind}.stream`]: config.name, ...(domain && { [`_nats.${kind}.domain`]: domain }) };
+  const common = `${prefix}_${created.toString(36)}_`;
+  const names = new Map(inherited.map(({ key, consumer }) => [key, consumer]));
+  return (origin) => {
+    const id = checksum(`${domain} ${config.name} ${sourceKey(origin)}`).toString(36);
+    // A consumer that the user created is not renamed, but a new deliver subject needs a new writer.
+    const suffix = origin.consumer === undefined ? "" : ` ${origin.consumer.deliver_subject}`;
+    return { name: (names.get(sourceKey(origin)) ?? common + id) + suffix, metadata };
+  };
+}
+
+function withoutFlowControl(isMirror: boolean): ApiError {
+  const description = `stream ${isMirror ? "mirror" : "source"} consumer requires flow control ack policy`;
+  return { code: 400, err_code: isMirror ? 10214 : 10217, description };
+}
+
+function timeStep(stream: Stream): Nanos {
+  return isStrict(stream) ? 1n : 0n;
+}

@@ -1,0 +1,36 @@
+/**
+ * Recognizes that the origin of a mirror or source was deleted and created again, which its sequences need not show. All
+ * times are the origin's own, so the clocks of the two sides need not agree.
+ */
+import type { Nanos, Sequence } from "../../../protocol/units.ts";
+import { type Micros, microsFromNanos } from "../../../streaming/mod.ts";
+
+export interface OriginHistory {
+  /** The stream had not been created before this time, and holds no older message. 0 if there is no such time. */
+  readonly since: Nanos;
+  /** The first sequence that it holds or will hold. */
+  readonly first: Sequence;
+}
+
+export interface OriginFacts {
+  readonly created: Nanos;
+  readonly isMirror: boolean;
+  readonly first: Sequence;
+  /** `undefined` if the stream is empty. */
+  readonly firstTime: Nanos | undefined;
+}
+
+/** A restored stream and a mirror can hold messages from before their creation, under the same sequences as before. */
+export function historyOf({ created, isMirror, first, firstTime }: OriginFacts): OriginHistory {
+  if (firstTime === undefined) return { since: isMirror ? 0n : created, first };
+  return { since: firstTime < created ? firstTime : created, first };
+}
+
+/**
+ * Whether the origin uses sequences up to `position` for other messages than those that were copied. `time`: when it
+ * stored the last of those; 0 if that is not known.
+ */
+export function isRecreated(history: OriginHistory | undefined, position: Sequence, time: Micros): boolean {
+  if (history === undefined || position === 0 || time === 0) return false;
+  return history.first <= position && microsFromNanos(history.since) > time;
+}

@@ -1,0 +1,166 @@
+/**
+ * The leader's periodic work on streams. It expires messages in streams with per-message TTLs, where the last message of a
+ * subject can leave a marker for that subject's watchers. It also raises the streams' versions after a rolling upgrade.
+ */
+import { NotCommitted } from "../../../ports/journal.ts";
+import { StoreFailed } from "../../../ports/store.ts";
+import { isKeyPurge } from "../../../protocol/jetstream/kv.ts";
+import { MessagePacker } from "../../../protocol/message_packer.ts";
+import type { Operation, Publish } from "../../../protocol/operations.ts";
+import { runsOf } from "../../../protocol/sequence_runs.ts";
+import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
+import { type Channel, hasExactRules, NEVER } from "../../../streaming/mod.ts";
+import { commit } from "../../requests/mod.ts";
+import type { Timers } from "../../replica/mod.ts";
+import { readStored } from "../read/stored_copy.ts";
+import type { StreamDependencies } from "../api/streams.ts";
+import { isLoading } from "../../../protocol/load_operations.ts";
+
+/** The longest time between two rounds. */
+const ROUND_INTERVAL_MAX: Millis = 500;
+/** The shortest time between two rounds. */
+const ROUND_INTERVAL_MIN: Millis = 20;
+/** One round removes this many messages of a stream at most, and leaves this many markers. */
+const AT_ONCE = 8_000;
+const MARKERS_AT_ONCE = 1_000;
+const RAISED_AT_ONCE = 500;
+const SECOND = 1_000_000_000;
+const MARKER = "Nats-Marker-Reason: MaxAge";
+const encoder = new TextEncoder();
+
+export class MessageExpirer {
+  readonly #deps: StreamDependencies & { readonly timers: Timers };
+
+  constructor(deps: StreamDependencies & { readonly timers: Timers }) {
+    this.#deps = deps;
+  }
+
+  /** Runs rounds while this server leads. */
+  async watch(): Promise<void> {
+    const { machine, timers, clock, outbound, journal } = this.#deps;
+    let next = clock.now() + ROUND_INTERVAL_MAX;
+    // A leader with a wrong clock would expire messages early.
+    if (outbound.leading && journal.mayServe && journal.clocksAgree !== false) {
+      await this.#raiseVersions();
+      for (const channel of [...machine.state.streams.values()].filter(hasExpiringMessages)) {
+        const wall = clock.wall();
+        const isDone = await this.#removeFrom(channel, wall);
+        const left = (channel.stream?.contents.nextExpiry ?? Infinity) - millisFromNanos(wall);
+        if (isDone) next = Math.min(next, clock.now() + left);
+      }
+    }
+    if (!outbound.leading) return;
+    timers.set("jetstream/time", Math.max(next, clock.now() + ROUND_INTERVAL_MIN), () => void this.watch());
+  }
+
+  /** Once every member has announced a newer operations version, its rules apply to the existing streams too. */
+  async #raiseVersions(): Promise<void> {
+    const { machine, journal: { operationsVersion: version } } = this.#deps;
+    if (version === undefined) return;
+    // An update would give a loading stream an index. It is raised when its load has finished.
+    const operations = [...machine.state.streams.values()]
+      .filter(({ stream }) => stream!.version < version && !isLoading(stream))
+      .slice(0, RAISED_AT_ONCE)
+      .map(({ name: channel }): Operation => ({ kind: "set stream", channel, config: "", created: 0n, version }));
+    if (operations.length === 0) return;
+    try {
+      await commit(this.#deps, operations);
+    } catch (error) {
+      if (!(error instanceof NotCommitted)) throw error;
+    }
+  }
+
+  /** Returns `false` when the removal was not committed. */
+  async #removeFrom(channel: Channel, wall: Nanos): Promise<boolean> {
+    try {
+      const due = await this.#dueIn(channel, wall);
+      if (due.length === 0) return true;
+      const { markers, putOff } = await this.#markersFor(channel, due, wall);
+      const { name, incarnation } = channel;
+      const removed = runsOf(putOff.size === 0 ? due : due.filter((sequence) => !putOff.has(sequence)));
+      const removal: Operation = { kind: "remove messages", channel: name, incarnation, removed, exhausted: [] };
+      const propose = (operations: readonly Operation[]) => commit(this.#deps, operations);
+      // A marker replaces the messages of its subject, so it is stored even above a storage limit.
+      await (markers === undefined
+        ? propose([removal])
+        : this.#deps.publisher.writes.commit([markers, removal], propose));
+      return true;
+    } catch (error) {
+      // The next round or the next leader retries.
+      if (!(error instanceof NotCommitted || error instanceof StoreFailed)) throw error;
+      return false;
+    }
+  }
+
+  /** Returns the expired sequences in ascending order. */
+  async #dueIn(channel: Channel, wall: Nanos): Promise<readonly Sequence[]> {
+    const { name, stream } = channel;
+    const { index, config } = stream!;
+    if (index?.isComplete !== true) return [];
+    const due = index.ending.due(millisFromNanos(wall), AT_ONCE);
+    const messages = this.#deps.recorder.channels.get(name)?.messages;
+    if (config.allow_msg_ttl !== true || config.max_age === 0 || messages === undefined) return due;
+    const first = await messages.sequenceAt(wall - BigInt(config.max_age) + 1n, wall);
+    if (index.first === 0 || index.first >= first) return due;
+    // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
+    const isExact = hasExactRules(this.#deps.machine, channel);
+    const all = new Set(due);
+    index.visit(0, (sequence) => {
+      if (sequence >= first || all.size >= AT_ONCE) return false;
+      const end = index.ending.get(sequence);
+      if (end === undefined || (isExact && end < NEVER)) all.add(sequence);
+      return true;
+    });
+    return [...all].sort((a, b) => a - b);
+  }
+
+  /** `putOff`: messages that have to wait for the next round. */
+  async #markersFor(
+    channel: Channel,
+    due: readonly Sequence[],
+    time: Nanos,
+  ): Promise<{ readonly markers?: Publish; readonly putOff: ReadonlySet<Sequence> }> {
+    const { index, config: { subject_delete_marker_ttl: ttl = 0 } } = channel.stream!;
+    const putOff = new Set<Sequence>();
+    if (ttl === 0) return { putOff };
+    const bySubject = new Map<string, Sequence[]>();
+    for (const sequence of due) {
+      const name = index!.subjectAt(sequence)?.name;
+      if (name === undefined) continue;
+      const known = bySubject.get(name);
+      if (known === undefined) bySubject.set(name, [sequence]);
+      else known.push(sequence);
+    }
+    const ended = [...bySubject].filter(([name, sequences]) => sequences.length === index!.subject(name)!.count);
+    const packer = new MessagePacker();
+    for (const [name, sequences] of ended) {
+      if (packer.count === MARKERS_AT_ONCE) {
+        for (const sequence of sequences) putOff.add(sequence);
+        continue;
+      }
+      const last = sequences.at(-1)!;
+      const stored = await readStored(this.#deps, channel, last);
+      if (stored === undefined || isEnd(new TextDecoder().decode(stored.headers))) continue;
+      const headers = encoder.encode(
+        `NATS/1.0\r\n${MARKER}\r\nNats-TTL: ${Math.round(ttl / SECOND)}s\r\nNats-Rollup: sub\r\n` +
+          // A client may publish to the subject in the meantime.
+          `Nats-Expected-Last-Subject-Sequence: ${last}\r\n\r\n`,
+      );
+      packer.addPlain(encoder.encode(name), headers, 0, 0, 0, headers.length, headers.length);
+    }
+    if (packer.count === 0) return { putOff };
+    const { count, bytes, bounds } = packer.packed();
+    const messages = { count, bytes: bytes.slice(), bounds: bounds.slice() };
+    return { markers: { kind: "publish", channel: channel.name, time, messages, conditional: true }, putOff };
+  }
+}
+
+function hasExpiringMessages({ stream }: Channel): boolean {
+  const { index, config } = stream!;
+  return index !== undefined && !config.sealed && (config.allow_msg_ttl === true || index.nextExpiry < Infinity);
+}
+
+/** Whether the message is itself a marker or a KV purge. It then expires without leaving a marker. */
+function isEnd(headers: string): boolean {
+  return headers.includes(MARKER) || isKeyPurge(headers);
+}

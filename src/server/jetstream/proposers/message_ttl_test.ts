@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import type { Operation } from "../../../protocol/operations.ts";
+import { millisFromNanos } from "../../../protocol/units.ts";
+import { SubjectIndex } from "../../../streaming/contents/subject_index.ts";
+import { Timers } from "../../replica/mod.ts";
+import { MessageExpirer } from "./message_ttl.ts";
+
+/** A stream with one message that has a TTL of one second, and one without a TTL. */
+function watched() {
+  const clock = new VirtualClock();
+  const index = new SubjectIndex();
+  for (const [sequence, subject] of [[1, "a"], [2, "b"]] as const) index.add(sequence, subject, 10);
+  index.ending.add(1, millisFromNanos(clock.wall()) + 1_000, index);
+  const channel = {
+    name: "s",
+    incarnation: 7,
+    stream: { index, contents: index, config: { max_age: 0, allow_msg_ttl: true } },
+  };
+  const commits: { readonly at: number; readonly operations: readonly Operation[] }[] = [];
+  const journal = {
+    mayServe: true,
+    clocksAgree: true,
+    flushReports: () => {},
+    commit: (operations: readonly Operation[]) => {
+      commits.push({ at: clock.now(), operations });
+      index.remove(1);
+      index.ending.delete(1);
+      return [{ kind: "done" }];
+    },
+  };
+  const parts = {
+    ...{ clock, journal, timers: new Timers(clock), outbound: { leading: true }, publisher: { flush: () => {} } },
+    machine: { state: { streams: new Map([["s", channel]]) } },
+    recorder: { channels: new Map() },
+  };
+  const times = new MessageExpirer(parts as unknown as ConstructorParameters<typeof MessageExpirer>[0]);
+  return { clock, journal, commits, times, begun: clock.now() };
+}
+
+Deno.test("a message expires at its TTL, not half a second later", async () => {
+  const { clock, commits, times, begun } = watched();
+  await times.watch();
+  await clock.advance(3_000);
+  assert.equal(commits.length, 1);
+  const [{ at, operations }] = commits as [(typeof commits)[number]];
+  assert.ok(at - begun >= 1_000 && at - begun < 1_050, `after ${at - begun} ms`);
+  assert.deepEqual(operations, [{
+    kind: "remove messages",
+    channel: "s",
+    incarnation: 7,
+    removed: [1, 1],
+    exhausted: [],
+  }]);
+});
+
+Deno.test("a leader with a skewed clock expires nothing", async () => {
+  const { clock, journal, commits, times } = watched();
+  journal.clocksAgree = false;
+  await times.watch();
+  await clock.advance(3_000);
+  assert.equal(commits.length, 0);
+  journal.clocksAgree = true;
+  await clock.advance(1_000);
+  assert.equal(commits.length, 1);
+});

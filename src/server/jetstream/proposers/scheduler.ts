@@ -1,0 +1,219 @@
+/**
+ * The leader's timer for message schedules. A round fires a bounded number of due schedules in one commit, so a backlog
+ * takes turns with the clients. Between rounds it reads only the earliest due time of each stream. Rounds may repeat each
+ * other's work: `streaming/streams/schedules.ts` says why every occurrence is still stored once.
+ */
+import { NotCommitted } from "../../../ports/journal.ts";
+import { LimitedLog } from "../../../ports/limited_log.ts";
+import type { Log } from "../../../ports/log.ts";
+import { StoreFailed } from "../../../ports/store.ts";
+import { MessagePacker } from "../../../protocol/message_packer.ts";
+import type { Publish } from "../../../protocol/operations.ts";
+import type { Outcome } from "../../../protocol/outcomes.ts";
+import { PublishOutcomes } from "../../../protocol/publish_outcomes.ts";
+import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
+import { type Channel, firingMark } from "../../../streaming/mod.ts";
+import type { Timers } from "../../replica/mod.ts";
+import { commit, type StreamWrite } from "../../requests/mod.ts";
+import { type ScheduledMessage, scheduledMessage } from "./scheduled_message.ts";
+import type { StreamDependencies } from "../api/streams.ts";
+
+const TIMER = "jetstream/schedules";
+/** The limits of one round. */
+const SCHEDULES_AT_ONCE = 500;
+const BYTES_AT_ONCE = 512 * 1024;
+/** The shortest time between two rounds, in which the runtime polls for I/O. */
+const INTERVAL_MIN: Millis = 1;
+/** The longest time between two rounds. Timers do not follow a step of the wall clock. */
+const INTERVAL_MAX: Millis = 1_000;
+const RETRY_INTERVAL: Millis = 250;
+/** The `restore` of release 1.4.0 appends at fixed sequences and has no final command, so a pause of this length ends it. */
+const RESTORE_PAUSE: Millis = 30_000;
+const RESTORE_ORIGIN = "backup";
+
+export type SchedulerDependencies = StreamDependencies & { readonly timers: Timers; readonly log: Log };
+
+/** The messages that one stream gets in a round. */
+interface Firing {
+  readonly channel: Channel;
+  readonly messages: readonly ScheduledMessage[];
+}
+
+/** What a round may still fire. */
+interface Budget {
+  schedules: number;
+  bytes: number;
+}
+
+export class Scheduler {
+  readonly #deps: SchedulerDependencies;
+  /** The names of the channels with waiting schedules, least recently served first. */
+  readonly #waiting = new Set<string>();
+  /** The last sequence of each stream that a restore has written last, and since when it has been unchanged. */
+  readonly #restores = new WeakMap<Channel, { readonly last: Sequence; readonly since: Millis }>();
+  #log: LimitedLog | undefined;
+  #isLeading = false;
+  #isRunning = false;
+  #timerAt: Millis = Infinity;
+
+  constructor(deps: SchedulerDependencies) {
+    this.#deps = deps;
+  }
+
+  /** The caller then passes every stream to {@link changed}. */
+  lead(): void {
+    this.#isLeading = true;
+  }
+
+  follow(): void {
+    this.#isLeading = false;
+    this.#waiting.clear();
+    this.#deps.timers.cancel(TIMER);
+    this.#timerAt = Infinity;
+    this.#log?.close();
+    this.#log = undefined;
+  }
+
+  /** The channel's stream may have a new or an earlier schedule. */
+  changed(name: string): void {
+    const next = this.#nextOf(name);
+    if (!this.#isLeading || next === Infinity) return;
+    this.#waiting.add(name);
+    this.#wakeAfter(next - millisOf(this.#deps.clock.wall()));
+  }
+
+  /** Returns the wall time of the channel's next firing. */
+  #nextOf(name: string): Millis {
+    const stream = this.#deps.machine.state.channels.get(name)?.stream;
+    return stream?.schedules === undefined || stream.config.sealed || !stream.contents.isComplete
+      ? Infinity
+      : stream.schedules.next;
+  }
+
+  #wakeAfter(delay: Millis): void {
+    const { clock, timers } = this.#deps;
+    const at = clock.now() + Math.min(Math.max(delay, INTERVAL_MIN), INTERVAL_MAX);
+    if (this.#isRunning || at >= this.#timerAt) return;
+    this.#timerAt = at;
+    timers.set(TIMER, at, () => void this.#run());
+  }
+
+  async #run(): Promise<void> {
+    const { clock, journal, publisher } = this.#deps;
+    this.#timerAt = Infinity;
+    this.#isRunning = true;
+    let delay = RETRY_INTERVAL;
+    try {
+      // A leader with a wrong clock would fire early.
+      if (journal.mayServe && journal.clocksAgree !== false) {
+        await publisher.writes.run((write) => this.#round(clock.wall(), write));
+        delay = this.#timeToNext();
+      }
+    } catch (error) {
+      // The next round or the next leader retries.
+      if (!(error instanceof NotCommitted)) throw error;
+    } finally {
+      this.#isRunning = false;
+    }
+    if (this.#waiting.size > 0) this.#wakeAfter(delay);
+  }
+
+  #timeToNext(): Millis {
+    const { clock, machine } = this.#deps;
+    let next = Infinity;
+    for (const name of this.#waiting) {
+      const own = this.#nextOf(name);
+      // A staged publish that has removed the last schedule may be rolled back.
+      if (own === Infinity && !machine.state.channels.get(name)?.stream?.staged) this.#waiting.delete(name);
+      else if (!this.#isBeingRestored(name)) next = Math.min(next, own);
+    }
+    return next - millisOf(clock.wall());
+  }
+
+  #isBeingRestored(name: string): boolean {
+    const { clock, machine } = this.#deps;
+    const channel = machine.state.channels.get(name)!;
+    const { last, stream } = channel;
+    if ((stream!.origins.get(RESTORE_ORIGIN) ?? -1) < last) return false;
+    if (this.#restores.get(channel)?.last !== last) this.#restores.set(channel, { last, since: clock.now() });
+    return clock.now() < this.#restores.get(channel)!.since + RESTORE_PAUSE;
+  }
+
+  async #round(time: Nanos, write: StreamWrite): Promise<void> {
+    const { machine } = this.#deps;
+    const now = millisOf(time);
+    const budget = { schedules: SCHEDULES_AT_ONCE, bytes: BYTES_AT_ONCE };
+    const prepared: Firing[] = [];
+    for (const name of [...this.#waiting]) {
+      if (!this.#isLeading || budget.schedules === 0 || budget.bytes <= 0) break;
+      if (this.#nextOf(name) > now || this.#isBeingRestored(name)) continue;
+      this.#waiting.delete(name);
+      this.#waiting.add(name);
+      prepared.push(await this.#prepare(machine.state.channels.get(name)!, now, budget, write));
+    }
+    // A stream may have been deleted, or replaced by a snapshot, while messages were read.
+    const firings = prepared.filter(({ channel, messages }) =>
+      messages.length > 0 && machine.state.channels.get(channel.name) === channel
+    );
+    if (firings.length === 0 || !this.#isLeading) return;
+    const publishes = firings.map((firing) => publishOf(firing, time));
+    const outcomes = await commit(this.#deps, publishes);
+    write.committed(publishes, outcomes);
+    firings.forEach((firing, i) => this.#committed(firing, publishes[i]!, outcomes[i]!));
+  }
+
+  async #prepare(channel: Channel, now: Millis, budget: Budget, write: StreamWrite): Promise<Firing> {
+    const stream = channel.stream!;
+    const messages: ScheduledMessage[] = [];
+    for (const sequence of stream.schedules!.due(now, budget.schedules)) {
+      if (budget.bytes <= 0) break;
+      budget.schedules--;
+      const message = await scheduledMessage(this.#deps, channel, sequence, now).catch(storeProblem);
+      if ("retryAfter" in message) {
+        this.#postpone(channel, sequence, now + message.retryAfter, message.problem);
+        continue;
+      }
+      budget.bytes -= message.payload.length;
+      // A message that replaces its schedule is stored even at the limit, or a full work queue would never drain.
+      const refusal = message.growth > 0 ? write.admit(channel, message.growth) : undefined;
+      if (refusal === undefined) messages.push(message);
+      else this.#postpone(channel, sequence, now + INTERVAL_MAX, refusal.description);
+    }
+    return { channel, messages };
+  }
+
+  #committed({ channel, messages }: Firing, publish: Publish, outcome: Outcome): void {
+    const results = new PublishOutcomes(outcome);
+    for (const { schedule } of messages) {
+      if ("err_code" in results.next()) {
+        this.#postpone(channel, schedule, millisOf(publish.time) + RETRY_INTERVAL, undefined);
+      }
+    }
+  }
+
+  #postpone({ stream }: Channel, sequence: Sequence, until: Millis, problem: string | undefined): void {
+    stream!.schedules!.postpone(sequence, until);
+    if (problem === undefined || !this.#isLeading) return;
+    this.#log ??= new LimitedLog(this.#deps.log, this.#deps.clock, "schedules that cannot fire");
+    this.#log.error(() =>
+      `The schedule at sequence ${sequence} of stream "${stream!.config.name}" is delayed: ${problem}`
+    );
+  }
+}
+
+function millisOf(time: Nanos): Millis {
+  return Number(time / 1_000_000n);
+}
+
+function storeProblem(error: unknown) {
+  if (!(error instanceof StoreFailed)) throw error;
+  return { retryAfter: INTERVAL_MAX, problem: error.message };
+}
+
+function publishOf({ channel, messages }: Firing, time: Nanos): Publish {
+  const packer = new MessagePacker();
+  for (const { schedule, subject, payload, headersLength } of messages) {
+    packer.addPlain(subject, payload, 0, 0, 0, headersLength, payload.length, firingMark(schedule));
+  }
+  return { kind: "publish", channel: channel.name, time, messages: packer.packed(), conditional: true };
+}

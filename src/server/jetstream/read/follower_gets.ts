@@ -1,0 +1,89 @@
+/**
+ * Direct gets of one message from an indexed stream, served by the follower that the client is connected to. The follower
+ * replies only with what its index and its store agree on, and leaves everything else to the leader.
+ */
+import { StoreFailed } from "../../../ports/store.ts";
+import { TurnQueue } from "../../../ports/turn_queue.ts";
+import { WrongField } from "../../../protocol/jetstream/mod.ts";
+import type { Sequence } from "../../../protocol/units.ts";
+import type { StreamContents } from "../../../streaming/mod.ts";
+import { type ApiRequest, type FollowerRead, GETS_PER_TURN } from "../api/api.ts";
+import { sendMessage, wantedBy } from "./direct_gets.ts";
+import { sendStatus } from "../statuses.ts";
+import { readStored } from "./stored_copy.ts";
+import type { StreamChannel } from "../api/stream_info.ts";
+import { findStream, type StreamDependencies } from "../api/streams.ts";
+import type { GetRequest } from "./wanted_message.ts";
+
+/** Further gets are left to the leader, which has its own limit. */
+const IN_FLIGHT_MAX = 10_000;
+
+export class FollowerGets {
+  readonly #deps: StreamDependencies;
+  readonly #turns: TurnQueue;
+  #inFlight = 0;
+
+  constructor(deps: StreamDependencies) {
+    this.#deps = deps;
+    this.#turns = new TurnQueue(deps.clock, GETS_PER_TURN);
+  }
+
+  /** Returns `undefined` if the request is for the leader. */
+  prepare(request: ApiRequest): FollowerRead | undefined {
+    if (this.#deps.journal.followerReads?.isAvailable !== true || this.#inFlight >= IN_FLIGHT_MAX) return undefined;
+    const wanted = this.#streamOf(request) && singleGetOf(request);
+    return wanted && (() => this.#serve(request, wanted));
+  }
+
+  async #serve(request: ApiRequest, wanted: GetRequest): Promise<boolean> {
+    this.#inFlight++;
+    try {
+      if (!await this.#deps.journal.followerReads!.catchUp()) return false;
+      return await (this.#inFlight === 1
+        ? this.#reply(request, wanted)
+        : this.#turns.run(() => this.#reply(request, wanted)));
+    } catch (error) {
+      if (error instanceof StoreFailed) return false;
+      throw error;
+    } finally {
+      this.#inFlight--;
+    }
+  }
+
+  async #reply(request: ApiRequest, wanted: GetRequest): Promise<boolean> {
+    const { journal, bus } = this.#deps;
+    const channel = journal.followerReads!.isAvailable ? this.#streamOf(request) : undefined;
+    if (channel === undefined) return false;
+    const sequence = lookUp(channel.stream.contents, wanted);
+    if (sequence === 0) sendStatus(bus, request.reply, "404 Message Not Found");
+    else {
+      const message = await readStored(this.#deps, channel, sequence);
+      if (message === undefined) return false;
+      sendMessage(bus, request.reply, channel, message, wanted.omitsHeaders ? undefined : "");
+    }
+    return true;
+  }
+
+  /** Each node's store evicts from a channel-backed stream by itself, so only the leader's counts. */
+  #streamOf(request: ApiRequest): StreamChannel | undefined {
+    const channel = findStream(this.#deps.machine, request);
+    return channel?.stream.config.allow_direct && channel.stream.index?.isComplete ? channel : undefined;
+  }
+}
+
+function singleGetOf(request: ApiRequest): GetRequest | undefined {
+  try {
+    const wanted = wantedBy(request);
+    if (typeof wanted === "string") return undefined;
+    return wanted.batch === 0 && wanted.multiLast.length === 0 && wanted.startTime === undefined ? wanted : undefined;
+  } catch (error) {
+    if (error instanceof WrongField || error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
+
+function lookUp(contents: StreamContents, { sequence, lastBySubject, nextBySubject }: GetRequest): Sequence {
+  if (lastBySubject !== "") return contents.lastOf(lastBySubject);
+  if (nextBySubject !== "") return contents.firstOf(nextBySubject, Math.max(1, sequence));
+  return contents.has(sequence) ? sequence : 0;
+}
