@@ -24,10 +24,11 @@ const belowServer = ["src/ports/", "src/protocol/", "src/streaming/"];
 /** Each folder of the server, followed by the lower folders that it may import. */
 const serverLayers = [
   ["replica"],
-  ["requests", "replica"],
-  ["failover", "requests", "replica"],
-  ["admin", "requests", "replica"],
-  ["jetstream", "failover", "requests", "replica"],
+  ["publish", "replica"],
+  ["stan", "publish", "replica"],
+  ["failover", "stan", "publish", "replica"],
+  ["admin", "stan", "publish", "replica"],
+  ["jetstream", "failover", "stan", "publish", "replica"],
   ["modes"],
   ["monitoring"],
 ].map(([folder, ...lower]) => ({

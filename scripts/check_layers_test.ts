@@ -19,7 +19,7 @@ const planted: readonly [importer: string, specifier: string, remedy: RegExp][] 
   ["src/store/file/a.ts", "../../system/files.ts", /an interface in src\/ports/],
   ["src/raft/journal.ts", "../store/mod.ts", /an interface in src\/ports/],
   ["src/server/a.ts", "../raft/journal.ts", /an interface in src\/ports/],
-  ["src/server/replica/a.ts", "../requests/mod.ts", /lower ones only/],
+  ["src/server/replica/a.ts", "../publish/mod.ts", /lower ones only/],
   ["src/server/failover/a.ts", "../replica/replica.ts", /through their mod.ts/],
   ["src/compose/registry.ts", "../server/server.ts", /a plugin brings/],
   ["src/compose/plugin_list.ts", "../store/mod.ts", /through a plugin/],

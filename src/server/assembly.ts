@@ -19,16 +19,8 @@ import {
   Replica,
   type Timers,
 } from "./replica/mod.ts";
-import {
-  DeadLetters,
-  Deliverer,
-  EarlyRequests,
-  EffectPerformer,
-  Publisher,
-  Router,
-  Sessions,
-  Subscriptions,
-} from "./requests/mod.ts";
+import { DeadLetters, Deliverer, EffectPerformer, Router, Sessions, Subscriptions } from "./stan/mod.ts";
+import { EarlyRequests, Publisher } from "./publish/mod.ts";
 import { adminAccounts, AdminEndpoint } from "./admin_endpoint.ts";
 import type { StreamLoader } from "./jetstream/mod.ts";
 import { LeaderRole } from "./leader_role.ts";

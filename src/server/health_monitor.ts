@@ -10,7 +10,7 @@ import { formatBytes } from "../protocol/measures.ts";
 import type { Millis } from "../protocol/units.ts";
 import { type Durable, durablesOf, type Machine, missedBy } from "../streaming/mod.ts";
 import type { Recorder } from "./replica/mod.ts";
-import type { RefusedPublishes } from "./requests/mod.ts";
+import type { RefusedPublishes } from "./publish/mod.ts";
 
 /** A directory that this server writes to, with its disk's free space. */
 export interface Place extends DiskSpace {

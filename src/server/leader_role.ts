@@ -19,7 +19,8 @@ import {
   type TimeOf,
 } from "./replica/mod.ts";
 import type { JetStream } from "./jetstream/mod.ts";
-import type { Deliverer, Publisher, Router } from "./requests/mod.ts";
+import type { Deliverer, Router } from "./stan/mod.ts";
+import type { Publisher } from "./publish/mod.ts";
 
 export interface LeaderRoleDependencies {
   readonly machine: Machine;

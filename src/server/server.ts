@@ -26,7 +26,8 @@ import {
 import { beforeFirstPublish, isBeyondCluster } from "./first_publish.ts";
 import type { JetStream } from "./jetstream/mod.ts";
 import type { LeaderRole } from "./leader_role.ts";
-import type { Deliverer, Publisher, RefusalCounts } from "./requests/mod.ts";
+import type { Deliverer } from "./stan/mod.ts";
+import type { Publisher, RefusalCounts } from "./publish/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
 import type { HealthMonitor } from "./health_monitor.ts";
 

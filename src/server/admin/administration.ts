@@ -9,7 +9,7 @@ import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
 import { EXACT_STREAMS_VERSION } from "../../protocol/operations.ts";
-import { replyTo } from "../requests/mod.ts";
+import { replyTo } from "../publish/mod.ts";
 import { BackupSnapshots } from "./backup_snapshots.ts";
 import { backupCommands } from "./backups.ts";
 import { channelCommands } from "./channels.ts";

@@ -14,7 +14,7 @@ import {
   type SeenChannel,
 } from "../../streaming/mod.ts";
 import { type AdminHandlers, listInSlices, type Result } from "./handlers.ts";
-import { commit } from "../requests/mod.ts";
+import { commit } from "../publish/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 

@@ -2,7 +2,7 @@
 import type { ClientView } from "../../protocol/administration.ts";
 import { admitEviction, type Client } from "../../streaming/mod.ts";
 import type { AdminHandlers } from "./handlers.ts";
-import { commit } from "../requests/mod.ts";
+import { commit } from "../publish/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 
 export function clientCommands(deps: AdminDependencies): AdminHandlers {

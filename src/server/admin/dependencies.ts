@@ -5,7 +5,8 @@ import type { ChannelServer } from "../../protocol/administration.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import type { Machine } from "../../streaming/mod.ts";
 import type { MessageReader, Outbound, Recorder } from "../replica/mod.ts";
-import type { Deliverer, Publisher } from "../requests/mod.ts";
+import type { Deliverer } from "../stan/mod.ts";
+import type { Publisher } from "../publish/mod.ts";
 
 export interface AdminDependencies {
   readonly machine: Machine;

@@ -12,7 +12,7 @@ import {
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { subscriptionCopy } from "./backups.ts";
 import { findChannel } from "./channels.ts";
-import { commit, commitBarrier } from "../requests/mod.ts";
+import { commit, commitBarrier } from "../publish/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { placeDurable } from "./restorations.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";

@@ -15,7 +15,7 @@ import { type Channel, copyMark, durableRestoration, rebuildProblem } from "../.
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import type { AdminHandler, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
-import { commit, commitBarrier } from "../requests/mod.ts";
+import { commit, commitBarrier } from "../publish/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import { despiteSeal, refusalToReplay, replayedConsumer, streamCreation } from "./replayed_streams.ts";

@@ -8,7 +8,7 @@ import { runsOf } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type Channel, isIndexed } from "../../streaming/mod.ts";
 import { packStored } from "../replica/mod.ts";
-import { commit } from "../requests/mod.ts";
+import { commit } from "../publish/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 
 /** A dead letter in the form in which it is published to its original channel. */

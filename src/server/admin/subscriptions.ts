@@ -16,7 +16,7 @@ import {
 } from "../../streaming/mod.ts";
 import { type AdminHandlers, listInSlices, type Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
-import { commit } from "../requests/mod.ts";
+import { commit } from "../publish/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
 

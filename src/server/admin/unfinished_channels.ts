@@ -7,7 +7,7 @@ import { NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
-import { commit } from "../requests/mod.ts";
+import { commit } from "../publish/mod.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminHandler } from "./handlers.ts";

@@ -5,7 +5,7 @@ import { MARKS, messageKind, type Operation, type Publish } from "../../protocol
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
 import { packedStanKey, packedStreamPublishKey, type RequestKey, streamSeed } from "../../protocol/request_keys.ts";
-import { isStreamPublish, type RequestLedger } from "../requests/mod.ts";
+import { isStreamPublish, type RequestLedger } from "../publish/mod.ts";
 import { RecentReplies } from "./recent_replies.ts";
 
 export class DecisionTracker implements DecisionObserver {

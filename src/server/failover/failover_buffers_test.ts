@@ -8,7 +8,7 @@ import { runAtOnce } from "../../protocol/steps.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import { Machine } from "../../streaming/mod.ts";
 import { RecentRequests } from "../replica/recent_requests.ts";
-import { RequestLedger } from "../requests/request_ledger.ts";
+import { RequestLedger } from "../publish/request_ledger.ts";
 import { FailoverBuffers } from "./failover_buffers.ts";
 
 const SETTINGS = { heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 10_000 };

@@ -6,7 +6,7 @@ import type { RequestKey } from "../../protocol/request_keys.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { KnownPublishes, Machine } from "../../streaming/mod.ts";
-import { ARRIVAL_SKEW, type Publisher, type RequestLedger } from "../requests/mod.ts";
+import { ARRIVAL_SKEW, type Publisher, type RequestLedger } from "../publish/mod.ts";
 
 /** Older publishes are not replayed. Clients wait at least this long for an ack. */
 const MAX_AGE: Millis = 5_000;

@@ -5,7 +5,7 @@ import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { KnownPublishes } from "../../streaming/mod.ts";
-import { RequestLedger } from "../requests/request_ledger.ts";
+import { RequestLedger } from "../publish/request_ledger.ts";
 import { PublishBuffer } from "./publish_buffer.ts";
 
 const encoder = new TextEncoder();

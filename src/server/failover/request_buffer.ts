@@ -7,7 +7,8 @@ import type { Inbound } from "../../ports/message_bus.ts";
 import { stanKey } from "../../protocol/request_keys.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { RecentRequests } from "../replica/mod.ts";
-import { ARRIVAL_SKEW, type ClientRequest, copyOf, type RequestLedger } from "../requests/mod.ts";
+import { ARRIVAL_SKEW, copyOf, type RequestLedger } from "../publish/mod.ts";
+import type { ClientRequest } from "../stan/mod.ts";
 
 /** Older requests are not replayed. Clients wait two seconds, and the reply takes time too. */
 const AGE_MAX: Millis = 1_500;

@@ -6,8 +6,8 @@ import type { Inbound } from "../../ports/message_bus.ts";
 import { CloseRequest, ConnectRequest } from "../../protocol/client_messages.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import { RecentRequests } from "../replica/recent_requests.ts";
-import { RequestLedger } from "../requests/request_ledger.ts";
-import { clientRequests } from "../requests/router.ts";
+import { RequestLedger } from "../publish/request_ledger.ts";
+import { clientRequests } from "../stan/router.ts";
 import { RequestBuffer } from "./request_buffer.ts";
 
 const encoder = new TextEncoder();

@@ -15,7 +15,7 @@ import type { Steps } from "../../protocol/steps.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import type { StreamEffect } from "../../streaming/mod.ts";
 import { Timers } from "../replica/mod.ts";
-import type { PlainReplies, PublishBatch } from "../requests/mod.ts";
+import type { PlainReplies, PublishBatch } from "../publish/mod.ts";
 import { usageOf } from "./limits/account_quota.ts";
 import { apiPrefixes } from "./api/api_subjects.ts";
 import { type AccountDependencies, AccountJetStream } from "./jetstream.ts";

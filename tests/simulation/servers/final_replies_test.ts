@@ -4,7 +4,7 @@ import { PubAck, PubMsg } from "../../../src/protocol/client_messages.ts";
 import { MessageParts } from "../../../src/protocol/message_headers.ts";
 import { DecisionTracker } from "../../../src/server/failover/decision_tracker.ts";
 import { RecentReplies } from "../../../src/server/failover/recent_replies.ts";
-import { ReplyLog, RequestLedger } from "../../../src/server/requests/mod.ts";
+import { ReplyLog, RequestLedger } from "../../../src/server/publish/mod.ts";
 import { rounds } from "../../support/series.ts";
 import { Harness, stored } from "./harness.ts";
 import { CLUSTER } from "./simulated_node.ts";

@@ -29,7 +29,7 @@ import type { Nuid } from "../../../protocol/nuid.ts";
 import { decodeText } from "../../../protocol/text.ts";
 import type { Awaitable, Sequence } from "../../../protocol/units.ts";
 import type { Outbound } from "../../replica/mod.ts";
-import { type Publisher, replyTo } from "../../requests/mod.ts";
+import { type Publisher, replyTo } from "../../publish/mod.ts";
 import { Advisories } from "../advisories.ts";
 import { apiPrefixes, routeOf } from "./api_subjects.ts";
 import { type HeldPull, HeldRequests } from "./held_requests.ts";

@@ -5,7 +5,7 @@ import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Operation, Start } from "../../../protocol/operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import type { Consumer } from "../../../streaming/mod.ts";
-import { commit } from "../../requests/mod.ts";
+import { commit } from "../../publish/mod.ts";
 import { consumerInfo, type ConsumerUse } from "./consumer_info.ts";
 import type { ConsumerServices } from "../consume/consumer_services.ts";
 import { errorOf, refusalByAge } from "../errors.ts";

@@ -7,7 +7,7 @@ import { latin1 } from "../../../protocol/bytes.ts";
 import { apiKey, type RequestKey } from "../../../protocol/request_keys.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { qualifiedName, STREAMING_ACCOUNT } from "../../../protocol/jetstream/account_channels.ts";
-import type { ReplyLog } from "../../requests/mod.ts";
+import type { ReplyLog } from "../../publish/mod.ts";
 import type { ApiOperation, ApiRequest } from "./api.ts";
 
 /** Clients wait five seconds by default, and the reply takes time too. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
-import { ReplyLog } from "../../requests/mod.ts";
+import { ReplyLog } from "../../publish/mod.ts";
 import type { ApiOperation } from "./api.ts";
 import { type HeldRequest, HeldRequests } from "./held_requests.ts";
 

@@ -2,7 +2,7 @@
 import { Buffer } from "node:buffer";
 import { ApiErrors, COUNTER_CHANGED, messageNotDeleted, sequenceNotFound } from "../../../protocol/jetstream/mod.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
-import { commit } from "../../requests/mod.ts";
+import { commit } from "../../publish/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { contentsOf } from "../read/contents.ts";
 import { counterAfterDeletion } from "../counter_recovery.ts";

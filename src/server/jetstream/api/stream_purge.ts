@@ -5,7 +5,7 @@ import { isRefusal } from "../../../protocol/outcomes.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import { isIndexed, type Machine } from "../../../streaming/mod.ts";
-import { commit, type CommitDependencies } from "../../requests/mod.ts";
+import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { errorOf, hasVersion } from "../errors.ts";
 import { localMirrors } from "../mirror/mirrors.ts";

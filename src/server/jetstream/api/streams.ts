@@ -28,7 +28,7 @@ import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import { UNLIMITED_ACCOUNT } from "../../../protocol/jetstream/account_limits.ts";
 import { admitChannelRemoval, type Machine, needsIndex, refusalToCapture } from "../../../streaming/mod.ts";
 import { type Outbound, type Recorder, runInSlices } from "../../replica/mod.ts";
-import { commit, type CommitDependencies } from "../../requests/mod.ts";
+import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { limitsOf } from "../limits/account_quota.ts";
 import type { Advisories } from "../advisories.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";

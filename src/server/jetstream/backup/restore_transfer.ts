@@ -15,7 +15,7 @@ import {
   type StreamConfig,
 } from "../../../protocol/jetstream/mod.ts";
 import { isJetStreamCommand } from "../../../protocol/reserved_subjects.ts";
-import { replyTo } from "../../requests/mod.ts";
+import { replyTo } from "../../publish/mod.ts";
 import { refusalOfRestored } from "../limits/account_quota.ts";
 import type { ConsumerDependencies } from "../api/consumer_commits.ts";
 import { type StreamChannel, streamInfo } from "../api/stream_info.ts";

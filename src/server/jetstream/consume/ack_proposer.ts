@@ -7,7 +7,7 @@ import { NotCommitted } from "../../../ports/journal.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { type Channel, type Consumer, type Machine, rebuildProblem, removesAcked } from "../../../streaming/mod.ts";
 import type { Outbound } from "../../replica/mod.ts";
-import { commit, commitBarrier, type CommitDependencies } from "../../requests/mod.ts";
+import { commit, commitBarrier, type CommitDependencies } from "../../publish/mod.ts";
 
 /** The wait before a batch is proposed again. */
 const RETRY: Millis = 100;

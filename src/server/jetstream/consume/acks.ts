@@ -6,7 +6,7 @@ import { sameBytes } from "../../../protocol/bytes.ts";
 import { runAtOnce, type Steps } from "../../../protocol/steps.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Channel, Consumer } from "../../../streaming/mod.ts";
-import { ByteTable, type CommitDependencies, replyTo } from "../../requests/mod.ts";
+import { ByteTable, type CommitDependencies, replyTo } from "../../publish/mod.ts";
 import { type Ack, readAck } from "./ack_payload.ts";
 import { AckSampler } from "./ack_sampler.ts";
 import { AckSubjectReader } from "./ack_subject.ts";

@@ -14,7 +14,7 @@ import { consumerPendingAboveLimit } from "../../../protocol/jetstream/api_error
 import { type ApiError, ApiErrors, type ConsumerConfig, type StreamConfig } from "../../../protocol/jetstream/mod.ts";
 import type { ServerLimits } from "../../../protocol/jetstream/server_limits.ts";
 import { type Channel, type State, type StorageBytes, type Stream, streamsOf } from "../../../streaming/mod.ts";
-import type { Publisher } from "../../requests/mod.ts";
+import type { Publisher } from "../../publish/mod.ts";
 import type { KeyedQueue } from "../keyed_queue.ts";
 
 export interface QuotaDependencies {

@@ -35,7 +35,7 @@ import {
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { withPresumedAcks } from "../../../streaming/mod.ts";
-import { commit, type CommitDependencies } from "../../requests/mod.ts";
+import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { errorOf } from "../errors.ts";
 import { admittedConsumers, problemOf, storedConsumers } from "./load_checks.ts";
 import { consumerRecordOf, withoutExactFields } from "./loaded_consumers.ts";

@@ -19,7 +19,7 @@ import { isLoading, loadingName } from "../../../protocol/load_operations.ts";
 import { EXTENDED_STREAMS_VERSION } from "../../../protocol/operations.ts";
 import { runAtOnce } from "../../../protocol/steps.ts";
 import { type Channel, refusalToCapture } from "../../../streaming/mod.ts";
-import { commit } from "../../requests/mod.ts";
+import { commit } from "../../publish/mod.ts";
 import { errorOf, refusalByAge, refusalByVersion } from "../errors.ts";
 import { KeyedQueue } from "../keyed_queue.ts";
 import { formsCycle } from "../mirror/mirrors.ts";

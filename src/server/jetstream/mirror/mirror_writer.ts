@@ -30,7 +30,7 @@ import {
   type Micros,
   type Stream,
 } from "../../../streaming/mod.ts";
-import type { StreamWrite, StreamWrites } from "../../requests/mod.ts";
+import type { StreamWrite, StreamWrites } from "../../publish/mod.ts";
 import { hasVersion } from "../errors.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";

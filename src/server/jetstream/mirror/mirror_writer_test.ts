@@ -10,7 +10,7 @@ import type { StreamConfig } from "../../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../../protocol/message_headers.ts";
 import { Nuid } from "../../../protocol/nuid.ts";
 import { MARKS, type Publish } from "../../../protocol/operations.ts";
-import { StreamWrites } from "../../requests/mod.ts";
+import { StreamWrites } from "../../publish/mod.ts";
 import { Mirrors } from "./mirrors.ts";
 import { republishStored } from "../publish/republishing.ts";
 import { refusalToGrow } from "../limits/stream_capacity.ts";

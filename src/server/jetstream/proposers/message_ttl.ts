@@ -10,7 +10,7 @@ import type { Operation, Publish } from "../../../protocol/operations.ts";
 import { runsOf } from "../../../protocol/sequence_runs.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import { type Channel, hasExactRules, NEVER } from "../../../streaming/mod.ts";
-import { commit } from "../../requests/mod.ts";
+import { commit } from "../../publish/mod.ts";
 import type { Timers } from "../../replica/mod.ts";
 import { readStored } from "../read/stored_copy.ts";
 import type { StreamDependencies } from "../api/streams.ts";

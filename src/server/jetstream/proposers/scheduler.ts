@@ -14,7 +14,7 @@ import { PublishOutcomes } from "../../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import { type Channel, firingMark } from "../../../streaming/mod.ts";
 import type { Timers } from "../../replica/mod.ts";
-import { commit, type StreamWrite } from "../../requests/mod.ts";
+import { commit, type StreamWrite } from "../../publish/mod.ts";
 import { type ScheduledMessage, scheduledMessage } from "./scheduled_message.ts";
 import type { StreamDependencies } from "../api/streams.ts";
 

@@ -18,7 +18,7 @@ import {
 import type { BatchLimits } from "../../../protocol/jetstream/server_limits.ts";
 import { exceedsApiLevel } from "../../../protocol/jetstream_level.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import type { PlainPublish } from "../../requests/mod.ts";
+import type { PlainPublish } from "../../publish/mod.ts";
 
 const DEFAULT_LIMITS: Required<BatchLimits> = {
   max_inflight_per_stream: 50,

@@ -11,7 +11,7 @@ import {
   timesRepublishedBy,
 } from "../../../protocol/jetstream/mod.ts";
 import { type Channel, hasExactRules, type Machine } from "../../../streaming/mod.ts";
-import { copyOf } from "../../requests/mod.ts";
+import { copyOf } from "../../publish/mod.ts";
 import { transformedSubject } from "../proposers/scheduled_message.ts";
 
 const decoder = new TextDecoder();

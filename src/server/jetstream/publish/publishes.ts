@@ -34,7 +34,7 @@ import {
 } from "../../../streaming/mod.ts";
 import type { TakeLate } from "../../failover/mod.ts";
 import { runInSlices } from "../../replica/mod.ts";
-import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../../requests/mod.ts";
+import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../../publish/mod.ts";
 import type { Advisories } from "../advisories.ts";
 import { refusalOfFastBatch } from "./fast_batch_limits.ts";
 import { type AbandonReason, type OpenBatch, OpenBatches } from "./open_batches.ts";

@@ -9,10 +9,9 @@ import {
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import { pingSubject } from "../../protocol/subjects.ts";
 import { closeKey, connectKey, subscribeKey, unsubscribeKey } from "../replica/mod.ts";
-import { decoded, type Decoder } from "./inbound.ts";
-import type { Publisher } from "./publisher.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Subscriptions } from "./subscriptions.ts";
+import { decoded, type Decoder, type Publisher } from "../publish/mod.ts";
 
 export interface RequestHandlers {
   readonly sessions: Sessions;

@@ -6,7 +6,7 @@ import { NotCommitted } from "../../ports/journal.ts";
 import { MsgProto } from "../../protocol/client_messages.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { type DeadLetterDependencies, DeadLetters } from "./dead_letters.ts";
-import { StreamWrites } from "./stream_writes.ts";
+import { StreamWrites } from "../publish/stream_writes.ts";
 
 /** One message at its delivery limit, and a journal that behaves as `journal` says. */
 function exhausted(journal: object) {

@@ -30,9 +30,7 @@ import {
   type Recorder,
   splitStored,
 } from "../replica/mod.ts";
-import { commit } from "./ordered_commit.ts";
-import type { Publisher } from "./publisher.ts";
-import type { StreamWrite } from "./stream_writes.ts";
+import { commit, type Publisher, type StreamWrite } from "../publish/mod.ts";
 
 type Letter = Extract<Effect, { kind: "dead letter" }>;
 

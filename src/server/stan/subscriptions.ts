@@ -23,10 +23,15 @@ import {
 } from "../../streaming/mod.ts";
 import type { Outbound, Recorder } from "../replica/mod.ts";
 import type { Deliverer } from "./deliverer.ts";
-import { earlyRequestKey, type EarlyRequests } from "./early_requests.ts";
-import { decoded, replyTo } from "./inbound.ts";
-import type { Publisher } from "./publisher.ts";
-import { refusedSubscribe, refusedUnsubscribe } from "./refusal_lines.ts";
+import {
+  decoded,
+  earlyRequestKey,
+  type EarlyRequests,
+  type Publisher,
+  refusedSubscribe,
+  refusedUnsubscribe,
+  replyTo,
+} from "../publish/mod.ts";
 
 const EMPTY = new Uint8Array(0);
 

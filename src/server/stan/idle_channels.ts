@@ -6,7 +6,7 @@ import { StoreFailed } from "../../ports/store.ts";
 import type { DeleteChannel } from "../../protocol/operations.ts";
 import type { Machine } from "../../streaming/mod.ts";
 import type { Outbound } from "../replica/mod.ts";
-import type { Publisher } from "./publisher.ts";
+import type { Publisher } from "../publish/mod.ts";
 
 /** The deletions per commit. */
 const AT_ONCE = 32;

@@ -21,10 +21,15 @@ import { pingSubject } from "../../protocol/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { admitClose, admitConnect, admitPing, type Client, type Machine } from "../../streaming/mod.ts";
 import type { Outbound } from "../replica/mod.ts";
-import { earlyRequestKey, type EarlyRequests } from "./early_requests.ts";
-import { decoded, replyTo } from "./inbound.ts";
-import type { Publisher } from "./publisher.ts";
-import { refusedClose, refusedConnect } from "./refusal_lines.ts";
+import {
+  decoded,
+  earlyRequestKey,
+  type EarlyRequests,
+  type Publisher,
+  refusedClose,
+  refusedConnect,
+  replyTo,
+} from "../publish/mod.ts";
 
 /** How long the existing client with the same id may take to reply. */
 const DUPLICATE_CHECK_TIMEOUT: Millis = 500;

@@ -10,8 +10,8 @@ import { type Outbound, PAUSED_DELIVERY_RETRY, type Performers, type Recorder, t
 import type { DeadLetters } from "./dead_letters.ts";
 import type { Deliverer } from "./deliverer.ts";
 import { IdleChannels } from "./idle_channels.ts";
-import type { Publisher } from "./publisher.ts";
 import type { Sessions } from "./sessions.ts";
+import type { Publisher } from "../publish/mod.ts";
 
 export interface EffectPerformerDependencies {
   readonly machine: Machine;
