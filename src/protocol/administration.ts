@@ -152,7 +152,7 @@ export interface CopiedPiece {
   readonly more: boolean;
 }
 
-/** The reply to a `restore.job` that does not end the job. */
+/** Each server's reply to `restore.job`. */
 export interface RestoreTarget {
   /** Whether every node can load streams. */
   readonly loads: boolean;

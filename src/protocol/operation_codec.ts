@@ -60,6 +60,7 @@ const KINDS = [
   "commit acks",
   "import acks",
   "restart source",
+  "mark restore",
 ] as const satisfies readonly Operation["kind"][];
 /** A publish with preconditions. It has its own kind so that older releases do not apply it unconditionally. */
 const CONDITIONAL_PUBLISH = 32;
@@ -183,6 +184,7 @@ const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
     exhausted: packed(6),
   }),
   "restart source": message({ channel: string(1), incarnation: uint64(2), origin: string(3), position: uint64(4) }),
+  "mark restore": message({ channel: string(1), step: string(2), job: string(3), last: uint64(4), time: int64(5) }),
   purge: message({
     channel: string(1),
     incarnation: uint64(2),

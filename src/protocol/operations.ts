@@ -336,6 +336,21 @@ export interface RestartSource {
   readonly position: Sequence;
 }
 
+/**
+ * Records how far the `restore` command `job` has written a plain channel. It precedes those messages in their log entry. Needs
+ * {@link EXACT_STREAMS_VERSION}.
+ */
+export interface MarkRestore {
+  readonly kind: "mark restore";
+  readonly channel: string;
+  /** `advance` and `end` have no effect on a channel without that job's mark. */
+  readonly step: "begin" | "advance" | "end";
+  readonly job: string;
+  /** The sequence of the last restored message, and the latest timestamp. */
+  readonly last: Sequence;
+  readonly time: Nanos;
+}
+
 /** The channel's newest message has a future timestamp because a clock was ahead. New timestamps restart at `time`. */
 export interface CorrectTime {
   readonly kind: "correct time";
@@ -363,6 +378,7 @@ export type Operation =
   | CommitAcks
   | ImportAcks
   | RestartSource
+  | MarkRestore
   | LoadOperation
   | CorrectTime;
 

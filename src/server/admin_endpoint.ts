@@ -1,6 +1,6 @@
 /**
  * Receives admin commands while this server leads, in the streaming account and in the system account. The code that
- * executes them is loaded with the first one.
+ * executes them is loaded with the first one, or when a restore was left unfinished.
  */
 import type { BusSubscription, Inbound, MessageBus } from "../ports/message_bus.ts";
 import { adminSubject } from "../protocol/administration.ts";
@@ -72,6 +72,9 @@ export class AdminEndpoint {
         if (this.#inFlight < IN_FLIGHT_MAX) void this.#handle(command, copyOf(message), account);
       })
     );
+    if (this.#deps.machine.state.channels.values().some(({ restoreMark }) => restoreMark !== undefined)) {
+      void this.#enter().then((administration) => administration?.adoptRestores());
+    }
   }
 
   close(): void {

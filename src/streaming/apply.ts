@@ -8,6 +8,7 @@ import {
   deleteChannel,
   deleteMessage,
   expire,
+  markRestore,
   publish,
   purge,
   restartSource,
@@ -66,6 +67,8 @@ export function applyOperation(context: Context, operation: Operation, index: nu
       return applyAcks(context, operation);
     case "restart source":
       return restartSource(context, operation);
+    case "mark restore":
+      return markRestore(context, operation);
     case "purge":
       return purge(context, operation);
     case "begin load":

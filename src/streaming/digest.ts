@@ -41,6 +41,7 @@ const KINDS = {
   "commit acks": 43,
   "import acks": 44,
   "restart source": 45,
+  "mark restore": 46,
 } as const satisfies Record<Operation["kind"], number>;
 
 /**

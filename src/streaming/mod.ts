@@ -147,4 +147,4 @@ export {
   SnapshotWriter,
   type StateSnapshot,
 } from "./snapshot/mod.ts";
-export { counterBefore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";
+export { counterBefore, isLeftByRestore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";

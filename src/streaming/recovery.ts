@@ -3,7 +3,15 @@ import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
 import { DEFAULT_LIMITS, type ResolvedLimits } from "../protocol/limits.ts";
 import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
-import { addChannel, channelLimits, newChannel, restoreDeleted, restoreOrigins, restoreStream } from "./streams/mod.ts";
+import {
+  addChannel,
+  channelLimits,
+  newChannel,
+  recoverRestoreMark,
+  restoreDeleted,
+  restoreOrigins,
+  restoreStream,
+} from "./streams/mod.ts";
 import {
   type Channel,
   consumerKey,
@@ -82,6 +90,7 @@ function recoverChannel(work: Work, stored: StoredChannel): void {
   addChannel(work.state, channel);
   const { notes: metadata = NO_METADATA } = stored;
   if (metadata.has(STREAM_KEY)) recoverStream(work.state, channel, metadata);
+  recoverRestoreMark(channel, metadata);
   channel.limits = channelLimits(work.state, channel);
   const groups = new Map<string, Stored[]>();
   for (const each of [...stored.subscriptions].sort((a, b) => a.state.id - b.state.id)) {

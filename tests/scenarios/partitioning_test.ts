@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
 import { adminClientOf, order } from "../support/admin_client.ts";
+import { ApiClient } from "../support/backup_samples.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import type { ServerProcess } from "../support/server_process.ts";
 import { freePorts } from "../support/ports.ts";
@@ -187,22 +188,34 @@ scenario(
   },
 );
 
-scenario("a backup has the channels of all servers, and each is restored to its owner", async (fixture) => {
-  const { url } = await fixture.server(["-cid", "carrier"]);
-  for (const channels of [["foo", "old.foo"], ["bar", "old.bar"]]) {
-    await launch(fixture, { channels }, "-nats_server", url).ready();
-  }
-  const client = await fixture.client(url, "me");
-  for (const channel of ["foo", "bar", "foo"]) await client.publish(channel, channel);
-  const run = adminClientOf(url);
-  const file = `${fixture.folder}/backup`;
-  assert.match((await run("backup", file)).output, /^copied: 2 channels, 3 messages/);
-  assert.match((await run("restore", file, "--as", "old.*")).output, /^restored: 2 channels, 3 messages/);
-  const listed = (await run("channel", "ls", "--json")).json;
-  assert.deepEqual(listed.map(({ name, msgs }: { name: string; msgs: number }) => `${name} ${msgs}`), [
-    ...["bar 1", "foo 2", "old.bar 1", "old.foo 2"],
-  ]);
-});
+scenario(
+  "a backup has the channels of all servers, and each is restored to its owner, also after a kill",
+  async (fixture) => {
+    const { url } = await fixture.server(["-cid", "carrier"]);
+    for (const channels of [["foo", "old.foo"], ["bar", "old.bar"]]) {
+      await launch(fixture, { channels }, "-nats_server", url).ready();
+    }
+    const client = await fixture.client(url, "me");
+    for (const channel of ["foo", "bar", "foo"]) await client.publish(channel, channel);
+    const run = adminClientOf(url);
+    const file = `${fixture.folder}/backup`;
+    assert.match((await run("backup", file)).output, /^copied: 2 channels, 3 messages/);
+    const begin = (channel: string) => JSON.stringify({ channel, after: 7, job: "killed" });
+    await ApiClient.use(url, async ({ connection }) => {
+      const admin = "_STAN.admin.test-cluster";
+      for (const channel of ["old.foo", "old.bar"]) {
+        await connection.request(`${admin}.restore.channel`, begin(channel));
+      }
+    });
+    assert.match((await run("restore", file, "--as", "old.*")).output, /^restored: 2 channels, 3 messages/);
+    const repeated = await order(["restore", file, "--as", "old.*", "-nats_server", url]);
+    assert.match(repeated.errors, /there already: old\.\w+, old\.\w+;/);
+    const listed = (await run("channel", "ls", "--json")).json;
+    assert.deepEqual(listed.map(({ name, msgs }: { name: string; msgs: number }) => `${name} ${msgs}`), [
+      ...["bar 1", "foo 2", "old.bar 1", "old.foo 2"],
+    ]);
+  },
+);
 
 scenario("a backup waits for a late server, and a listing reports what is missing", async (fixture) => {
   const { url } = await fixture.server(["-cid", "carrier"]);

@@ -25,6 +25,7 @@ const REMEDIES = new Map<unknown, string>([
   ["CERTIFICATE", "give its CA with -tls_client_cacert, and use the host name in its certificate"],
   ["SECURE_NOT_AVAILABLE", "leave out -secure"],
 ]);
+const UNKNOWN_COMMAND = "there is no admin command";
 const LINE_END = 0x0a;
 const encoder = new TextEncoder();
 
@@ -50,7 +51,7 @@ export interface Present<T> {
 
 /** Whether the server is of a release that does not have the admin command. */
 export function isUnknownCommand(error: unknown): boolean {
-  return error instanceof CommandFailed && error.message.startsWith("there is no admin command");
+  return error instanceof CommandFailed && error.message.startsWith(UNKNOWN_COMMAND);
 }
 
 function codeOf({ cause }: StartFailed): unknown {
@@ -151,13 +152,18 @@ export class AdminClient {
     request: object,
     channels?: readonly string[],
   ): Promise<readonly AdminReply<T>[]> {
-    const { responses, missing } = await this.#askSeveral<T>(command, request, { wanted: "all", channels });
-    const refusal = responses.find(({ error }) => error !== undefined);
-    if (refusal !== undefined) throw new CommandFailed(`server ${refusal.server}: ${asTyped(refusal.error!)}`);
-    if (missing.length === 0) return responses;
-    const ids = missing.map(({ server }) => server).join(",");
-    const text = `${missing.map(absenceOf).join("; ")}. Start what is stopped, or leave it out with --without ${ids}`;
-    throw new CommandFailed(text, false, NO_REPLY);
+    return complete(await this.#askSeveral<T>(command, request, { wanted: "all", channels }));
+  }
+
+  /** Like {@link askAll}, but leaves out the servers of a release that does not have the command. */
+  async askAllThatKnow<T extends object>(
+    command: AdminCommand,
+    request: object,
+    channels: readonly string[],
+  ): Promise<readonly AdminReply<T>[]> {
+    const scope = { wanted: "all", channels, without: this.#without } as const;
+    const { responses, missing } = await this.#ask<T>(command, payloadOf(request), scope);
+    return complete({ responses: responses.filter(({ error }) => !error?.startsWith(UNKNOWN_COMMAND)), missing });
   }
 
   /** Like {@link askAll}, but accepts a partial result. */
@@ -199,6 +205,17 @@ export class AdminClient {
     return `no server replies for cluster ${JSON.stringify(this.clusterId)}: it has no leader, it has another ` +
       "name (-cid), its servers are Go servers or of an older release, or admin commands are disabled (-administration=false)";
   }
+}
+
+/** Returns the replies. Throws CommandFailed if one is a refusal or a server is missing. */
+function complete<T extends object>({ responses, missing }: Present<T>): readonly AdminReply<T>[] {
+  for (const { server, error } of responses) {
+    if (error !== undefined) throw new CommandFailed(`server ${server}: ${asTyped(error)}`);
+  }
+  if (missing.length === 0) return responses;
+  const ids = missing.map(({ server }) => server).join(",");
+  const text = `${missing.map(absenceOf).join("; ")}. Start what is stopped, or leave it out with --without ${ids}`;
+  throw new CommandFailed(text, false, NO_REPLY);
 }
 
 /** Returns the first reply that is not a refusal. Throws CommandFailed if all are. */

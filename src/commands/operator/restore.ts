@@ -7,7 +7,7 @@ import { contentsOf } from "./backup_contents.ts";
 import { type CopiedMessages, readBackup } from "./backup_file.ts";
 import { emptyMessages, measure, rowsOf } from "./copied_messages.ts";
 import { interruption, type Invocation, singleCommand } from "./operator_command.ts";
-import { isUnknownCommand, NO_REPLY } from "./admin_client.ts";
+import { NO_REPLY } from "./admin_client.ts";
 import { Progress } from "./progress.ts";
 import { isLoaded, type Planned, planRestore } from "./restore_plan.ts";
 import { RestoreLost, StreamSender } from "./restore_streams.ts";
@@ -173,11 +173,7 @@ export class Restoring {
     const { admin } = this.#call;
     const plain = this.#begun.filter(({ plan }) => !isLoaded(plan)).map(({ plan }) => plan.target);
     if (plain.length === 0) return;
-    try {
-      await admin.ask("restore.job", { job: this.#job, end: true });
-    } catch (error) {
-      if (!isUnknownCommand(error)) throw error;
-    }
+    await admin.askAllThatKnow("restore.job", { job: this.#job, end: true }, plain);
     const responses = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {}, plain);
     const present = new Set(responses.flatMap(({ channels }) => channels.map(({ name }) => name)));
     const missing = plain.find((name) => !present.has(name));

@@ -4,7 +4,6 @@ import { STREAM_CHANNEL_PREFIX, type StreamConfig } from "../../protocol/jetstre
 import { isLoading } from "../../protocol/load_operations.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import { CommandFailed } from "../command.ts";
-import { type AdminClient, isUnknownCommand } from "./admin_client.ts";
 import type { BackedUpChannel } from "./backup_contents.ts";
 import { checkChoice, choiceOf, isChosen } from "./channel_choice.ts";
 import type { Invocation } from "./operator_command.ts";
@@ -22,20 +21,13 @@ export async function planRestore(
   call: Invocation,
   channels: readonly BackedUpChannel[],
 ): Promise<ReadonlyMap<string, Planned>> {
-  const { loads, unfinished } = await targetOf(call.admin);
-  const plan = planOf(call, channels, loads);
+  // Only the servers that will own a restored channel have to reply, and the names do not depend on the method.
+  const targets = [...planOf(call, channels, true).values()].map(({ target }) => target);
+  const servers = await call.admin.askAllThatKnow<RestoreTarget>("restore.job", {}, targets);
+  const plan = planOf(call, channels, servers.some(({ loads }) => loads));
   for (const planned of plan.values()) if (planned.method === "replay") checkReplayable(planned);
-  await checkRestorable(call, plan, new Set(unfinished.map(({ name }) => name)));
+  await checkRestorable(call, plan, new Set(servers.flatMap(({ unfinished }) => unfinished.map(({ name }) => name))));
   return plan;
-}
-
-async function targetOf(admin: AdminClient): Promise<RestoreTarget> {
-  try {
-    return await admin.ask<RestoreTarget>("restore.job", {});
-  } catch (error) {
-    if (isUnknownCommand(error)) return { loads: false, unfinished: [] };
-    throw error;
-  }
 }
 
 function checkReplayable({ name, stream, state, largest }: Planned): void {

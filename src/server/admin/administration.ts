@@ -70,12 +70,17 @@ export class Administration {
       ...backupCommands(deps, this.#snapshots),
       "restore.job": (request) => this.#job(request),
       "restore.stream": unfinished.tracking((request) => this.#restores.take(request)),
-      "restore.channel": unfinished.tracking(restoring["restore.channel"], "creates"),
-      "restore.messages": unfinished.tracking(restoring["restore.messages"], "appends"),
+      "restore.channel": unfinished.creating(restoring["restore.channel"]),
+      "restore.messages": unfinished.tracking(restoring["restore.messages"]),
       "restore.durable": unfinished.tracking(restoring["restore.durable"]),
       ...moveCommands(deps),
     };
     this.#commands = new Map(Object.entries(commands));
+  }
+
+  /** Called when this server begins to lead and finds the channels of an unfinished restore. */
+  adoptRestores(): void {
+    this.#unfinished.adoptAll();
   }
 
   /** Ends the backups and restores in progress. Called when this server stops leading. */
@@ -86,10 +91,7 @@ export class Administration {
   }
 
   async #job(request: AdminRequest): Promise<Result> {
-    if (request.flag("end")) {
-      await this.#unfinished.finish(request.text("job"));
-      return { kind: "done" };
-    }
+    if (request.flag("end")) await this.#unfinished.finish(request.text("job"));
     const what = { loads: versionOf(this.#deps) >= EXACT_STREAMS_VERSION };
     return { kind: "list", name: "unfinished", items: this.#unfinished.names.map((name) => ({ name })), what };
   }

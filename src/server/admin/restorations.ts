@@ -5,7 +5,7 @@
  */
 import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { assert } from "../../protocol/assert.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import { EXACT_STREAMS_VERSION, type Operation } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -18,10 +18,11 @@ import { findChannel } from "./channels.ts";
 import { commit, commitBarrier } from "../publish/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
-import { despiteSeal, refusalToReplay, replayedConsumer, streamCreation } from "./replayed_streams.ts";
+import { despiteSeal, refusalToReplay, replayedConsumer, streamCreation, versionOf } from "./replayed_streams.ts";
 
 /** Another 2^52 messages can follow before sequences stop being exact. */
 const LAST_MAX = 2 ** 52;
+const JOB_LENGTH_MAX = 64;
 
 export function restoreCommands(
   deps: AdminDependencies,
@@ -63,6 +64,7 @@ async function create(deps: AdminDependencies, request: AdminRequest): Promise<R
     const outcomes = await commit(deps, [
       { kind: "create channel", channel: name, ...last > 0 ? { last } : {} },
       ...creation,
+      ...marking(deps, request, "begin", last, 0n),
     ]);
     const refusal = outcomes.find(isRefusal);
     if (refusal !== undefined) return refusal;
@@ -74,6 +76,20 @@ async function create(deps: AdminDependencies, request: AdminRequest): Promise<R
     return { kind: "done", what: { incarnation: channel.incarnation } };
   }
   return { kind: "refused", text: `there is a channel ${JSON.stringify(name)} already` };
+}
+
+/** Returns the operation with which `unfinished_channels.ts` recognises the restore's channel. Throws BadAdminRequest. */
+function marking(
+  deps: AdminDependencies,
+  request: AdminRequest,
+  step: "begin" | "advance",
+  last: Sequence,
+  time: Nanos,
+): Operation[] {
+  if (!request.has("job") || versionOf(deps) < EXACT_STREAMS_VERSION) return [];
+  const job = request.text("job");
+  if (job.length > JOB_LENGTH_MAX) throw new BadAdminRequest(`"job" has more than ${JOB_LENGTH_MAX} characters`);
+  return [{ kind: "mark restore", channel: request.text("channel"), step, job, last, time }];
 }
 
 function isEmpty({ recorder }: AdminDependencies, { name }: Channel): boolean {
@@ -96,7 +112,10 @@ async function append(deps: AdminDependencies, request: AdminRequest): Promise<R
     (time === 0n || drift <= (channel.stream === undefined ? 0 : channel.last));
   if (!isOurs) return { kind: "done", what: { shared_since: after } };
   const operations = publishes(channel, copied.slice(present));
-  const outcomes = operations.length === 0 ? [] : await commit(deps, despiteSeal(deps, channel, operations));
+  const mark = marking(deps, request, "advance", after + copied.length, timeOf(copied, copied.length));
+  const outcomes = operations.length === 0
+    ? []
+    : await commit(deps, [...mark, ...despiteSeal(deps, channel, operations)]);
   const refusal = outcomes.find(isRefusal);
   if (refusal !== undefined) return refusal;
   const first = outcomes.find((outcome) => outcome.kind === "published");

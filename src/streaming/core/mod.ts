@@ -77,6 +77,7 @@ export {
   type QueueGroup,
   rebuildProblem,
   removesAcked,
+  type RestoreMark,
   type State,
   type Stream,
   type StreamLimits,

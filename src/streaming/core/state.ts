@@ -167,6 +167,8 @@ export interface Channel {
   readonly consumers: Map<string, Consumer>;
   /** The highest id ever given. */
   lastSubscriptionId: number;
+  /** Set until the restore that has created the channel ends. */
+  restoreMark: RestoreMark | undefined;
   /** Leader only: last publish, or creation (monotonic). */
   lastActivity: Millis;
   /** Leader only: its deletion has been proposed. */
@@ -181,6 +183,13 @@ export interface Channel {
    */
   deadLetters: number;
   givenUp: number;
+}
+
+/** The restore `job` has written no message after the sequence `last` or the timestamp `time`. */
+export interface RestoreMark {
+  readonly job: string;
+  readonly last: Sequence;
+  readonly time: Nanos;
 }
 
 /**

@@ -7,6 +7,7 @@ import {
   type QueueGroup,
   recordOf,
   repeatsOfPending,
+  type RestoreMark,
   type Subscription,
 } from "../core/mod.ts";
 import { REASSIGNED } from "../stan/mod.ts";
@@ -32,7 +33,7 @@ export function* copyChannel(channel: Channel, first: Sequence): Steps<ChannelCo
     if (budget.spend(1 + subscription.pending.size / PENDING_PER_ITEM)) yield;
   }
   const head = ChannelSnapshot.encode({ name, incarnation, last, lastTimestamp, expiredBefore, lastSubscriptionId });
-  return { head, groups, subscriptions, first, stream: stream && writeStream(stream) };
+  return { head, groups, subscriptions, first, stream: stream && writeStream(stream), mark: channel.restoreMark };
 }
 
 export interface ChannelCopy {
@@ -41,6 +42,7 @@ export interface ChannelCopy {
   readonly subscriptions: readonly SubscriptionCopy[];
   readonly first: Sequence;
   readonly stream: Writing | undefined;
+  readonly mark: RestoreMark | undefined;
 }
 
 /** The fields are written in ascending order, so the bytes equal those of a single encoding. */
@@ -60,7 +62,8 @@ export function* encodeChannel(copy: ChannelCopy): Writing {
   }
   body.push(ChannelSnapshot.encode({ first: copy.first }));
   const stream = copy.stream === undefined ? [] : fieldOf(STREAMS_FIELD, yield* copy.stream);
-  return fieldOf(CHANNELS_FIELD, [...body, ...stream]);
+  const mark = copy.mark === undefined ? [] : [ChannelSnapshot.encode({ restoreMarks: [copy.mark] })];
+  return fieldOf(CHANNELS_FIELD, [...body, ...stream, ...mark]);
 }
 
 /** Divides the items into batches of one step each. */

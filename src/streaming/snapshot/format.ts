@@ -102,6 +102,8 @@ export const ChannelSnapshot = message({
   first: uint64(9),
   /** One at most. */
   streams: repeated(STREAMS_FIELD, StreamSnapshot),
+  /** One at most. */
+  restoreMarks: repeated(11, message({ job: string(1), last: uint64(2), time: int64(3) })),
 });
 /** A channel in a snapshot. It holds no messages, only their range: from `first` and `expiredBefore` to `last`. */
 export type ChannelSnapshot = Message<typeof ChannelSnapshot>;

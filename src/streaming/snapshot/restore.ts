@@ -58,6 +58,7 @@ function* restoreChannel(state: State, from: ChannelSnapshot): Steps {
   channel.lastTimestamp = from.lastTimestamp;
   channel.expiredBefore = from.expiredBefore;
   channel.lastSubscriptionId = from.lastSubscriptionId;
+  [channel.restoreMark] = from.restoreMarks;
   addChannel(state, channel);
   for (const stream of from.streams) yield* restoreStreamFrom(state, channel, stream, from.first);
   channel.limits = channelLimits(state, channel);

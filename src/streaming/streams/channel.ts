@@ -84,6 +84,7 @@ export function newChannel(state: State, name: string, incarnation: number): Cha
     stream: undefined,
     consumers: new Map(),
     lastSubscriptionId: 0,
+    restoreMark: undefined,
     lastActivity: -Infinity,
     deleting: false,
     first: 0,

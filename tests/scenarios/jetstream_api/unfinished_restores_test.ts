@@ -2,12 +2,15 @@
 import assert from "node:assert/strict";
 // Virtual time does not wait for a module that the server loads on demand.
 import "../../../src/server/admin/mod.ts";
+import { CLUSTER } from "../../simulation/servers/simulated_node.ts";
 import { VirtualServers } from "../../support/virtual_servers.ts";
-import { type Json, RawClient } from "./virtual_jetstream.ts";
+import { type Json, RawClient, standalone, threeNodes, virtualTest } from "./virtual_jetstream.ts";
 
 const COUNT = 8_000;
-/** A record of consecutive messages from sequence 1 on, each with a subject, 100 bytes and a timestamp. */
-const MESSAGES = "\x01\0\0\0\0\0\0\0" + `\x6d\0\0\0\x12\x03s.a\x22\x64${"x".repeat(100)}\x28\x01`.repeat(COUNT);
+/** A copied message with a subject, 100 bytes and a timestamp. */
+const MESSAGE = `\x6d\0\0\0\x12\x03s.a\x22\x64${"x".repeat(100)}\x28\x01`;
+/** A record of consecutive messages from sequence 1 on. */
+const MESSAGES = "\x01\0\0\0\0\0\0\0" + MESSAGE.repeat(COUNT);
 
 async function started() {
   const servers = new VirtualServers();
@@ -50,6 +53,37 @@ Deno.test("a vanished restore leaves only the channels that somebody else has wr
   assert.deepEqual((await channels()).sort(), ["used", "whole"]);
   server.kill();
 });
+
+for (
+  const [where, start, id] of [["a server", standalone, "test-cluster"], ["a cluster", threeNodes, CLUSTER]] as const
+) {
+  virtualTest(`${where} deletes the channels of a restore that vanished before its restart`, start, async (servers) => {
+    const { client, clock } = servers;
+    const admin = (command: string, request: object, bytes = "") =>
+      client.json(`_STAN.admin.${id}.${command}`, `${JSON.stringify(request)}\n${bytes}`);
+    const append = async (channel: string, job?: string) => {
+      const { incarnation, last_seq } = (await admin("channel.info", { channel })).channel;
+      const reply = await admin("restore.messages", { channel, incarnation, last_seq, job }, MESSAGE);
+      assert.deepEqual([reply.error, reply.shared_since], [undefined, undefined]);
+    };
+    const jobs = [["gone", "unused"], ["gone", "used"], ["ended", "whole"], ["resumed", "late"]] as const;
+    for (const [job, channel] of jobs) {
+      await admin("restore.channel", { job, channel, after: 0 });
+      await append(channel, job);
+    }
+    await admin("restore.job", { job: "ended", end: true });
+    await append("whole", "ended");
+    await servers.restart();
+    await append("used");
+    await admin("restore.job", { job: "resumed", end: true });
+    assert.deepEqual((await admin("restore.job", {})).unfinished, [{ name: "unused" }]);
+    // No request tells this leader of the restore.
+    await servers.restart();
+    await clock.advance(31_000);
+    const { channels } = await admin("channel.ls", {});
+    assert.deepEqual(channels.map(({ name }: Json) => name).sort(), ["late", "used", "whole"]);
+  });
+}
 
 Deno.test("a restore that fills the disk is refused, leaves nothing and can be repeated", async () => {
   const { server, clock, client, channels, load } = await started();
