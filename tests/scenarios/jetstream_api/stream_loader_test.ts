@@ -164,3 +164,15 @@ virtualTest("a node that missed a load gets the stream and its gaps from a snaps
   });
   assert.deepEqual(sequences.filter((sequence) => stored.has(sequence)), sequences);
 });
+
+virtualTest("only the TTL never keeps a loaded message that is older than max_age", threeNodes, async (cluster) => {
+  const timestamp = cluster.clock.wall() - 120_000_000_000n;
+  const messages = ["Nats-TTL: 1h", "Nats-TTL: never", ""].map((header, i) => ({
+    ...message(i + 1, "aged.a", "", header),
+    timestamp,
+  }));
+  const config = { name: "aged", subjects: ["aged.*"], allow_msg_ttl: true, max_age: 60e9, duplicate_window: 1e9 };
+  assert.equal(await load(cluster, { config, messages, last: 3 }), undefined);
+  const { state } = await cluster.client.api("STREAM.INFO.aged");
+  assert.deepEqual([state.first_seq, state.messages], [2, 1]);
+});

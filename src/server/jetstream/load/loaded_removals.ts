@@ -1,9 +1,10 @@
 /** Finds the messages that a loading stream must lose before it becomes visible. */
 import type { MessageLog } from "../../../ports/store.ts";
 import type { StreamConfig } from "../../../protocol/jetstream/mod.ts";
-import type { Operation } from "../../../protocol/operations.ts";
+import { EXACT_STREAMS_VERSION, type Operation } from "../../../protocol/operations.ts";
 import { runsOf } from "../../../protocol/sequence_runs.ts";
 import { millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
+import { NEVER } from "../../../streaming/mod.ts";
 import type { StreamChannel } from "../api/stream_info.ts";
 
 const REMOVED_AT_ONCE = 50_000;
@@ -54,7 +55,7 @@ export function* removals(
  * expiry that leaves a marker is a publish, so it has to wait until the stream is visible.
  */
 export async function unexpired(
-  { stream: { index, contents } }: StreamChannel,
+  { stream: { index, contents, version } }: StreamChannel,
   config: StreamConfig,
   messages: MessageLog,
   now: Nanos,
@@ -63,6 +64,8 @@ export async function unexpired(
   const firstYoung = config.max_age > 0 ? await messages.sequenceAt(now - BigInt(config.max_age) + 1n, now) : 0;
   const due = new Set(index?.ending.due(millisFromNanos(now)));
   if (firstYoung <= contents.first && due.size === 0) return undefined;
-  // A message's own TTL takes the place of `max_age`.
-  return (sequence) => index?.ending.has(sequence) ? !due.has(sequence) : sequence >= firstYoung;
+  // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
+  const exemptFrom = version >= EXACT_STREAMS_VERSION ? NEVER : 0;
+  return (sequence) =>
+    !due.has(sequence) && (sequence >= firstYoung || (index?.ending.get(sequence) ?? -1) >= exemptFrom);
 }
