@@ -3,6 +3,7 @@
  * back. `OBJECT_BYTES` sets the size of the sample object.
  */
 import assert from "node:assert/strict";
+import { setTimeout as delay } from "node:timers/promises";
 import { order } from "../support/admin_client.ts";
 import { ApiClient, continueSamples, describeStreams, fillSamples } from "../support/backup_samples.ts";
 import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
@@ -77,4 +78,16 @@ for (const [release, path] of Object.entries(jetStreamServers)) {
     assert.equal(await target.countIn("memory"), 1);
     assert.match((await run("verify", "jobs")).output, /the copy lacks message 11/);
   });
+
+  scenario(`${release}: jetstream copy says if the target drops a message that never expires`, async (fixture) => {
+    const { url } = await fixture.server(STORE);
+    const target = await JetStreamServer.start(fixture, path);
+    await ApiClient.use(url, async (client) => {
+      await client.create("aged", { subjects: ["aged.*"], allow_msg_ttl: true, max_age: 2e8, duplicate_window: 1e8 });
+      await client.request("aged.a", "", { "Nats-TTL": "never" });
+    });
+    await delay(1_500);
+    const { errors } = await order(["jetstream", "copy", "--once", "--whole", "--to", target.url, "-nats_server", url]);
+    assert.equal(/lacks its old messages with the TTL never/.test(errors), await target.countIn("aged") === 0);
+  }, { ignore: release === "installed" });
 }

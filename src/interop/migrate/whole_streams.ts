@@ -4,7 +4,7 @@
  */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import { parseApiTime } from "../../protocol/jetstream/mod.ts";
-import type { Millis } from "../../protocol/units.ts";
+import type { Millis, Nanos } from "../../protocol/units.ts";
 import { replyOf } from "./api_replies.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import type { StreamConfig, StreamInfo } from "./library.ts";
@@ -30,6 +30,7 @@ export interface WholeCopies {
 const ATTEMPTS = 4;
 /** nats-server blocks the name of an interrupted restore for 5 seconds. */
 const RETRY_INTERVAL: Millis = 2_500;
+const EXPIRY_DELAY_MAX: Nanos = 1_000_000_000n;
 /** Settings that describe the servers rather than the stream. */
 const OF_SERVERS = ["placement", "compression", "num_replicas", "mirror_direct"];
 
@@ -91,6 +92,11 @@ async function copyOne(name: string, deps: WholeCopyDependencies): Promise<numbe
     const problem = lostSettings(config, theirs?.config ?? config) ?? lostMessages(snapshot, now, restored);
     if (problem !== undefined) throw new CopyFailed("impossible", `the target has restored it, but ${problem}`);
     if (config.storage === "memory") tell(`stream ${JSON.stringify(name)} has file storage on the target`);
+    if (hasDroppedExempt(now, restored, deps.clock.wall())) {
+      tell(
+        `stream ${JSON.stringify(name)} lacks its old messages with the TTL never: the target applies max_age to them`,
+      );
+    }
     return restored.messages;
   } finally {
     snapshot.close();
@@ -118,6 +124,13 @@ function lostMessages(
   const expected = now.messages - (now.last_seq - before.last_seq);
   const expires = config.max_age > 0 || config.allow_msg_ttl;
   return expires || restored.messages >= expected ? undefined : `it has ${restored.messages} of ${expected} messages`;
+}
+
+/** nats-server ignores the TTL `never` when it restores a stream. Only such a message stays here well beyond `max_age`. */
+function hasDroppedExempt({ config, state }: StreamInfo, restored: StreamInfo["state"], now: Nanos): boolean {
+  if (config.max_age === 0 || !config.allow_msg_ttl || state.messages === 0) return false;
+  const age = now - (parseApiTime(state.first_ts) ?? now);
+  return restored.first_seq > state.first_seq && age > BigInt(config.max_age) + EXPIRY_DELAY_MAX;
 }
 
 /** Says what an earlier copy lacks. Applications may have used it since, so it may be ahead. */
