@@ -266,7 +266,9 @@ function restoreDeliveries(context: Context, consumer: Consumer, record: Consume
   if (pending.length === 0) return;
   const [number, sequence] = record.floor;
   const [lowestPending] = pending[0]!;
-  if (sequence < lowestPending) consumer.ackFloor = { number, sequence, lowestPending };
+  // The floor has moved on if the lowest pending message has expired since the backup.
+  const isCurrent = sequence < lowestPending && lowestPending === record.pending[0]?.[0];
+  if (isCurrent) consumer.ackFloor = { number, sequence, lowestPending };
   context.emit({ kind: "sent", subscription: sub, sequences: pending.map(([sequence]) => sequence) });
   if (counts.length > 0) context.emit({ kind: "repeated", subscription: sub, counts });
   armAtMost(context, sub, consumer.dispatch.deadlines.next);

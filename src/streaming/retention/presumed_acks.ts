@@ -39,7 +39,10 @@ function acksOf({ config, cursor, pending, exhausted }: ConsumerRecord): AcksRec
   };
 }
 
-/** A stored message that no consumer waits for counts as exhausted by each consumer with `max_deliver` that has passed it. */
+/**
+ * A stored message that no consumer waits for counts as exhausted by each consumer with `max_deliver` that has passed it. If a
+ * consumer lists it as exhausted, the others would too, except with `max_deliver: 1`, for which nats-server may keep no count.
+ */
 function presumedExhausted(
   { stream: { index } }: IndexedChannel,
   records: readonly ConsumerRecord[],
@@ -52,6 +55,7 @@ function presumedExhausted(
     filters: new SubjectPatterns(filtersOf(record.config as ConsumerConfig)),
     cursor: record.cursor === "last" ? 0 : record.cursor,
     pending: new Set(record.pending.map(([sequence]) => sequence)),
+    exhausted: new Set(record.exhausted),
   }));
   const end = consumers.reduce((most, { record, cursor }) => found.has(record) ? Math.max(most, cursor) : most, 0);
   for (const sequence of index.sequences()) {
@@ -59,7 +63,10 @@ function presumedExhausted(
     if (subject === undefined) continue;
     const wanting = consumers.filter(({ filters }) => filters.matchesAll || filters.matches(subject));
     if (wanting.some(({ cursor, pending }) => sequence > cursor || pending.has(sequence))) continue;
-    for (const { record } of wanting) found.get(record)?.push(sequence);
+    const isListed = wanting.some(({ exhausted }) => exhausted.has(sequence));
+    for (const { record } of wanting) {
+      if (!isListed || (record.config as ConsumerConfig).max_deliver === 1) found.get(record)?.push(sequence);
+    }
   }
   return found;
 }

@@ -176,3 +176,38 @@ virtualTest("only the TTL never keeps a loaded message that is older than max_ag
   const { state } = await cluster.client.api("STREAM.INFO.aged");
   assert.deepEqual([state.first_seq, state.messages], [2, 1]);
 });
+
+virtualTest("the ack floor passes a pending message that has expired before the load", threeNodes, async (cluster) => {
+  const state = {
+    ...{ delivered: { consumer: 2, stream: 2 }, ackFloor: { consumer: 0, stream: 0 }, redelivered: [] },
+    pending: [1, 2].map((sequence) => ({ sequence, consumerSequence: sequence, timestamp: 0n })),
+  };
+  await load(cluster, {
+    config: { name: "aged", subjects: ["aged.*"], allow_msg_ttl: true },
+    messages: [message(1, "aged.a", "", "Nats-TTL: 1h"), message(2, "aged.a")],
+    consumers: [{ name: "c", config: { durable_name: "c", ack_policy: "explicit" }, created: EPOCH, state }],
+    last: 2,
+  });
+  const { ack_floor: floor, num_ack_pending: pending } = await cluster.client.api("CONSUMER.INFO.aged.c");
+  assert.deepEqual([floor.consumer_seq, floor.stream_seq, pending], [1, 1, 1]);
+});
+
+virtualTest(
+  "a loaded message that one consumer has exhausted goes with that consumer's ack",
+  threeNodes,
+  async (cluster) => {
+    const consumer = (name: string, redelivered: { sequence: number; count: number }[]) => ({
+      ...{ name, config: { durable_name: name, ack_policy: "explicit", max_deliver: 2 }, created: EPOCH },
+      state: { delivered: { consumer: 2, stream: 1 }, ackFloor: { consumer: 0, stream: 0 }, pending: [], redelivered },
+    });
+    await load(cluster, {
+      config: { name: "kept", subjects: ["kept.*"], retention: "interest" },
+      ...{ messages: [message(1, "kept.a")], last: 1 },
+      consumers: [consumer("failed", [{ sequence: 1, count: 2 }]), consumer("done", [])],
+    });
+    assert.equal(await cluster.client.countIn("kept"), 1);
+    await cluster.client.request(`$JS.ACK.kept.failed.2.1.2.${EPOCH}.0`, "+ACK");
+    await cluster.clock.advance(1_000);
+    assert.equal(await cluster.client.countIn("kept"), 0);
+  },
+);
