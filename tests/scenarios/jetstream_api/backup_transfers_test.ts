@@ -59,6 +59,40 @@ for (const [where, start] of [["standalone", standalone], ["cluster", threeNodes
     assert.equal(await client.countIn("copy"), 3);
   });
 
+  virtualTest(`${where}: a backup of a busy work queue has every job that is not done`, start, async (servers) => {
+    const { client, clock } = servers;
+    const jobs = { ...BIG, retention: "workqueue" };
+    await upload(servers, jobs, [...archiveOf("big", 30), END]);
+    const config = { durable_name: "w", ack_policy: "explicit", ack_wait: 60e9 };
+    await client.api("CONSUMER.CREATE.big.w", { stream_name: "big", config });
+    const next = async () => (await client.request("$JS.API.CONSUMER.MSG.NEXT.big.w", { no_wait: true }))?.reply ?? "";
+    const sequenceOf = (reply: string) => Number(reply.split(".").at(-4));
+    const done = new Set<number>();
+    const work = async (count: number) => {
+      for (let i = 0; i < count; i++) {
+        const reply = await next();
+        if (i % 3 !== 0 && await client.request(reply, "+ACK")) done.add(sequenceOf(reply));
+      }
+    };
+    await work(6);
+    const doneBefore = [...done];
+    const download = await new Download(servers).begin("big", { window_size: 1 });
+    for (let i = 0; i < 5; i++) await client.json("big.new", "x");
+    await work(27);
+    const { chunks } = await download.finish();
+    await client.api("STREAM.DELETE.big");
+    const { last_seq: last } = (await upload(servers, jobs, [...chunks, END])).state;
+    await clock.advance(61_000);
+    const delivered: number[] = [];
+    for (let reply = await next(); reply !== ""; reply = await next()) {
+      delivered.push(sequenceOf(reply));
+      await client.request(reply, "+ACK");
+    }
+    const all = Array.from({ length: Math.max(30, last) }, (_, i) => i + 1);
+    assert.deepEqual(all.filter((job) => !done.has(job) && !delivered.includes(job)), []);
+    assert.deepEqual([doneBefore.filter((job) => delivered.includes(job)), await client.countIn("big")], [[], 0]);
+  });
+
   virtualTest(`${where}: a restore that is interrupted leaves nothing`, start, async (servers) => {
     const { client, clock } = servers;
     const chunks = archiveOf("big", 30);
