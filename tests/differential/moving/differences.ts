@@ -5,10 +5,12 @@ import {
   at,
   changesFilter,
   consumerField,
+  firstMessage,
   happened,
   isAheadInGap,
   isGreater,
   mayHaveExhausted,
+  naks,
   publishReplies,
   type Sighting,
 } from "../sighting.ts";
@@ -118,6 +120,38 @@ const OF_NATS_SERVER: readonly KnownDifference[] = [
     matches: ({ path, actual }) => path.endsWith(".sources.0.seq") && actual === undefined,
   },
   {
+    name: "nats-server 2.15 restores a stream without the time of its last message if that message is gone",
+    matches: ({ path, expected, actual }) =>
+      path.endsWith("state.last_ts") && expected === "0001-01-01T00:00:00Z" && actual === "<time>",
+  },
+  {
+    name: "a ping opens a fast batch on nats-server 2.14, but not on 2.15",
+    diverges: true,
+    matches: ({ step, path, expected }) =>
+      firstMessage(step)?.fast?.endsWith(".1.4") === true && path === "received.fast.0.error" &&
+      at(expected, "err_code") === 10208,
+  },
+  {
+    name: "a source whose messages are all gone copies again what it has not acknowledged to a work queue",
+    diverges: true,
+    matches: (sighting) => {
+      const { path, step, before: [origin], oracle } = sighting;
+      return path === "stream.state.last_seq" && !isGreater(sighting) && step.kind === "get" &&
+        at(oracle, "stream.state.messages") === 0 && at(oracle, "stream.config.sources") !== undefined &&
+        origin?.kind === "create origin" && origin.fields.retention === "workqueue";
+    },
+  },
+  {
+    name: "at a start or a restore, nats-server applies max_age to messages with the TTL never",
+    diverges: true,
+    matches: (sighting) => {
+      const { path, actual, before } = sighting;
+      const exempt = before.filter((step) => firstMessage(step)?.fields["Nats-TTL"] === "never");
+      return path === "stream.state.messages" && !isGreater(sighting) && Number(actual) <= exempt.length &&
+        before.some((step) => step.kind === "create stream" && "max_age" in step.fields);
+    },
+  },
+  {
     name: "nats-server names the subject in the status of a direct get that has no responders",
     matches: ({ step, path, oracle }) =>
       step.kind === "direct get" && path.endsWith(".0.headers") && at(oracle, "stream.config.allow_direct") === false,
@@ -155,6 +189,14 @@ const OF_NATS_SERVER: readonly KnownDifference[] = [
       sighting.path === "stream.state.messages" && !isGreater(sighting) && hasSameBacklogs(sighting) &&
       sighting.step.kind === "get" && at(sighting.oracle, "stream.config.retention") === "workqueue",
   },
+  {
+    name: "an interest stream keeps a message whose removal a crash has undone if it may have reached max_deliver 1",
+    diverges: true,
+    matches: (sighting) =>
+      sighting.path === "stream.state.messages" && !isGreater(sighting) && hasSameBacklogs(sighting) &&
+      sighting.step.kind === "get" && at(sighting.oracle, "stream.config.retention") === "interest" &&
+      Object.values(at(sighting.oracle, "consumers") ?? {}).some((info) => at(info, "config.max_deliver") === 1),
+  },
 ];
 
 /** The runner finds this one: only this server's copy has exactly the messages of the original. */
@@ -164,6 +206,19 @@ export const WRONG_RECOVERY: KnownDifference = {
   matches: () => false,
 };
 
+const FORGOTTEN_NAK: KnownDifference = {
+  name: "nats-server's archive does not record a NAK, so that message comes again only after its ack wait",
+  diverges: true,
+  matches: (sighting) => {
+    const { step, before } = sighting;
+    if (step.kind !== "pull" && step.kind !== "subscribe") return false;
+    // Each consumer's last step before the move is to unsubscribe.
+    const own = before.filter((each) => "consumer" in each && each.consumer === step.consumer);
+    return sighting.path === `consumers.${step.consumer}.num_redelivered` && isGreater(sighting) &&
+      own.slice(0, Math.max(0, own.findLastIndex(({ kind }) => kind === "unsubscribe"))).some(naks);
+  },
+};
+
 const BETWEEN_SERVERS = [...OF_EVERY_MOVE, ...KNOWN_DIFFERENCES, ...OF_NATS_SERVER, ...OF_NATS_FORMAT];
 
 export const TOLERATED: Readonly<Record<Route["kind"], readonly KnownDifference[]>> = {
@@ -171,5 +226,6 @@ export const TOLERATED: Readonly<Record<Route["kind"], readonly KnownDifference[
   restarted: [...OF_EVERY_MOVE, ...OF_RESTART],
   archive: [...OF_EVERY_MOVE, ...OF_NATS_FORMAT],
   export: BETWEEN_SERVERS,
+  restore: [...BETWEEN_SERVERS, FORGOTTEN_NAK],
   import: [...BETWEEN_SERVERS, WRONG_RECOVERY],
 };

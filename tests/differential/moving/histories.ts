@@ -3,6 +3,7 @@ import { SeededRandom } from "../../support/seeded_random.ts";
 import { FEATURES } from "../features.ts";
 import { generateHistory } from "../generator.ts";
 import { type Fields, type History, type Json, originOf, type Step } from "../history.ts";
+import { timedHistory } from "./timed_histories.ts";
 
 export interface MovedHistory {
   readonly seed: number;
@@ -23,11 +24,18 @@ const SUBJECT_FIELDS = new Set([
 ]);
 /** Half of the histories are core ones, or derived from them. nats-server does not order by key. */
 const MIX = ["core", "reset", "copies", "publish", "core", "schedules", "keys", "late-acks", "core"];
+/** One history in this many has timers. */
+const TIMED_EVERY = 8;
 
 export function movedHistory(seed: number, length: number, ordersByKey: boolean): MovedHistory {
   const random = new SeededRandom(seed);
   const stream = `S${String(seed).padStart(7, "0")}`;
   const prefix = `h${seed}.`;
+  if (seed % TIMED_EVERY === 1) {
+    const { before, after } = timedHistory(random);
+    const steps = [...before, ...after].map((step) => isolated(step, prefix));
+    return { seed, feature: "timers", stream, prefix, steps, cut: before.length };
+  }
   const feature = MIX[seed % MIX.length] ?? "core";
   const base = (FEATURES.get(feature) ?? generateHistory)(seed, length);
   const whole = feature === "copies"
@@ -95,6 +103,21 @@ function inNewBatch(step: Step): Step {
   return { ...step, messages };
 }
 
+/** Returns the history with new names for the ids that none of the `kept` messages has. */
+export function withKeptIds({ steps, cut }: MovedHistory, kept: readonly Fields[]): History {
+  const headers = kept.map(({ hdrs = "" }) => atob(String(hdrs))).join("");
+  const renamed = (fields: Fields): Fields => {
+    const id = fields["Nats-Msg-Id"];
+    const isKept = id === undefined || headers.includes(`Nats-Msg-Id: ${id}\r\n`);
+    return isKept ? fields : { ...fields, "Nats-Msg-Id": `m${id}` };
+  };
+  return steps.map((step, i) =>
+    i < cut || step.kind !== "publish"
+      ? step
+      : { ...step, messages: step.messages.map((each) => ({ ...each, fields: renamed(each.fields) })) }
+  );
+}
+
 function isolated(step: Step, prefix: string): Step {
   const prefixed = (value: Json, isSubject: boolean): Json => {
     if (typeof value === "string") return isSubject && value !== "" ? prefix + value : value;
@@ -116,5 +139,5 @@ function isolated(step: Step, prefix: string): Step {
   if (!("fields" in step)) return step;
   // A long run would outlast the default duplicate window. A mirror has none.
   const hasWindow = step.kind === "create stream" && !("mirror" in step.fields);
-  return { ...step, fields: { ...inFields(step.fields), ...(hasWindow && { duplicate_window: HOUR }) } };
+  return { ...step, fields: { ...(hasWindow && { duplicate_window: HOUR }), ...inFields(step.fields) } };
 }

@@ -14,16 +14,17 @@ export interface RouteContext {
   readonly nats: string;
   /** Runs the first part of every history on this server. */
   readonly fill: (url: string) => Promise<void>;
-  /** Leaves out the history of a stream for which there is nothing to compare with. */
-  readonly skip: (stream: string, reason: string) => void;
+  /** How often some of these histories have run before. */
+  readonly run: number;
 }
 
 export interface Route {
   /**
    * What is compared: the original with its copy in this server's format ("ours", and "restarted" after a restart of both)
-   * or in nats-server's ("archive"); nats-server's copy with the original ("export") or with this server's copy ("import").
+   * or in nats-server's ("archive"); nats-server with this server after a copy to nats-server ("export"), from its archive
+   * ("restore") or from its directory ("import").
    */
-  readonly kind: "ours" | "restarted" | "archive" | "export" | "import";
+  readonly kind: "ours" | "restarted" | "archive" | "export" | "restore" | "import";
   /** Returns the URLs of the two servers on which the histories continue. */
   readonly run: (context: RouteContext) => Promise<readonly [expected: string, actual: string]>;
 }
@@ -63,22 +64,21 @@ async function byBackupAndRestart(context: RouteContext): Promise<[string, strin
   return await Promise.all([standalone(scenario, "origin"), standalone(scenario, "copy")]);
 }
 
-function fail(stream: string, reason: string, url: string): void {
-  assert.fail(`${url} has refused stream ${stream}: ${reason}`);
-}
-
-/** Makes the requests of `nats stream backup` and `nats stream restore` for every stream, origins first. */
-async function transferArchives(from: string, targets: readonly string[], refused = fail): Promise<void> {
+/**
+ * Makes the requests of `nats stream backup` and `nats stream restore` for every stream, origins first. Only a
+ * `twin` may refuse one.
+ */
+async function transferArchives(from: string, to: string, twin?: string): Promise<void> {
   await ApiClient.use(from, async (source) => {
     const names: string[] = (await source.api("STREAM.NAMES")).streams;
     for (const name of names.toSorted().reverse()) {
       const { config, state, chunks } = await archiveOf(source, name);
-      await Promise.all(targets.map((url) =>
+      await Promise.all([to, ...twin === undefined ? [] : [twin]].map((url) =>
         ApiClient.use(url, async (target) => {
           const { deliver_subject: subject } = await target.api(`STREAM.RESTORE.${name}`, { config, state });
           for (const chunk of chunks) await target.connection.request(subject, chunk, { timeout: 30_000 });
           const { error } = await target.request(subject, "");
-          if (error !== undefined) refused(name, error.description, url);
+          assert.ok(error === undefined || url === twin, `${url} has refused stream ${name}: ${error?.description}`);
         })
       ));
     }
@@ -137,30 +137,25 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
     async run({ scenario, fill }) {
       const [origin, copy] = await Promise.all([standalone(scenario, "origin"), standalone(scenario, "copy")]);
       await fill(origin);
-      await transferArchives(origin, [copy]);
+      await transferArchives(origin, copy);
       return [origin, copy];
     },
   }],
-  // The restore is compared with nats-server's own restore of the same archive.
+  // A restore that differs from the original passes if it equals nats-server's own restore of the same archive.
   ["from-nats", {
-    kind: "import",
-    async run({ scenario, nats, fill, skip }) {
+    kind: "restore",
+    async run({ scenario, nats, fill, run }) {
       const [origin, twin, copy] = await Promise.all([
         startOracle(scenario, nats, "origin"),
-        startOracle(scenario, nats, "twin"),
+        run % 2 === 1 ? startOracle(scenario, nats, "twin") : undefined,
         standalone(scenario, "copy"),
       ]);
       await fill(origin);
-      await transferArchives(
-        origin,
-        [twin, copy],
-        (stream, reason, url) =>
-          url === twin ? skip(stream, `nats-server refuses its own archive: ${reason}`) : fail(stream, reason, url),
-      );
-      return [twin, copy];
+      await transferArchives(origin, copy, twin);
+      return [twin ?? origin, copy];
     },
   }],
-  ["to-nats", toNats((from, to) => transferArchives(from, [to]))],
+  ["to-nats", toNats(transferArchives)],
   ["migrate", toNats((from, to) => adminClientOf(from)("jetstream", "copy", "--once", "--whole", "--to", to))],
   ["stopped", byDirectory("SIGTERM")],
   ["killed", byDirectory("SIGKILL")],

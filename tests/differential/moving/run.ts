@@ -1,6 +1,6 @@
 /** Moves streams in the middle of seeded random histories, and compares the copy with the original. See ../README.md. */
+import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { required } from "../../../src/protocol/assert.ts";
 import { Scenario } from "../../support/scenario.ts";
 import type { Fields } from "../history.ts";
 import { compareFrom, type Outcome, signature } from "../lockstep.ts";
@@ -8,8 +8,9 @@ import { differences } from "../observation.ts";
 import { findOracle } from "../servers.ts";
 import { Session } from "../session.ts";
 import { TOLERATED, WRONG_RECOVERY } from "./differences.ts";
-import { type MovedHistory, movedHistory } from "./histories.ts";
+import { type MovedHistory, movedHistory, withKeptIds } from "./histories.ts";
 import { type Route, ROUTES } from "./routes.ts";
+import { SCHEDULE_TARGET, scheduledAt, TIMERS_END } from "./timed_histories.ts";
 
 const USAGE = `usage: deno task test:moving [options]
   --route R,R   ${[...ROUTES.keys()].join(", ")}; or all (backup)
@@ -21,6 +22,8 @@ const USAGE = `usage: deno task test:moving [options]
 const STEPS = 60;
 const AT_ONCE = 12;
 const GRACE_MS = 1_000;
+/** How late a server may act on a timer that is due. */
+const TIMER_DELAY_MS = 1_500;
 /** Work that follows a reply can race with the next step, so a history fails only if it differs in each of these runs. */
 const RUNS = 3;
 
@@ -55,35 +58,49 @@ async function inParallel<T>(items: Iterable<T>, work: (item: T) => Promise<void
   }));
 }
 
+function hasTimers({ feature }: MovedHistory): boolean {
+  return feature === "timers";
+}
+
 /** A history before the move, with the messages that it has left. */
 interface Begun {
   readonly session: Session;
   readonly messages: readonly Fields[];
+  /** The wall time after its last step, in milliseconds. */
+  readonly at: number;
 }
 
 async function begin(url: string, { stream, prefix, steps, cut }: MovedHistory): Promise<Begun> {
   const session = await Session.open(url, stream, prefix);
   for (const step of steps.slice(0, cut)) {
-    await session.perform(step);
+    await session.perform(scheduledAt(step, Date.now()));
     await session.observe();
   }
+  const at = Date.now();
   const messages = await session.messages();
   await session.disconnect();
-  return { session, messages };
+  return { session, messages, at };
 }
 
 async function resume(
   begun: Begun,
   urls: readonly [string, string],
-  { steps, cut }: MovedHistory,
+  history: MovedHistory,
   { kind }: Route,
 ): Promise<Outcome> {
+  const { cut } = history;
+  // Only this server's own backup has the ids of removed messages.
+  const steps = kind === "ours" ? history.steps : withKeptIds(history, begun.messages);
+  if (hasTimers(history)) await delay(Math.max(0, begun.at + TIMERS_END - Date.now()) + TIMER_DELAY_MS);
   const sessions = await Promise.all([begun.session.resumeAt(urls[0]), begun.session.resumeAt(urls[1])]);
   try {
     // Observations leave out timestamps, so the messages are compared as they are. An archive rewrites source headers.
     const keepsHeaders = kind === "ours" || kind === "restarted" || steps[0]?.kind !== "create origin";
     const compared = (messages: readonly Fields[]) =>
-      messages.map((each) => keepsHeaders ? each : { ...each, hdrs: "" });
+      messages.map((each) => {
+        const isFired = hasTimers(history) && each.subject === `${history.prefix}${SCHEDULE_TARGET}`;
+        return isFired ? { ...each, hdrs: "", time: "" } : keepsHeaders ? each : { ...each, hdrs: "" };
+      });
     const [expected = [], actual = []] = await Promise.all(
       sessions.map(async (each) => compared(await each.messages())),
     );
@@ -105,6 +122,7 @@ async function runOnce(
   route: Route,
   histories: readonly MovedHistory[],
   nats: string,
+  run: number,
 ): Promise<Map<MovedHistory, Outcome>> {
   const scenario = new Scenario();
   const stop = () => void scenario.end(false).finally(() => Deno.exit(1));
@@ -113,13 +131,7 @@ async function runOnce(
   const outcomes = new Map<MovedHistory, Outcome>();
   try {
     const fill = (url: string) => inParallel(histories, async (each) => void begun.set(each, await begin(url, each)));
-    const skip = (stream: string, reason: string) => {
-      const history = required(histories.find((each) => stream.startsWith(each.stream)), "the history of a stream");
-      console.log(`seed ${history.seed} is skipped: ${reason}`);
-      begun.delete(history);
-      outcomes.set(history, { steps: history.cut, known: new Set() });
-    };
-    const urls = await route.run({ scenario, nats, fill, skip });
+    const urls = await route.run({ scenario, nats, fill, run });
     await inParallel(
       begun,
       async ([each, state]) => void outcomes.set(each, await resume(state, urls, each, route)),
@@ -135,11 +147,16 @@ async function runOnce(
 async function runRoute(name: string, route: Route, { seeds, show }: Options, nats: string): Promise<number> {
   const outcomes = new Map<MovedHistory, Outcome>();
   let open = seeds.map((seed) => movedHistory(seed, STEPS, route.kind === "ours" || route.kind === "restarted"));
+  // The histories with timers come last, so that these are still set at the move.
+  open.sort((a, b) => Number(hasTimers(a)) - Number(hasTimers(b)));
   for (let run = 0; run < RUNS && open.length > 0; run++) {
-    for (const [history, outcome] of await runOnce(route, open, nats)) {
-      const earlier = outcomes.get(history)?.mismatch;
+    for (const [history, outcome] of await runOnce(route, open, nats, run)) {
+      const { mismatch: earlier, steps = 0 } = outcomes.get(history) ?? {};
       if (earlier && !outcome.mismatch) {
-        console.log(`${name}, seed ${history.seed}: not reproducible: ${JSON.stringify(earlier.differences[0])}`);
+        // A run that ends before the mismatch says nothing about it.
+        if (outcome.steps < steps) continue;
+        const first = JSON.stringify(earlier.differences[0]);
+        console.log(`${name}, seed ${history.seed}: agrees in run ${run + 1}, after ${signature(earlier)} ${first}`);
       }
       outcomes.set(history, outcome);
     }
@@ -158,7 +175,7 @@ async function runRoute(name: string, route: Route, { seeds, show }: Options, na
   }
   for (const entry of TOLERATED[route.kind]) {
     const count = [...outcomes.values()].filter(({ known }) => known.has(entry)).length;
-    if (count > 0) console.log(`known, in ${count} histories: ${entry.name}`);
+    if (count > 0) console.log(`known, ${entry.diverges ? "ends" : "in"} ${count} histories: ${entry.name}`);
   }
   const steps = [...outcomes].reduce((sum, [{ cut }, { steps }]) => sum + steps - cut, 0);
   const whole = [...outcomes].filter(([history, { steps }]) => steps === history.steps.length).length;
@@ -177,7 +194,7 @@ async function main(): Promise<number> {
     return 2;
   }
   const routes = [...ROUTES].filter(([name]) => options.routes.includes(name));
-  const nats = routes.some(([, { kind }]) => kind === "import" || kind === "export")
+  const nats = routes.some(([, { kind }]) => ["export", "restore", "import"].includes(kind))
     ? options.nats ?? findOracle()
     : "";
   if (nats === undefined) return 2;
