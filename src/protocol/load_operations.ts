@@ -61,7 +61,23 @@ export type FinishDetails = Pick<StreamState, "schedules" | "exhausted" | "inher
 
 export type LoadOperation = BeginLoad | LoadMessages | FinishLoad;
 
+/**
+ * Records how far the `restore` command `job` has written a plain channel. It precedes those messages in their log entry. Needs
+ * `EXACT_STREAMS_VERSION`.
+ */
+export interface MarkRestore {
+  readonly kind: "mark restore";
+  readonly channel: string;
+  /** `advance` and `end` have no effect on a channel without that job's mark. */
+  readonly step: "begin" | "advance" | "end";
+  readonly job: string;
+  /** The sequence of the last restored message, and the latest timestamp. */
+  readonly last: Sequence;
+  readonly time: Nanos;
+}
+
 export const LOAD_BODIES = {
+  "mark restore": message({ channel: string(1), step: string(2), job: string(3), last: uint64(4), time: int64(5) }),
   "begin load": message({
     channel: string(1),
     config: string(2),

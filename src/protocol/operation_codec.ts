@@ -184,7 +184,6 @@ const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
     exhausted: packed(6),
   }),
   "restart source": message({ channel: string(1), incarnation: uint64(2), origin: string(3), position: uint64(4) }),
-  "mark restore": message({ channel: string(1), step: string(2), job: string(3), last: uint64(4), time: int64(5) }),
   purge: message({
     channel: string(1),
     incarnation: uint64(2),

@@ -4,7 +4,7 @@
  * same state. Sequences, subscription ids and channel incarnations are assigned at apply time, so an operation that is
  * never committed consumes none.
  */
-import type { LoadOperation } from "./load_operations.ts";
+import type { LoadOperation, MarkRestore } from "./load_operations.ts";
 import type { Millis, Nanos, Sequence } from "./units.ts";
 
 /** The first operations version with JetStream and with copies that replace a message. */
@@ -334,21 +334,6 @@ export interface RestartSource {
   readonly origin: string;
   /** The position in the former origin. At any other position the operation has no effect. */
   readonly position: Sequence;
-}
-
-/**
- * Records how far the `restore` command `job` has written a plain channel. It precedes those messages in their log entry. Needs
- * {@link EXACT_STREAMS_VERSION}.
- */
-export interface MarkRestore {
-  readonly kind: "mark restore";
-  readonly channel: string;
-  /** `advance` and `end` have no effect on a channel without that job's mark. */
-  readonly step: "begin" | "advance" | "end";
-  readonly job: string;
-  /** The sequence of the last restored message, and the latest timestamp. */
-  readonly last: Sequence;
-  readonly time: Nanos;
 }
 
 /** The channel's newest message has a future timestamp because a clock was ahead. New timestamps restart at `time`. */
