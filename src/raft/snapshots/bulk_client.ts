@@ -36,10 +36,10 @@ export class BulkClient {
   }
 
   /**
-   * Returns `gone` if the node does not have the data, `deleted` after a committed deletion, and `undefined` without a
-   * reply.
+   * Returns `gone` if the node does not have the data, `deleted` after a committed deletion, `corrupt` if it can never
+   * read the first message, and `undefined` without a reply.
    */
-  async ask(id: string, request: BulkRequest): Promise<ByteReader | "gone" | "deleted" | undefined> {
+  async ask(id: string, request: BulkRequest): Promise<ByteReader | "gone" | "deleted" | "corrupt" | undefined> {
     const { transport, clusterId } = this.#deps;
     const identity = this.#deps.identity() || (this.announced?.identity ?? "");
     const response = await transport.ask(id, encodeRequest(clusterId, identity, request), REPLY_TIMEOUT);
@@ -47,6 +47,7 @@ export class BulkClient {
     try {
       const { status, body } = readReply(response.payload);
       if (status === "ok") return body;
+      if (status === "corrupt") return status;
       return status !== "gone" ? undefined : body.done || body.byte() !== 1 ? "gone" : "deleted";
     } catch {
       return undefined;

@@ -40,8 +40,11 @@ export type BulkRequest =
   };
 
 const WHAT = ["snapshot", "holding", "messages", "digest"] as const;
-/** `gone`: this node does not have the data. `refused`: the request is from another cluster. */
-const STATUS = ["ok", "gone", "refused"] as const;
+/**
+ * `gone`: this node does not have the data. `refused`: the request is from another cluster. `corrupt`: the first message
+ * wanted is stored but lost here. Release 1.4.0 sends no reply instead, and takes this status for none.
+ */
+const STATUS = ["ok", "gone", "refused", "corrupt"] as const;
 export type BulkStatus = (typeof STATUS)[number];
 
 export function encodeRequest(clusterId: string, identity: string, request: BulkRequest): Uint8Array {

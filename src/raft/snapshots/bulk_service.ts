@@ -26,7 +26,7 @@ export interface BulkServiceDependencies {
   work(): number;
 }
 
-/** A request for unreadable data gets no reply, so the requester tries another node. */
+/** A request that fails gets no reply. The requester tries another node, and concludes nothing about this one. */
 function unreadable(): void {}
 
 /** `deleted` means that the deletion is committed. */
@@ -194,9 +194,9 @@ export class BulkService {
       }
       return response.take();
     };
-    // Silence would tell the requester that the messages are corrupt here, so a failure that may pass gets a reply.
     const failed = (error: unknown) => {
-      if (!(error instanceof MessagesUnreadable && error.mayPass)) throw error;
+      if (!(error instanceof MessagesUnreadable)) throw error;
+      if (found.length === 0 && !error.mayPass) return new BulkReply("corrupt").take();
       return finish((found.at(-1)?.sequence ?? from - 1) + 1);
     };
     try {

@@ -75,7 +75,7 @@ async function askOne(
   const first = holding.number();
   // A lagging node will still receive them from the log.
   if (holding.number() < from) return { kind: "silent" };
-  // A node that replies to other requests but not to this one cannot read them either.
+  if (piece === undefined) return { kind: "silent" };
   if (typeof piece !== "object") return { kind: "none", next: Math.max(first, from + 1) };
   let next = piece.number();
   const messages = [];

@@ -8,12 +8,18 @@ function numbers(...values: number[]): ByteReader {
   return new ByteReader(writer.take());
 }
 
-Deno.test("a message is lost if the other node has passed it, but not if that node cannot read it at the moment", async () => {
-  const kindIfPeerStopsAt = async (next: number) => {
+for (
+  const [reply, piece, kind] of [
+    ["has passed it", () => numbers(6), "lost"],
+    ["reports it corrupt", () => "corrupt" as const, "lost"],
+    ["cannot read it at the moment", () => numbers(5), "unknown"],
+    ["says what it holds, but does not reply with the message", () => undefined, "unknown"],
+  ] as const
+) {
+  Deno.test(`a message is ${kind} if the other node ${reply}`, async () => {
     const ask = (_id: string, { what }: { what: string }) =>
-      Promise.resolve(what === "holding" ? numbers(1, 9) : numbers(next));
+      Promise.resolve(what === "holding" ? numbers(1, 9) : piece());
     const wanted = { channel: "foo", incarnation: 1, from: 5, to: 5 };
-    return (await fetchFromPeers({ others: ["b"], ask }, wanted, () => true)).kind;
-  };
-  assert.deepEqual([await kindIfPeerStopsAt(6), await kindIfPeerStopsAt(5)], ["lost", "unknown"]);
-});
+    assert.equal((await fetchFromPeers({ others: ["b"], ask }, wanted, () => true)).kind, kind);
+  });
+}
