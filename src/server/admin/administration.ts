@@ -46,6 +46,7 @@ export interface AdminCaller {
 const HEAD_BYTES = 1024;
 /** The maximum size of a reply part, even if `max_payload` is larger. */
 const PART_BYTES = 256 * 1024;
+const READ_ONLY = /^(backup|cluster)\.|\.(ls|info)$|^channel\.messages$/;
 const encoder = new TextEncoder();
 
 export class Administration {
@@ -128,7 +129,9 @@ export class Administration {
           text: `${name} is the name of another account's stream: log in to the system account`,
         };
       }
-      return await handler(request);
+      const result = await handler(request);
+      if (!clustered && result.kind !== "refused") await this.#whenRecorded(command, request);
+      return result;
     } catch (error) {
       const leftToRetry = error instanceof NotCommitted &&
         (error.code === "busy" || (clustered && mayYetCommit(error)));
@@ -138,15 +141,21 @@ export class Administration {
       }
       if (error instanceof BadAdminRequest) return { kind: "refused", text: error.message };
       if (!(error instanceof NotCommitted || error instanceof StoreFailed)) return this.#bug(command, error);
-      log.error(`Order ${command} failed: ${error.message}`);
+      log.error(`Admin command ${command} failed: ${error.message}`);
       return { kind: "refused", text: error.message };
     }
+  }
+
+  /** A repeated command finds its change applied and commits nothing, but its reply too is true only once that is durable. */
+  async #whenRecorded(command: string, request: AdminRequest): Promise<void> {
+    if (READ_ONLY.test(command)) return;
+    await this.#deps.recorder.policy.whenResumed(request.has("channel") ? request.text("channel") : "");
   }
 
   /** Logs and refuses instead of throwing: an admin command must not be able to crash the server. */
   #bug(command: string, error: unknown): Refusal {
     const what = error instanceof Error ? error.stack ?? error.message : String(error);
-    this.#deps.log.error(`Order ${command} failed. This is a bug, please report it: ${what}`);
+    this.#deps.log.error(`Admin command ${command} failed. This is a bug, please report it: ${what}`);
     return { kind: "refused", text: `this order failed in server ${this.#deps.serverId}: its log says more` };
   }
 

@@ -119,11 +119,7 @@ function timeOf(text: string): bigint {
 async function remove(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const channel = findChannel(deps, request);
-    if ("kind" in channel) {
-      // A repeated request finds the channel gone, which is true only once its deletion is recorded.
-      if (!deps.machine.isClustered) await deps.recorder.policy.whenResumed(request.text("channel"));
-      return channel;
-    }
+    if ("kind" in channel) return channel;
     const operations = admitChannelRemoval(channel, request.flag("force"));
     if ("kind" in operations) return operations;
     const ignoresLast = (deps.journal.operationsVersion ?? Infinity) >= EXTENDED_STREAMS_VERSION;
