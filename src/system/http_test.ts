@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { authority, serverIdentity, version1Identity } from "../../tests/support/certificates.ts";
+import { eventually } from "../../tests/support/deadline.ts";
 import { type HttpHandler, type HttpOptions, serveHttp } from "./http.ts";
 
 async function serving(
@@ -103,4 +104,34 @@ Deno.test("a body in chunks arrives whole, for each client that shares it", () =
       assert.ok(await response.text() === (method === "HEAD" ? "" : "a".repeat(600_000) + "b".repeat(600_000)));
     }
   });
+});
+
+Deno.test("the port opens again after an accept has failed for lack of descriptors", {
+  ignore: Deno.build.os !== "linux",
+}, async () => {
+  const program = `
+    import { serveHttp } from "${new URL("./http.ts", import.meta.url)}";
+    const files = [];
+    const onClosed = () => (files.splice(0).forEach((file) => file.close()), console.log("closed"));
+    const page = () => ({ status: 200, headers: {}, body: "back" });
+    const { address } = await serveHttp({ host: "127.0.0.1", port: 0, onClosed }, page);
+    try {
+      for (;;) files.push(Deno.openSync("/dev/null"));
+    } catch {
+      console.log(String(address.port));
+    }`;
+  const args = ["-c", 'ulimit -n 128 && exec "$0" eval "$1"', Deno.execPath(), program];
+  const child = new Deno.Command("sh", { args, stdout: "piped" }).spawn();
+  const output = child.stdout.pipeThrough(new TextDecoderStream()).getReader();
+  try {
+    const port = Number((await output.read()).value);
+    const get = () => raw(port, "GET / HTTP/1.1").catch(() => "");
+    assert.equal(await get(), "");
+    assert.equal((await output.read()).value, "closed\n");
+    await eventually(async () => (await get()).endsWith("back") || undefined, "a page");
+  } finally {
+    child.kill();
+    await output.cancel();
+    await child.status;
+  }
 });

@@ -96,3 +96,24 @@ Deno.test("appends, evictions and erasures during a compaction hold afterwards",
   assert.deepEqual([messages.first, messages.last, messages.count], [6, 48, 26]);
   await store.close();
 });
+
+for (const isCompacted of [false, true]) {
+  Deno.test(`an eviction holds although the index cannot be opened, compacted: ${isCompacted}`, async () => {
+    const options = { sliceMaxMessages: 3_000 };
+    const before = await filled(6_010, options);
+    if (isCompacted) await before.messages.compact!({ isLive: (sequence) => sequence % 3 === 0, pause });
+    await before.store.close();
+    const store = before.place.open(options);
+    const { messages } = (await store.recover())!.channels.get("foo")!.store;
+    let refused = 0;
+    before.place.files.onCall = ({ kind }) =>
+      kind === "open" ? (refused++, { code: "too-many-open" as const }) : undefined;
+    messages.evictBefore(1_500);
+    before.place.files.onCall = undefined;
+    assert.ok(refused > 0);
+    assert.deepEqual([messages.first, (await sequencesOf(messages))[0]], [1_500, 1_500]);
+    messages.evictBefore(6_011);
+    assert.deepEqual([messages.count, messages.bytes, await sequencesOf(messages)], [0, 0, []]);
+    await store.close();
+  });
+}
