@@ -76,15 +76,15 @@ Deno.test("a leader repairs corrupt messages from its peers, and subscribers get
 Deno.test("a message that is corrupt on all nodes is lost: subscribers get the rest, and each node reports it", async () => {
   const { sim, disks } = await stopped();
   try {
-    for (const [name, files] of disks) {
-      spoil(files, [9, 10]);
-      sim.begin(name, files);
-    }
+    const nodes = [...disks].map(([name, files]) => (spoil(files, [9, 10]), sim.begin(name, files)));
     const leader = await sim.leader();
     const left = ALL.filter((sequence) => sequence !== 9 && sequence !== 10);
     assert.deepEqual(await received(sim, COUNT - 2), left);
     assert.match(leader.server!.losses.join("\n"), /^channel "foo": messages 9 to 10 cannot be read: .*msgs\.1\.dat/);
     assert.match(leader.log.lines.join("\n"), /messages? 9 .*cannot be read.*Subscribers get all others/);
+    // A node that is down may have the messages, so each node has to learn of the loss while all are up.
+    await sim.clock.advance(15_000);
+    for (const node of nodes) assert.match(node.server!.losses.join("\n"), /messages 9 to 10 cannot be read/);
     await sim.failOver();
     assert.deepEqual(await received(sim, COUNT - 2), left);
   } finally {
