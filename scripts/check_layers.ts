@@ -47,7 +47,11 @@ const streamingLayers = ["contents", "core", "streams", "retention", "stan", "co
 /** The first entry that contains a file decides what it may import. Its own folder is always allowed. */
 const layers: readonly Layer[] = [
   { place: "src/protocol/", mayImport: [], remedy: "pass what it needs as an argument" },
-  { place: "src/raft/core/", mayImport: [], remedy: "pass what it needs as an argument, bytes and numbers only" },
+  {
+    place: "src/raft/core/",
+    mayImport: ["src/protocol/assert.ts"],
+    remedy: "pass what it needs as an argument, bytes and numbers only",
+  },
   { place: "src/config/", mayImport: ["src/protocol/"], remedy: "pass what it needs as an argument" },
   { place: "src/ports/", mayImport: ["src/protocol/"], remedy: "ports may use only the protocol's types" },
   ...streamingLayers,

@@ -12,7 +12,6 @@ import { type RecoveredState, StoreFailed } from "../ports/store.ts";
 import { StartFailed } from "../protocol/errors.ts";
 import { type ImportStatus, importSubjects, readImportStatus } from "../protocol/import_status.ts";
 import { Nuid } from "../protocol/nuid.ts";
-import { EXTENDED_STREAMS_VERSION } from "../protocol/operations.ts";
 import type { StreamingServer } from "../server/mod.ts";
 import { importTarget } from "./import_target.ts";
 import type { Report } from "./jetstream_host.ts";
@@ -28,6 +27,7 @@ import {
   PENDING,
 } from "./nats_server_store.ts";
 import type { Nats, System } from "./registry.ts";
+import { allSupport, Feature } from "../protocol/features.ts";
 
 const SOURCE = "import";
 const ASK = "To import them, start with -js_import on; -js_import off ends this warning";
@@ -179,7 +179,7 @@ export class ImportHost {
         ...{ bus, source, clock: this.#system.clock, clusterId: server.info.clusterId, node: journal.nodeId },
         isAsked: ["on", "partial"].includes(this.#options.nats.jetstreamImport),
         leader: () => server.leader,
-        canLoad: () => (journal.operationsVersion ?? EXTENDED_STREAMS_VERSION) >= EXTENDED_STREAMS_VERSION,
+        canLoad: () => allSupport(journal, Feature.loads),
         isStopping: () => this.#lifecycle.isStopping,
         newId: () => nuid.next(),
         report: (text) => {

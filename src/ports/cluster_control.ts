@@ -14,7 +14,7 @@ export interface ClusterControl {
 
   /**
    * The lowest operations version among the members. A member that has announced none since this process started counts
-   * as JETSTREAM_VERSION, or as the version that the replicated state proves.
+   * as `Feature.jetStream`, or as the version that the replicated state proves.
    */
   readonly operationsVersion: number;
 

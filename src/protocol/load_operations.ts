@@ -21,7 +21,7 @@ export interface BeginLoad {
   readonly config: string;
   readonly created: Nanos;
   readonly indexed: boolean;
-  /** From `EXACT_STREAMS_VERSION` on: {@link BeginDetails} in JSON. Empty before. */
+  /** With `Feature.exactLoads`: {@link BeginDetails} in JSON. Otherwise empty. */
   readonly details: string;
 }
 
@@ -38,7 +38,7 @@ export interface LoadMessages {
   readonly idsSince: Nanos;
   /** Written by {@link LoadRecordWriter}. */
   readonly records: Uint8Array;
-  /** From `EXACT_STREAMS_VERSION` on: empty, or a list of `MessageIdRecord` in JSON, which precede the records. */
+  /** With `Feature.exactLoads`: empty, or a list of `MessageIdRecord` in JSON, which precede the records. */
   readonly ids: string;
 }
 
@@ -53,7 +53,7 @@ export interface FinishLoad {
   readonly origins: string;
   /** In JSON: a list of `ConsumerRecord`. */
   readonly consumers: string;
-  /** From `EXACT_STREAMS_VERSION` on: {@link FinishDetails} in JSON. Empty before. */
+  /** With `Feature.exactLoads`: {@link FinishDetails} in JSON. Otherwise empty. */
   readonly details: string;
 }
 

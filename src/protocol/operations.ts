@@ -7,31 +7,6 @@
 import type { LoadOperation } from "./load_operations.ts";
 import type { Millis, Nanos, Sequence } from "./units.ts";
 
-/** The first operations version with JetStream and with copies that replace a message. */
-export const JETSTREAM_VERSION = 1;
-
-/**
- * The first operations version with these stream rules: every message has its own timestamp, a sealed stream refuses
- * every change when it is applied, rollups apply to sourced and mirrored messages, and a stream on one literal subject
- * can be indexed.
- */
-export const STRICT_STREAMS_VERSION = 2;
-
-/** The first operations version with the streams of several accounts and the features of NATS 2.12 and 2.14. */
-export const EXTENDED_STREAMS_VERSION = 3;
-
-/**
- * The first operations version in which retention follows recorded acks, a load carries a stream's whole state, and a
- * mirrored or sourced message carries its time at the origin: see `streaming/streams/mirror_positions.ts`.
- */
-export const EXACT_STREAMS_VERSION = 4;
-
-/**
- * The operations version of this release. It grows when an operation, or the way one is applied, is added. A leader
- * proposes such an operation only when every member has announced its version.
- */
-export const OPERATIONS_VERSION = EXACT_STREAMS_VERSION;
-
 /**
  * Messages in the order they arrived, packed into one buffer so that none of them is an object. Message `i` has five
  * marks in `bounds`, from index `5 * i`:
@@ -113,7 +88,7 @@ export interface DeleteChannel {
   readonly last: Sequence;
   /** An admin command requested the deletion. */
   readonly byOperator?: boolean;
-  /** Messages after `last` do not prevent the deletion. Needs {@link EXTENDED_STREAMS_VERSION}. */
+  /** Messages after `last` do not prevent the deletion. Needs `Feature.deletionOfBusyChannels`. */
   readonly ignoresLast?: boolean;
 }
 
@@ -201,7 +176,7 @@ export interface SetLimits {
 export interface SetStream {
   readonly kind: "set stream";
   readonly channel: string;
-  /** A `StreamConfig` in JSON. Empty, from {@link STRICT_STREAMS_VERSION} on: only the version changes. */
+  /** A `StreamConfig` in JSON. Empty, from version 2 on: only the version changes. */
   readonly config: string;
   /** Wall time. An existing stream keeps its creation time. */
   readonly created: Nanos;
@@ -211,11 +186,11 @@ export interface SetStream {
    */
   readonly first?: Sequence;
   readonly size?: number;
-  /** From {@link EXTENDED_STREAMS_VERSION} on: the exact sizes from `first` on. `size` applies where one is 0 or absent. */
+  /** With `Feature.exactSizes`: the exact sizes from `first` on. `size` applies where one is 0 or absent. */
   readonly sizes?: readonly number[];
   /**
    * The operations version that all members have announced: from now on its rules apply to the stream. Absent from entries of
-   * releases that know only {@link JETSTREAM_VERSION}.
+   * releases that know only `Feature.jetStream`.
    */
   readonly version?: number;
 }
@@ -240,7 +215,7 @@ export interface RestartConsumer {
   readonly channel: string;
   readonly consumer: string;
   readonly start: Start;
-  /** The consumer sequence begins again at 1. From {@link EXTENDED_STREAMS_VERSION} on. */
+  /** The consumer sequence begins again at 1. Needs `Feature.consumerOptions`. */
   readonly renumbers?: boolean;
 }
 
@@ -274,13 +249,13 @@ export interface Purge {
   readonly keep: number;
   /**
    * The stream, which may be channel-backed, continues at `before` if that is beyond its end. `filter` is `>` and `keep`
-   * is 0. From {@link EXTENDED_STREAMS_VERSION} on.
+   * is 0. Needs `Feature.advancingPurges`.
    */
   readonly advances?: boolean;
 }
 
 /**
- * Removes messages of an indexed stream whose TTL has ended. Before {@link EXACT_STREAMS_VERSION} it also stands for
+ * Removes messages of an indexed stream whose TTL has ended. Without `Feature.committedAcks` it also stands for
  * {@link CommitAcks}, and the leader decides which messages retention removes.
  */
 export interface RemoveMessages {
@@ -303,7 +278,7 @@ interface RetainingConsumer {
 
 /**
  * A consumer has finished with messages, and retention removes those that no consumer needs. The lists are pairs of the
- * first and last sequence of each range. Needs {@link EXACT_STREAMS_VERSION}.
+ * first and last sequence of each range. Needs `Feature.committedAcks`.
  */
 export interface CommitAcks extends RetainingConsumer {
   readonly kind: "commit acks";
@@ -315,7 +290,7 @@ export interface CommitAcks extends RetainingConsumer {
 
 /**
  * States the acks that a consumer of an interest stream made before its acks were committed: under limits retention, or
- * under an earlier release. The lists are ranges, as in {@link CommitAcks}. Needs {@link EXACT_STREAMS_VERSION}.
+ * under an earlier release. The lists are ranges, as in {@link CommitAcks}. Needs `Feature.committedAcks`.
  */
 export interface ImportAcks extends RetainingConsumer {
   readonly kind: "import acks";
@@ -325,7 +300,7 @@ export interface ImportAcks extends RetainingConsumer {
   readonly exhausted: readonly Sequence[];
 }
 
-/** The origin of a source was recreated, so the source copies it from its beginning. Needs {@link EXACT_STREAMS_VERSION}. */
+/** The origin of a source was recreated, so the source copies it from its beginning. Needs `Feature.originTimes`. */
 export interface RestartSource {
   readonly kind: "restart source";
   readonly channel: string;

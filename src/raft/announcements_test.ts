@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { TestCluster } from "../../tests/support/raft_cluster.ts";
-import { OPERATIONS_VERSION } from "../protocol/operations.ts";
 import { Announcements } from "./announcements.ts";
 import { discoverySubject, joinSubject } from "./wire/mod.ts";
+import { OPERATIONS_VERSION } from "../protocol/features.ts";
 
 const announcement = (nodeId: string, incarnation: string, operations: number) => (
   { nodeId, incarnation, operations, statusPage: "" }

@@ -14,7 +14,6 @@ import type {
 } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { StartFailed, Text } from "../protocol/errors.ts";
-import { JETSTREAM_VERSION, OPERATIONS_VERSION } from "../protocol/operations.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { DataKind, ProposalResult, RoleChange } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
@@ -33,6 +32,7 @@ import { presenceOf, rejoiningPresence } from "./presence.ts";
 import { Roster } from "./roster.ts";
 import { Startup } from "./startup.ts";
 import { type RaftJournalStatus, statusOf } from "./status.ts";
+import { Feature, OPERATIONS_VERSION, supports } from "../protocol/features.ts";
 
 /** A leader steps down after a disk stall of this length, because an election takes less time. */
 const MAX_STALL: Millis = 300;
@@ -195,7 +195,9 @@ export class Cluster {
 
   get outdatedMembers(): readonly string[] {
     const { members } = this.#roster.newest.membership;
-    return members.filter(({ id }) => this.#versionOf(id) < JETSTREAM_VERSION).map(({ id }) => id);
+    return members.filter(({ id }) => !supports({ version: this.#versionOf(id) }, Feature.jetStream)).map(({ id }) =>
+      id
+    );
   }
 
   get operationsVersion(): number {
@@ -206,7 +208,7 @@ export class Cluster {
 
   #versionOf(id: string): number {
     if (id === this.#directory.member.nodeId) return OPERATIONS_VERSION;
-    return this.#announcements.of(id)?.operations ?? JETSTREAM_VERSION;
+    return this.#announcements.of(id)?.operations ?? Feature.jetStream;
   }
 
   status(): Omit<RaftJournalStatus, "role" | "nodeId"> {

@@ -1,5 +1,4 @@
 /** Builds the presence with which a node replies to other nodes and to admin commands. */
-import { OPERATIONS_VERSION } from "../protocol/operations.ts";
 import type { Millis } from "../protocol/units.ts";
 import { type Membership, votersOf } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
@@ -7,6 +6,7 @@ import { listText, type MemberRecord, memberText, type Presence } from "./member
 import { NO_MARKS } from "./node/mod.ts";
 import type { Assembly } from "./assembly.ts";
 import { claimOf, NO_CLAIM } from "./inheritance/mod.ts";
+import { OPERATIONS_VERSION } from "../protocol/features.ts";
 
 /** The parts of a presence that are not on disk. */
 export interface ProcessState {

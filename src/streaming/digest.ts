@@ -3,9 +3,10 @@
  * digest unless one has diverged. It covers the consumers' committed acks and what retention made of them. It covers
  * neither message bytes, which have their own checksums, nor deliveries, which followers learn of later.
  */
-import { EXACT_STREAMS_VERSION, MARKS, type Operation, type PackedMessages } from "../protocol/operations.ts";
+import { MARKS, type Operation, type PackedMessages } from "../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
 import type { Channel, Consumer, State } from "./core/mod.ts";
+import { Feature, supports } from "../protocol/features.ts";
 
 /**
  * The version of the digest algorithm. Digests of different versions are not compared. Increase it with any change that
@@ -75,7 +76,7 @@ function digestOf(state: State): number {
     hash = mixChannel(mixText(hash, channel.name), channel);
     for (const id of channel.subscriptions.keys()) hash = mix(hash, id);
     // Only nodes that cover the following have streams of this version, so the scheme is unchanged.
-    if ((channel.stream?.version ?? 0) < EXACT_STREAMS_VERSION) continue;
+    if (channel.stream === undefined || !supports(channel.stream, Feature.committedAcks)) continue;
     hash = mixRetention(hash, channel);
     // The order of a channel's consumers differs after a snapshot.
     for (const consumer of channel.consumers.values()) hash = (hash + mixAcks(mixText(0, consumer.name), consumer)) | 0;

@@ -22,7 +22,7 @@ import {
   LoadRecordReader,
 } from "../protocol/load_operations.ts";
 import { MessageParts } from "../protocol/message_headers.ts";
-import { EXACT_STREAMS_VERSION, EXTENDED_STREAMS_VERSION, type Start } from "../protocol/operations.ts";
+import type { Start } from "../protocol/operations.ts";
 import { isRefusal, type Outcome, refused } from "../protocol/outcomes.ts";
 import { runAtOnce } from "../protocol/steps.ts";
 import { type Millis, millisFromNanos } from "../protocol/units.ts";
@@ -67,11 +67,12 @@ import {
   trim,
 } from "./streams/mod.ts";
 import { followRetention, loadAcks, removeMessages } from "./retention/mod.ts";
+import { Feature } from "../protocol/features.ts";
 
 const DONE: Outcome = { kind: "done" };
 
 function versionOf({ details }: BeginLoad | FinishLoad): number {
-  return details === "" ? EXTENDED_STREAMS_VERSION : EXACT_STREAMS_VERSION;
+  return details === "" ? Feature.loads : Feature.exactLoads;
 }
 
 export function applyLoad(context: Context, operation: LoadOperation, index: number, now: Millis): Outcome {

@@ -68,7 +68,7 @@ export function requiredApiLevel(config: ConsumerConfig): number {
   return config.pause_until !== undefined || config.priority_policy !== undefined ? 1 : 0;
 }
 
-/** Names a setting that nodes without {@link EXTENDED_STREAMS_VERSION} would not honour. */
+/** Names a setting that nodes without `Feature.consumerOptions` would not honour. */
 export function extendedSettingOf(config: ConsumerConfig): string | undefined {
   if (config.order_by !== undefined) return `consumer metadata "${ORDER_BY}"`;
   if (config.dead_letter !== undefined) return `consumer metadata "${DEAD_LETTER}"`;

@@ -1,7 +1,7 @@
 /** Derives the limits of a stream's channel from the stream's configuration. */
 import { type ChannelLimits, deliveryLimits } from "../limits.ts";
-import { JETSTREAM_VERSION, STRICT_STREAMS_VERSION } from "../operations.ts";
 import { isChannel, messageLimit, type StreamConfig } from "./stream_config.ts";
+import { Feature, supports } from "../features.ts";
 
 /** The key of the channel metadata record that holds the stream. */
 export const STREAM_KEY = "stream";
@@ -24,12 +24,12 @@ export function streamLimits(limits: ChannelLimits, config: StreamConfig, isInde
 export function recordedLimits(limits: ChannelLimits, metadata: ReadonlyMap<string, string>): ChannelLimits {
   const text = metadata.get(STREAM_KEY);
   if (text === undefined) return limits;
-  const { config, apart: indexed = !isChannel(config), version = JETSTREAM_VERSION } = JSON.parse(text) as {
+  const { config, apart: indexed = !isChannel(config), version = Feature.jetStream } = JSON.parse(text) as {
     config: StreamConfig;
     apart?: boolean;
     version?: number;
   };
   const own = streamLimits(limits, config, indexed);
   // An earlier release left eviction to the store and did not record it, so the store must repeat it once.
-  return version < STRICT_STREAMS_VERSION ? own : { ...own, maxMessages: 0, maxBytes: 0 };
+  return !supports({ version }, Feature.replicatedLimits) ? own : { ...own, maxMessages: 0, maxBytes: 0 };
 }

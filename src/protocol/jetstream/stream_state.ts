@@ -29,7 +29,7 @@ export interface ConsumerRecord {
   readonly pending: readonly (readonly [sequence: Sequence, number: number, redeliveries: number, wait: Millis])[];
   /** Messages that reached `max_deliver`. */
   readonly exhausted: readonly Sequence[];
-  /** The following fields need `EXACT_STREAMS_VERSION`. This one names a group that STAN clients may share. */
+  /** The following fields need `Feature.exactLoads`. This one names a group that STAN clients may share. */
   readonly group?: string | undefined;
   /** The pending messages that wait for a receiver, in their order. One whose `number` is 0 may never have been sent. */
   readonly queued?: readonly Sequence[] | undefined;

@@ -1,5 +1,5 @@
 /** Releases committed entries for application in ordered batches, and switches to an installed snapshot. */
-import { assert } from "./assert.ts";
+import { assert } from "../../protocol/assert.ts";
 import { type Entry, entryBytes, type SnapshotMark } from "./messages.ts";
 import type { NodeState } from "./node_state.ts";
 

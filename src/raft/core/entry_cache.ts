@@ -1,5 +1,5 @@
 /** Caches consecutive entries at the end of the log. Entries can be dropped from both ends. */
-import { assert } from "./assert.ts";
+import { assert } from "../../protocol/assert.ts";
 import { type Entry, entryBytes } from "./messages.ts";
 
 export class EntryCache {

@@ -1,5 +1,5 @@
 /** The follower appends the leader's entries, acknowledges durable ones, and campaigns when the leader is silent. */
-import { assert } from "./assert.ts";
+import { assert } from "../../protocol/assert.ts";
 import type { Append, Heartbeat, Message, SnapshotAnnounce } from "./messages.ts";
 import type { NodeId } from "./membership.ts";
 import type { NodeState } from "./node_state.ts";

@@ -1,6 +1,6 @@
 /** The leader appends and replicates entries, advances the commit index, and maintains its lease. */
 import { AppendOrder } from "./append_order.ts";
-import { assert } from "./assert.ts";
+import { assert } from "../../protocol/assert.ts";
 import { PreferredSuccessor } from "./preferred_successor.ts";
 import { Lease } from "./lease.ts";
 import {

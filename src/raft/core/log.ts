@@ -6,7 +6,7 @@
  * `base` is the last compacted entry. Durability is reported by ticket. A write that was followed by a truncation
  * counts only for the entries that remain.
  */
-import { assert } from "./assert.ts";
+import { assert } from "../../protocol/assert.ts";
 import { EntryCache } from "./entry_cache.ts";
 import { isUpToDate } from "./log_end.ts";
 import { memberOf, type MembershipAt, NO_MEMBERS, type NodeId } from "./membership.ts";

@@ -7,7 +7,7 @@
  *
  * Invariant: `0 ≤ match < next`.
  */
-import { assert } from "./assert.ts";
+import { assert } from "../../protocol/assert.ts";
 import { isSameNode, majorityValue, type Member, type NodeId } from "./membership.ts";
 import { type DiskState, type Entry, entryBytes, type SnapshotMark } from "./messages.ts";
 import type { NodeState } from "./node_state.ts";

@@ -1,6 +1,6 @@
 /** One Raft node without I/O. The caller feeds it inputs and performs the work that `takeReady` returns. */
 import { ApplyQueue } from "./apply_queue.ts";
-import { assert } from "./assert.ts";
+import { assert } from "../../protocol/assert.ts";
 import { Candidate } from "./candidate.ts";
 import { handlePreVote, handleVote } from "./elections.ts";
 import { Follower } from "./follower.ts";

@@ -9,7 +9,7 @@ import {
   settleBut,
   summaryOf,
 } from "../../../tests/support/core_nodes.ts";
-import { RaftBug } from "./assert.ts";
+import { Bug } from "../../protocol/assert.ts";
 import type { Entry, Message } from "./messages.ts";
 
 Deno.test("a core that has nothing to do has nothing ready", () => {
@@ -117,7 +117,7 @@ Deno.test("two leaders in one term are a bug, and end the process", () => {
     sentAt: 0,
     successor: "",
   };
-  assert.throws(() => a.raft.step(message), RaftBug);
+  assert.throws(() => a.raft.step(message), Bug);
 });
 
 Deno.test("appends that no leader would send, and acknowledgements of what was never sent, change nothing", () => {

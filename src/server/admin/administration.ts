@@ -8,7 +8,6 @@ import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
-import { EXACT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { replyTo } from "../publish/mod.ts";
 import { BackupSnapshots } from "./backup_snapshots.ts";
 import { backupCommands } from "./backups.ts";
@@ -20,12 +19,12 @@ import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
 import { deadLetterCommands } from "./letters.ts";
 import { moveCommands } from "./moves.ts";
-import { versionOf } from "./replayed_streams.ts";
 import { restoreCommands } from "./restorations.ts";
 import { type RestoreDependencies, StreamRestores } from "./stream_restores.ts";
 import { subscriptionCommands } from "./subscriptions.ts";
 import { UnfinishedChannels } from "./unfinished_channels.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
+import { allSupport, Feature } from "../../protocol/features.ts";
 
 export interface AdministrationDependencies extends AdminDependencies, RestoreDependencies {
   readonly log: Log;
@@ -91,7 +90,7 @@ export class Administration {
       await this.#unfinished.finish(request.text("job"));
       return { kind: "done" };
     }
-    const what = { loads: versionOf(this.#deps) >= EXACT_STREAMS_VERSION };
+    const what = { loads: allSupport(this.#deps.journal, Feature.exactLoads) };
     return { kind: "list", name: "unfinished", items: this.#unfinished.names.map((name) => ({ name })), what };
   }
 

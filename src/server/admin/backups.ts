@@ -12,7 +12,6 @@ import {
 } from "../../protocol/administration.ts";
 import { eraseContent } from "../../protocol/erased_message.ts";
 import { isLoading } from "../../protocol/load_operations.ts";
-import { EXACT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
 import { storedFields } from "../../protocol/stored_fields.ts";
 import { matches } from "../../protocol/subjects.ts";
@@ -33,8 +32,8 @@ import type { BackupSnapshots } from "./backup_snapshots.ts";
 import { browse } from "./browse.ts";
 import { findChannel } from "./channels.ts";
 import type { AdminDependencies } from "./dependencies.ts";
-import { versionOf } from "./replayed_streams.ts";
 import type { AdminRequest } from "./admin_request.ts";
+import { allSupport, Feature } from "../../protocol/features.ts";
 
 /** The size of a chunk, which is read in one turn and returned by one command. */
 const PIECE_BYTES = 256 * 1024;
@@ -75,7 +74,7 @@ async function describe(deps: BackupDependencies, snapshots: BackupSnapshots, re
   const { machine, clock } = deps;
   const patterns = request.texts("channels");
   // Until every node is upgraded, an older one may have to continue the backup, or to restore it.
-  const isExact = request.flag("exact") && versionOf(deps) >= EXACT_STREAMS_VERSION;
+  const isExact = request.flag("exact") && allSupport(deps.journal, Feature.exactLoads);
   const chosen = () =>
     machine.state.channels.values()
       .filter(({ name, stream }) => request.mayAccess(name) && !isLoading(stream))

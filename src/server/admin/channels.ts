@@ -2,7 +2,6 @@
 import type { ChannelView } from "../../protocol/administration.ts";
 import { isLoading } from "../../protocol/load_operations.ts";
 import { goDuration } from "../../protocol/measures.ts";
-import { EXTENDED_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import {
@@ -17,6 +16,7 @@ import { type AdminHandlers, listInSlices, type Result } from "./handlers.ts";
 import { commit } from "../publish/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
+import { allSupport, Feature } from "../../protocol/features.ts";
 
 /** The attempts to delete a channel while messages are published to it. */
 const REMOVAL_TRIES = 5;
@@ -122,7 +122,7 @@ async function remove(deps: AdminDependencies, request: AdminRequest): Promise<R
     if ("kind" in channel) return channel;
     const operations = admitChannelRemoval(channel, request.flag("force"));
     if ("kind" in operations) return operations;
-    const ignoresLast = (deps.journal.operationsVersion ?? Infinity) >= EXTENDED_STREAMS_VERSION;
+    const ignoresLast = allSupport(deps.journal, Feature.deletionOfBusyChannels);
     const deletion = operations.map((each) =>
       ignoresLast && each.kind === "delete channel" ? { ...each, ignoresLast } : each
     );

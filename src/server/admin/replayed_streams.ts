@@ -16,15 +16,11 @@ import {
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
 import { isLoading } from "../../protocol/load_operations.ts";
-import {
-  EXTENDED_STREAMS_VERSION,
-  type Operation,
-  OPERATIONS_VERSION,
-  STRICT_STREAMS_VERSION,
-} from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations.ts";
 import { type Channel, removesAcked } from "../../streaming/mod.ts";
 import { BadAdminRequest } from "./admin_request.ts";
 import type { AdminDependencies } from "./dependencies.ts";
+import { allSupport, Feature, supports, versionOf } from "../../protocol/features.ts";
 
 /** Returns the operations that make a new channel a stream. Throws BadAdminRequest. */
 export function streamCreation(deps: AdminDependencies, channel: string, given: unknown): Operation[] {
@@ -33,15 +29,16 @@ export function streamCreation(deps: AdminDependencies, channel: string, given: 
     throw new BadAdminRequest(`node ${JSON.stringify(outdated)} is of an older release, which has no streams`);
   }
   const config = valid(readStoredStreamConfig(given));
-  const version = versionOf(deps);
-  if (version < STRICT_STREAMS_VERSION) refuseUntilUpgraded(settingOfNewerRelease(config, undefined));
-  if (version < EXTENDED_STREAMS_VERSION) {
-    refuseUntilUpgraded(extendedPublishOption(config));
-    if (isAccountChannel(channel)) refuseUntilUpgraded(`the account's stream in ${JSON.stringify(channel)}`);
+  if (!allSupport(deps.journal, Feature.unrestrictedConfigs)) {
+    refuseUntilUpgraded(settingOfNewerRelease(config, undefined));
+  }
+  if (!allSupport(deps.journal, Feature.publishOptions)) refuseUntilUpgraded(extendedPublishOption(config));
+  if (isAccountChannel(channel) && !allSupport(deps.journal, Feature.accounts)) {
+    refuseUntilUpgraded(`the account's stream in ${JSON.stringify(channel)}`);
   }
   // Sealing sets `discard: new`, with which a new stream would not be the channel that it was.
   const isSealedChannel = config.sealed && !channel.startsWith(STREAM_CHANNEL_PREFIX) &&
-    version >= STRICT_STREAMS_VERSION;
+    allSupport(deps.journal, Feature.sealedAtApply);
   return [...isSealedChannel ? [unsealed(config)] : [], config].map((each) => setStream(deps, channel, each));
 }
 
@@ -49,7 +46,7 @@ export function streamCreation(deps: AdminDependencies, channel: string, given: 
 export function replayedConsumer(deps: AdminDependencies, given: unknown): ConsumerConfig {
   const config = valid(readStoredConsumerConfig(given));
   // Earlier releases restore the consumers of mirrors too.
-  if (versionOf(deps) < EXTENDED_STREAMS_VERSION && config.ack_policy !== "flow_control") {
+  if (!allSupport(deps.journal, Feature.consumerOptions) && config.ack_policy !== "flow_control") {
     refuseUntilUpgraded(extendedSettingOf(config));
   }
   return config;
@@ -75,7 +72,7 @@ export function despiteSeal(
   { name, stream }: Channel,
   operations: readonly Operation[],
 ): readonly Operation[] {
-  if (stream?.config.sealed !== true || stream.version < STRICT_STREAMS_VERSION) return operations;
+  if (stream?.config.sealed !== true || !supports(stream, Feature.sealedAtApply)) return operations;
   return [setStream(deps, name, unsealed(stream.config)), ...operations, setStream(deps, name, stream.config)];
 }
 
@@ -91,12 +88,8 @@ function valid<T extends object>(config: T | ApiError): T {
   return config;
 }
 
-export function versionOf({ journal }: Pick<AdminDependencies, "journal">): number {
-  return journal.operationsVersion ?? OPERATIONS_VERSION;
-}
-
 function setStream(deps: AdminDependencies, channel: string, config: StreamConfig): Operation {
-  const version = versionOf(deps);
+  const version = versionOf(deps.journal);
   return { kind: "set stream", channel, config: JSON.stringify(config), created: deps.clock.wall(), version };
 }
 

@@ -2,6 +2,7 @@
 import type { Journal } from "../../ports/journal.ts";
 import { type ApiError, ApiErrors } from "../../protocol/jetstream/mod.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
+import { allSupport, Feature } from "../../protocol/features.ts";
 
 const known = new Map(Object.values(ApiErrors).map((error) => [error.description, error]));
 
@@ -17,14 +18,9 @@ export function refusalByAge({ outdatedMembers: [node] = [] }: Journal): ApiErro
   return { ...ApiErrors.notLeader, description };
 }
 
-/** Whether every member has announced this operations version. A standalone server has all of them. */
-export function hasVersion(journal: Journal, version: number): boolean {
-  return (journal.operationsVersion ?? version) >= version;
-}
-
-/** Refuses `setting` until every member has announced the operations version that introduced it. */
-export function refusalByVersion(journal: Journal, version: number, setting: string): ApiError | undefined {
-  if (hasVersion(journal, version)) return undefined;
+/** Refuses `setting` until every member has announced the feature. */
+export function refusalByVersion(journal: Journal, feature: Feature, setting: string): ApiError | undefined {
+  if (allSupport(journal, feature)) return undefined;
   const description = `${setting} needs every node of the cluster to be upgraded and reachable`;
   return { ...ApiErrors.notLeader, description };
 }

@@ -6,7 +6,7 @@ import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { Corruption, MessageVisitor, SpaceReserve } from "../../ports/store.ts";
-import { type DeliveryFact, type Operation, OPERATIONS_VERSION } from "../../protocol/operations.ts";
+import type { DeliveryFact, Operation } from "../../protocol/operations.ts";
 import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
@@ -29,6 +29,7 @@ import type { Recorder } from "./recorder.ts";
 import { restoreMessages } from "./restore.ts";
 import { StreamCompactor } from "./stream_compactor.ts";
 import { doInSlices, runInSlices } from "./time_slices.ts";
+import { OPERATIONS_VERSION } from "../../protocol/features.ts";
 
 /** What a replica tells the rest of the server. */
 export interface ReplicaListener {
@@ -152,7 +153,8 @@ export class Replica implements ReplicaPort {
   get provenVersion(): number {
     let version = 0;
     for (const { stream } of this.#machine.state.streams.values()) {
-      if ((version = Math.max(version, stream!.version)) >= OPERATIONS_VERSION) break;
+      version = Math.max(version, stream!.version);
+      if (version === OPERATIONS_VERSION) break;
     }
     return version;
   }

@@ -1,11 +1,12 @@
 /** Message timestamps. They never decrease within a channel, except to correct a clock that was ahead. */
 import { Text } from "../../protocol/errors.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
-import { type CorrectTime, type PackedMessages, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import type { CorrectTime, PackedMessages } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import type { Channel, Stream } from "./state.ts";
+import { Feature, supports } from "../../protocol/features.ts";
 
 /** The newest timestamp may be this far ahead of the clock before it is considered wrong. */
 const MAX_AHEAD: Nanos = 60_000_000_000n;
@@ -42,7 +43,9 @@ export function timestampsOf(
   messages: PackedMessages,
 ): Timestamps {
   const shared = publishTime(end, time);
-  if (stream === undefined || stream.version < STRICT_STREAMS_VERSION) return { first: shared, step: 0n, last: shared };
+  if (stream === undefined || !supports(stream, Feature.ownTimestamps)) {
+    return { first: shared, step: 0n, last: shared };
+  }
   if (messages.count === 0) return { first: shared, step: 0n, last: end.lastTimestamp };
   const isMirror = stream.config.mirror !== undefined;
   if (isMirror && startsWithPlaceholder(messages)) return { first: shared, step: 0n, last: shared };

@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { messagesOf } from "../../../tests/support/stream_messages.ts";
 import { readStreamConfig } from "../../protocol/jetstream/mod.ts";
-import { EXACT_STREAMS_VERSION, EXTENDED_STREAMS_VERSION, type Publish } from "../../protocol/operations.ts";
+import type { Publish } from "../../protocol/operations.ts";
 import type { Consumer } from "../core/mod.ts";
+import { Feature } from "../../protocol/features.ts";
 
 const CHANNEL = "$JS.s";
 
 class Retaining extends MachineDriver {
-  constructor(retention: string, version = EXACT_STREAMS_VERSION) {
+  constructor(retention: string, version: number = Feature.committedAcks) {
     super();
     this.create(CHANNEL);
     this.set(retention, version);
@@ -154,7 +155,7 @@ Deno.test("the deletion of one of many consumers leaves exactly what the others 
 });
 
 Deno.test("an interest stream of an earlier release is served with its operations, and then imports its acks", () => {
-  const driver = new Retaining("interest", EXTENDED_STREAMS_VERSION);
+  const driver = new Retaining("interest", Feature.loads);
   const [c, d] = ["c", "d"].map((name) => driver.named(name));
   driver.add("a.x", "a.x", "a.x");
   for (const each of [c!, d!]) driver.pull(each, 3);
@@ -164,7 +165,7 @@ Deno.test("an interest stream of an earlier release is served with its operation
   const operations = driver.machine.retentionOperations(driver.channel(CHANNEL), finished, false);
   assert.deepEqual(operations.map(({ kind }) => kind), ["remove messages"]);
   driver.commit(operations[0]!);
-  driver.set("interest", EXACT_STREAMS_VERSION);
+  driver.set("interest", Feature.committedAcks);
   driver.finish(d!, []);
   assert.deepEqual(driver.left, [2, 3]);
   driver.finish(d!, [2, 3]);

@@ -1,6 +1,5 @@
 /** What the replicated state says about a consumer's messages. */
 import { required } from "../../protocol/assert.ts";
-import { EXACT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
   type Channel,
@@ -11,10 +10,11 @@ import {
   selectionOf,
   startOf,
 } from "../core/mod.ts";
+import { Feature, supports } from "../../protocol/features.ts";
 
 /** Whether every replica applies `commit acks` to the stream. A standalone server has no older peers. */
 export function commitsAcks({ settings }: Context, { stream }: IndexedChannel): boolean {
-  return settings.clustered === false || stream.version >= EXACT_STREAMS_VERSION;
+  return settings.clustered === false || supports(stream, Feature.committedAcks);
 }
 
 export function isWorkQueue({ stream }: Channel): boolean {

@@ -2,8 +2,9 @@
 import type { ByteRun } from "../../protocol/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { allConsumersOf, type Channel, type StreamLimits } from "../core/mod.ts";
-import { type Arrival, isStrict, type Removed, take } from "./retention.ts";
+import { type Arrival, type Removed, take } from "./retention.ts";
 import { addSchedule, updateSchedules } from "./schedules.ts";
+import { Feature, supports } from "../../protocol/features.ts";
 
 /** Whether the stream retains a new message on this subject. */
 export function isOfInterest(channel: Channel, subject: ByteRun): boolean {
@@ -22,7 +23,13 @@ export function retainArrival(channel: Channel, sequence: Sequence, arrival: Arr
   const index = stream.index!;
   const isWanted = isOfInterest(channel, arrival.subject);
   if (stream.schedules !== undefined) updateSchedules(stream, arrival, removed);
-  take(index, isWanted || !isStrict(stream) ? stream.config : NO_LIMITS, sequence, arrival, removed);
+  take(
+    index,
+    isWanted || !supports(stream, Feature.replicatedLimits) ? stream.config : NO_LIMITS,
+    sequence,
+    arrival,
+    removed,
+  );
   if (arrival.goneAt !== undefined) index.ending.add(sequence, arrival.goneAt, index);
   addSchedule(stream, sequence, arrival);
   const gone = isWanted ? undefined : index.remove(sequence);

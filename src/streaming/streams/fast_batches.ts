@@ -17,11 +17,12 @@ import {
   readFastBatchStep,
   readRefusal,
 } from "../../protocol/jetstream/mod.ts";
-import { EXTENDED_STREAMS_VERSION, MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
 import { type AckDetails, NO_ACK, type Unstored } from "../../protocol/outcomes.ts";
 import type { FastBatch, Stream } from "../core/mod.ts";
 import { rewritten, type StagedMessage } from "./staged_message.ts";
 import type { Staging } from "./staging.ts";
+import { Feature, supports } from "../../protocol/features.ts";
 
 const BATCHES_MAX = 1_000;
 /** The windows of a stream's batches share this many messages. */
@@ -32,7 +33,7 @@ const decoder = new TextDecoder();
 /** Returns the reply subject of message `i` if it is part of a fast batch. */
 export function fastBatchReplyAt({ version }: Stream, messages: PackedMessages, i: number): string | undefined {
   const [start, end] = [messages.bounds[i * MARKS + 2]!, messages.bounds[i * MARKS + 3]!];
-  if (version < EXTENDED_STREAMS_VERSION || !isFastBatchReply(messages.bytes, start, end)) return undefined;
+  if (!supports({ version }, Feature.publishOptions) || !isFastBatchReply(messages.bytes, start, end)) return undefined;
   return messageKind(messages, i) === "plain" ? decoder.decode(messages.bytes.subarray(start, end)) : undefined;
 }
 

@@ -1,10 +1,11 @@
 /** Turns a channel-backed stream into an indexed one, when an update needs that. */
 import { channelOf, type StreamConfig } from "../../protocol/jetstream/mod.ts";
-import { type SetStream, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import type { SetStream } from "../../protocol/operations.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import { SubjectIndex } from "../contents/mod.ts";
 import type { Channel, Context } from "../core/mod.ts";
+import { Feature, supports } from "../../protocol/features.ts";
 
 const MESSAGES_PER_STEP = 2_048;
 
@@ -12,7 +13,7 @@ const MESSAGES_PER_STEP = 2_048;
 export function needsIndex({ name, stream }: Channel, config: StreamConfig, version: number): boolean {
   if (stream === undefined || stream.index !== undefined) return false;
   // Sealing sets `discard: new`, which has no effect on a stream that takes no messages.
-  const isSealed = config.sealed && version >= STRICT_STREAMS_VERSION;
+  const isSealed = config.sealed && supports({ version }, Feature.sealedAtApply);
   return channelOf(isSealed ? { ...config, discard: "old" } : config) !== name;
 }
 

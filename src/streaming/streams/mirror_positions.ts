@@ -2,7 +2,7 @@
  * The replicated position of mirrors and sources. Each copied message carries its origin sequence and the sequence that
  * precedes it, so replicas store it once and in order, whichever leader proposes it.
  *
- * From `EXACT_STREAMS_VERSION` on it also carries its time at the origin. Only such a message has these rules, so
+ * With `Feature.originTimes` it also carries its time at the origin. Only such a message has these rules, so
  * earlier log entries keep their results:
  *
  * - A mirror stores it under its origin sequence, without placeholders for the sequences before it.

@@ -41,7 +41,7 @@ export { counterBefore, loadCounter, restoreCounter } from "./counters.ts";
 export { stage, unstage } from "./publish_conditions.ts";
 export { conditionsOfCopy } from "./staged_message.ts";
 export { purge } from "./purge.ts";
-export { type Arrival, goneAt, hasExactRules, isStrict, limit, NEVER, sizeOf, take, trim } from "./retention.ts";
+export { type Arrival, goneAt, limit, NEVER, sizeOf, take, trim } from "./retention.ts";
 export { concatenation, fieldOf, type Pieces, type Writing } from "./snapshot_pieces.ts";
 export { addSchedule, enableSchedules, firingMark, loadSchedule, scheduleOf } from "./schedules.ts";
 export { afterStreamChange, beforeStreamChange, measured, refusalBySeal } from "./stream_changes.ts";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { HEADERS_OVERHEAD, writeHeadersAndData } from "../../protocol/message_headers.ts";
-import { MARKS, type PackedMessages, type Publish, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import { MARKS, type PackedMessages, type Publish } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
+import { Feature } from "../../protocol/features.ts";
 
 const encoder = new TextEncoder();
 
@@ -83,7 +84,7 @@ Deno.test("message ids survive a snapshot", () => {
 Deno.test("a stream on one literal subject has no last sequence for any other subject", () => {
   const driver = new MachineDriver();
   driver.stream();
-  driver.channel().stream!.version = STRICT_STREAMS_VERSION;
+  driver.channel().stream!.version = Feature.exactLastSequence;
   publish(driver, []);
   const expecting = (subject: string, sequence: number) => [
     `Nats-Expected-Last-Subject-Sequence-Subject: ${subject}`,

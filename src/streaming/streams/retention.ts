@@ -2,7 +2,6 @@
 import { readTtl, type ScheduleHeaders } from "../../protocol/jetstream/mod.ts";
 import type { ByteRun } from "../../protocol/bytes.ts";
 import type { MessageParts } from "../../protocol/message_headers.ts";
-import { EXACT_STREAMS_VERSION, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, Context, Stream, StreamLimits } from "../core/mod.ts";
 import {
@@ -12,6 +11,7 @@ import {
   SubjectIndex,
   type SubjectMessages,
 } from "../contents/mod.ts";
+import { Feature, supports } from "../../protocol/features.ts";
 
 /** A message that is about to be added to a stream. */
 export interface Arrival {
@@ -53,16 +53,6 @@ export function sizeOf(
   return content + FILE_OVERHEAD + (headers === 0 ? 0 : FILE_HEADERS_OVERHEAD);
 }
 
-/** Whether every node applies the rules of {@link STRICT_STREAMS_VERSION} to the stream. */
-export function isStrict({ version }: Stream): boolean {
-  return version >= STRICT_STREAMS_VERSION;
-}
-
-/** Whether every node has the rules of {@link EXACT_STREAMS_VERSION} for the channel's stream. */
-export function hasExactRules({ isClustered }: { readonly isClustered: boolean }, { stream }: Channel): boolean {
-  return !isClustered || (stream?.version ?? 0) >= EXACT_STREAMS_VERSION;
-}
-
 /** Returns why a stream with `discard: new` refuses the message; `undefined` when it takes it. */
 export function exceededLimit(stream: Stream, { subject: name, size, rollup }: Arrival): string | undefined {
   const { contents, config } = stream;
@@ -70,7 +60,7 @@ export function exceededLimit(stream: Stream, { subject: name, size, rollup }: A
   const { max_msgs: maxMessages, max_bytes: maxBytes, max_msgs_per_subject: maxPerSubject } = config;
   const subject = contents.subject(name);
   const isSubjectFull = subject !== undefined && maxPerSubject > 0 && subject.count >= maxPerSubject;
-  const replacesSubject = rollup !== undefined && isStrict(stream);
+  const replacesSubject = rollup !== undefined && supports(stream, Feature.replicatedLimits);
   if (isSubjectFull && config.discard_new_per_subject === true && !replacesSubject) {
     return "maximum messages per subject exceeded";
   }
@@ -78,7 +68,7 @@ export function exceededLimit(stream: Stream, { subject: name, size, rollup }: A
   if (maxBytes <= 0 || contents.bytes + size <= maxBytes) return undefined;
   // A message on a full subject replaces that subject's oldest one.
   const freed = isSubjectFull ? contents.sizeAt(subject.first) : 0;
-  const fits = isStrict(stream) ? freed >= size : contents.bytes - freed + size <= maxBytes;
+  const fits = supports(stream, Feature.replicatedLimits) ? freed >= size : contents.bytes - freed + size <= maxBytes;
   return fits ? undefined : "maximum bytes exceeded";
 }
 

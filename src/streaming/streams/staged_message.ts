@@ -5,8 +5,9 @@ import { MessageParts, withContent } from "../../protocol/message_headers.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import type { Millis, Offset } from "../../protocol/units.ts";
 import type { Stream } from "../core/mod.ts";
-import { type Arrival, goneAt, isStrict, sizeOf } from "./retention.ts";
+import { type Arrival, goneAt, sizeOf } from "./retention.ts";
 import { scheduleOf } from "./schedules.ts";
+import { Feature, supports } from "../../protocol/features.ts";
 
 export interface StagedMessage {
   /** Its index in the publish. */
@@ -63,7 +64,7 @@ export function conditionsOfCopy(stream: Stream, { rollup, ttl }: PublishConditi
   const { allow_msg_ttl: allowsTtl, allow_rollup_hdrs: allowsRollup } = stream.config;
   return {
     ...(ttl !== undefined && allowsTtl === true ? { ttl } : {}),
-    ...(rollup !== undefined && allowsRollup && isStrict(stream) ? { rollup } : {}),
+    ...(rollup !== undefined && allowsRollup && supports(stream, Feature.rollupsOfCopies) ? { rollup } : {}),
   };
 }
 

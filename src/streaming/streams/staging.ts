@@ -15,10 +15,11 @@ import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
 import { isOfInterest, retainArrival } from "./arrivals.ts";
 import { type Copied, timeKey } from "./mirror_positions.ts";
-import { type Arrival, exceededLimit, isStrict, type Removed } from "./retention.ts";
+import { type Arrival, exceededLimit, type Removed } from "./retention.ts";
 import { refusalToFire, refusalToSchedule } from "./schedules.ts";
 import { packKept, type StagedMessage, UNCONDITIONAL } from "./staged_message.ts";
 import { endFor } from "./stream_end.ts";
+import { Feature, supports } from "../../protocol/features.ts";
 
 export class Staging {
   readonly channel: Channel;
@@ -182,7 +183,9 @@ export class Staging {
   #exceededLimit(arrival: Arrival | undefined): ApiError | undefined {
     const lack = arrival && exceededLimit(this.stream, arrival);
     if (lack === undefined) return undefined;
-    return isStrict(this.stream) && !isOfInterest(this.channel, arrival!.subject) ? undefined : notStored(lack);
+    return supports(this.stream, Feature.replicatedLimits) && !isOfInterest(this.channel, arrival!.subject)
+      ? undefined
+      : notStored(lack);
   }
 
   #retain(arrival: Arrival): void {

@@ -4,7 +4,8 @@ import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { rounds } from "../../../tests/support/series.ts";
 import { channelOf, readStreamConfig } from "../../protocol/jetstream/mod.ts";
 import { MessagePacker } from "../../protocol/message_packer.ts";
-import { EXTENDED_STREAMS_VERSION, type Publish, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import type { Publish } from "../../protocol/operations.ts";
+import { Feature } from "../../protocol/features.ts";
 
 const encoder = new TextEncoder();
 const CHANNEL = "$JS.s";
@@ -15,7 +16,7 @@ interface Message {
   readonly lines: readonly string[];
 }
 
-function driverWith(options: object, version = EXTENDED_STREAMS_VERSION): MachineDriver {
+function driverWith(options: object, version: number = Feature.publishOptions): MachineDriver {
   const config = readStreamConfig({ name: "s", subjects: ["s.*"], ...options }, { replicas: 1 });
   assert.ok(!("err_code" in config) && channelOf(config) === CHANNEL);
   const driver = new MachineDriver({ clustered: true });
@@ -94,6 +95,6 @@ Deno.test("counters whose messages are evicted do not stay in memory", () => {
 
 Deno.test("a stream of an earlier operations version ignores fast batch subjects and increments", () => {
   const publish = publishOf([{ subject: "s.a", reply: "r.b.2.ok.5.4.$FI", lines: ["Nats-Incr: 1"] }]);
-  const outcome = apply(driverWith({}, STRICT_STREAMS_VERSION), publish);
+  const outcome = apply(driverWith({}, Feature.ownTimestamps), publish);
   assert.deepEqual(outcome, { kind: "published", first: 1, count: 1, unstored: [] });
 });

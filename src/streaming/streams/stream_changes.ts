@@ -13,8 +13,9 @@ import {
   countUsage,
   type State,
 } from "../core/mod.ts";
-import { isStrict, limit, trim } from "./retention.ts";
+import { limit, trim } from "./retention.ts";
 import { upgradeStream } from "./streams.ts";
+import { Feature, supports } from "../../protocol/features.ts";
 
 /**
  * Returns the refusal of an operation that would change a sealed stream's messages. A loading stream is sealed, but its
@@ -23,7 +24,7 @@ import { upgradeStream } from "./streams.ts";
 export function refusalBySeal(state: State, operation: Operation): Refusal | undefined {
   const isSealed = (name: string) => {
     const stream = state.channels.get(name)?.stream;
-    return stream !== undefined && stream.config.sealed && isStrict(stream) &&
+    return stream !== undefined && stream.config.sealed && supports(stream, Feature.sealedAtApply) &&
       (operation.kind === "publish" || !isLoading(stream));
   };
   const refuseIf = (changes: boolean) => changes ? refused(ApiErrors.streamSealed.description) : undefined;

@@ -3,8 +3,8 @@ import type { StreamEnd } from "../../protocol/jetstream/mod.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Channel } from "../core/mod.ts";
-import { isStrict } from "./retention.ts";
 import type { Destination, StagedMessage } from "./staged_message.ts";
+import { Feature, supports } from "../../protocol/features.ts";
 
 /** A stream that is about to receive a message. */
 export interface AppendPosition extends Destination {
@@ -23,7 +23,7 @@ export function endFor(position: AppendPosition, { arrival, conditions }: Staged
     lastOfSubject: () => {
       if (arrival === undefined) {
         const isOther = expectedSubject !== undefined && !matches(expectedSubject, channel.name);
-        return isOther && isStrict(stream) ? 0 : lastOfChannel(position);
+        return isOther && supports(stream, Feature.exactLastSequence) ? 0 : lastOfChannel(position);
       }
       if (expectedSubject !== undefined) return contents.lastOf(expectedSubject);
       return contents.subject(arrival.subject)?.last ?? 0;
@@ -36,6 +36,6 @@ export function endFor(position: AppendPosition, { arrival, conditions }: Staged
 
 /** Uses only what is replicated of a channel-backed stream. */
 function lastOfChannel({ channel, stream, last }: AppendPosition): Sequence {
-  if (isStrict(stream)) { while (stream.deletions.has(last)) last--; }
+  if (supports(stream, Feature.exactLastSequence)) { while (stream.deletions.has(last)) last--; }
   return channel.expiredBefore > last ? 0 : last;
 }

@@ -7,14 +7,7 @@ import {
   STREAM_KEY,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
-import {
-  EXACT_STREAMS_VERSION,
-  EXTENDED_STREAMS_VERSION,
-  JETSTREAM_VERSION,
-  OPERATIONS_VERSION,
-  type SetStream,
-  STRICT_STREAMS_VERSION,
-} from "../../protocol/operations.ts";
+import type { SetStream } from "../../protocol/operations.ts";
 import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { Text } from "../../protocol/errors.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
@@ -37,8 +30,9 @@ import {
   unregisterSubjects,
 } from "../core/mod.ts";
 import { addIndex, buildIndex, needsIndex, seedOf } from "./index_building.ts";
-import { isStrict, limit, trim } from "./retention.ts";
+import { limit, trim } from "./retention.ts";
 import { enableSchedules } from "./schedules.ts";
+import { Feature, OPERATIONS_VERSION, supports } from "../../protocol/features.ts";
 export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
   const { state } = context;
   const channel = state.channels.get(operation.channel);
@@ -55,7 +49,7 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
     countUsage(state, channel.stream, 0);
     channel.stream.config = config;
     channel.stream.version = version;
-    if (config.allow_batched !== true && version >= EXACT_STREAMS_VERSION) channel.stream.fastBatches.clear();
+    if (config.allow_batched !== true && supports(change, Feature.fastBatchesEnd)) channel.stream.fastBatches.clear();
   }
   enableSchedules(context, channel.stream, channel.last);
   registerStream(state, channel, change.addedSubjects);
@@ -89,7 +83,7 @@ function* changeOf(
   const { stream } = channel;
   const config = operation.config === "" ? stream?.config : JSON.parse(operation.config) as StreamConfig;
   if (config === undefined) return refused(ApiErrors.streamNotFound.description);
-  const proposed = settings.clustered === false ? OPERATIONS_VERSION : operation.version ?? JETSTREAM_VERSION;
+  const proposed = settings.clustered === false ? OPERATIONS_VERSION : operation.version ?? Feature.jetStream;
   const version = Math.max(proposed, stream?.version ?? 0);
   const captured = refusalToSet(state, channel, config, version) ?? (yield* checkSubjects(state, config, channel.name));
   if (!(captured instanceof SubjectMap)) return captured;
@@ -106,7 +100,7 @@ function* changeOf(
 function enforceLimits(context: Context, channel: Channel): void {
   const stream = channel.stream!;
   // Nodes of earlier releases trim a sealed index, and the index is replicated.
-  if (stream.config.sealed && (isStrict(stream) || stream.index === undefined)) return;
+  if (stream.config.sealed && (supports(stream, Feature.sealedAtApply) || stream.index === undefined)) return;
   limit(stream.contents, stream.config);
   trim(context, channel);
 }
@@ -164,12 +158,13 @@ function* checkSubjects(
 
 /** Whether a new stream in this channel is an indexed one. */
 function startsIndexed({ name }: Channel, config: StreamConfig, version: number): boolean {
-  return !isChannel(config) || (version >= STRICT_STREAMS_VERSION && channelOf(config) !== name);
+  return !isChannel(config) || (supports({ version }, Feature.indexedLiterals) && channelOf(config) !== name);
 }
 
 function createStream(channel: Channel, config: StreamConfig, created: Nanos, version: number): Stream {
-  const sizing = version >= STRICT_STREAMS_VERSION ? config.storage : "file";
-  const omitsSubjects = (config.mirror !== undefined && version >= EXTENDED_STREAMS_VERSION) || undefined;
+  const sizing = supports({ version }, Feature.replicatedLimits) ? config.storage : "file";
+  const omitsSubjects = (config.mirror !== undefined && supports({ version }, Feature.mirrorsWithoutSubjects)) ||
+    undefined;
   return newStream(
     channel,
     { config, created, version, sizing, omitsSubjects },
@@ -224,7 +219,7 @@ export function encodeStreamRecord(stream: Stream): string {
     created: String(created),
     // A sealed channel-backed stream has a configuration that would otherwise imply an index.
     ...(index === undefined && isChannel(config) ? {} : { apart: index !== undefined }),
-    ...(version === JETSTREAM_VERSION ? {} : { version }),
+    ...(version === Feature.jetStream ? {} : { version }),
     ...(sizing === "file" ? {} : { sizing }),
     ...(omitsSubjects && { omitsSubjects }),
     ...(purgedUnused && { purgedUnused }),
@@ -237,7 +232,7 @@ export function encodeStreamRecord(stream: Stream): string {
 /** Makes a channel, whose sequences are already restored, the stream that a metadata record describes. */
 export function restoreStream(state: State, channel: Channel, text: string): Stream {
   const record = JSON.parse(text) as StreamRecord;
-  const { config, created, apart: indexed = !isChannel(config), version = JETSTREAM_VERSION, sizing = "file" } = record;
+  const { config, created, apart: indexed = !isChannel(config), version = Feature.jetStream, sizing = "file" } = record;
   const { schedulesAfter, omitsSubjects } = record;
   channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing, omitsSubjects }, indexed);
   if (record.purgedUnused) channel.stream.purgedUnused = true;
@@ -251,7 +246,7 @@ export function restoreStream(state: State, channel: Channel, text: string): Str
 
 /** A standalone server has recovered the stream. It has no older peers, so the current rules apply from now on. */
 export function upgradeStream(context: Context, { name, stream }: Channel): void {
-  if (context.settings.clustered !== false || isStrict(stream!)) return;
-  stream!.version = STRICT_STREAMS_VERSION;
+  if (context.settings.clustered !== false || supports(stream!, Feature.replicatedLimits)) return;
+  stream!.version = Feature.replicatedLimits;
   context.emit({ kind: "metadata", channel: name, key: STREAM_KEY, text: encodeStreamRecord(stream!) });
 }

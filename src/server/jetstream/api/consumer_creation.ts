@@ -15,7 +15,7 @@ import {
   refusalToChangeConsumer,
 } from "../../../protocol/jetstream/mod.ts";
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
-import { EXTENDED_STREAMS_VERSION, type Operation, type Start } from "../../../protocol/operations.ts";
+import type { Operation, Start } from "../../../protocol/operations.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import { consumerGroup, filtersOf, SubjectPatterns } from "../../../streaming/mod.ts";
 import { runInSlices } from "../../replica/mod.ts";
@@ -33,6 +33,7 @@ import { apiTime, readStored } from "../read/stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
 import { onStream } from "./streams.ts";
 import { refusalOfQueue, withDisjointFilters } from "./work_queue_consumers.ts";
+import { Feature } from "../../../protocol/features.ts";
 
 /** With more filters, metadata or backoff values, other work runs between the stages of a request. */
 const LONG_LIST = 500;
@@ -85,9 +86,7 @@ function withinLimits(
   if (isApiError(config)) return config;
   if (config.order_by !== undefined && stream.index === undefined) return ORDER_NEEDS_INDEX;
   const setting = extendedSettingOf(config);
-  const outdated = setting === undefined
-    ? undefined
-    : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, setting);
+  const outdated = setting === undefined ? undefined : refusalByVersion(deps.journal, Feature.consumerOptions, setting);
   return outdated ?? withinAckLimit(deps, stream.config, config, !new JsonFields(given).whole("max_ack_pending"));
 }
 

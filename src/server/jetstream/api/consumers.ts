@@ -1,6 +1,6 @@
 /** The consumer requests of the JetStream API. */
 import { ApiErrors, type ConsumerConfig, parseApiTime, pauseLeft } from "../../../protocol/jetstream/mod.ts";
-import { EXTENDED_STREAMS_VERSION, type Operation } from "../../../protocol/operations.ts";
+import type { Operation } from "../../../protocol/operations.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
 import { ackFloorOf, type Consumer, consumerInUse } from "../../../streaming/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
@@ -14,6 +14,7 @@ import { sharedGroups, type ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "../read/stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
 import { messagesOf, onStream } from "./streams.ts";
+import { Feature } from "../../../protocol/features.ts";
 
 const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
@@ -149,7 +150,7 @@ async function reset(
     renumbers: true,
   };
   const refusal = (asked === 0 ? undefined : refusalToReset(config, asked, startByTime)) ??
-    refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, "a consumer reset") ??
+    refusalByVersion(deps.journal, Feature.consumerOptions, "a consumer reset") ??
     await commitOn(deps, [setting, restart]);
   if (refusal !== undefined) return refusal;
   const consumer = channel.consumers.get(name);

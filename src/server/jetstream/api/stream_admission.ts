@@ -12,7 +12,6 @@ import {
   type StreamConfig,
 } from "../../../protocol/jetstream/mod.ts";
 import { type ServerLimits, withinWindowLimit } from "../../../protocol/jetstream/server_limits.ts";
-import { EXTENDED_STREAMS_VERSION, STRICT_STREAMS_VERSION } from "../../../protocol/operations.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import {
   type Channel,
@@ -25,6 +24,7 @@ import {
 import { runInSlices } from "../../replica/mod.ts";
 import { type ApiRequest, isApiError } from "./api.ts";
 import { refusalByVersion } from "../errors.ts";
+import { allSupport, Feature } from "../../../protocol/features.ts";
 
 export interface AdmissionDependencies {
   readonly machine: Machine;
@@ -66,7 +66,7 @@ export async function admitStream(
   if (isApiError(requested)) return requested;
   // The `nats` tool sets `allow_atomic` unasked, so during an upgrade the reply shows it off and batches are refused.
   const { allow_atomic: _atomic, ...withoutAtomic } = requested;
-  const isUpgrading = (journal.operationsVersion ?? Infinity) < EXTENDED_STREAMS_VERSION;
+  const isUpgrading = !allSupport(journal, Feature.publishOptions);
   const config = isUpgrading && configOf(name)?.allow_atomic !== true ? withoutAtomic : requested;
   if (config.name !== name) return ApiErrors.streamMismatch;
   const voters = () => journal.describe?.().members.filter(({ voter }) => voter).length ?? 1;
@@ -83,13 +83,13 @@ export async function admitStream(
   const unwanted = action === "update"
     ? await retentionProblem(config, machine.state.streams.get(name), pauses)
     : undefined;
-  const hasOldNodes = (journal.operationsVersion ?? Infinity) < STRICT_STREAMS_VERSION;
+  const hasOldNodes = !allSupport(journal, Feature.unrestrictedConfigs);
   const setting = hasOldNodes ? settingOfNewerRelease(config, configOf(name)) : undefined;
   const option = extendedPublishOption(config);
   const problem = (action === "create" ? creationProblem(config) : undefined) ?? messageSizeProblem(config, configOf) ??
     unwanted ??
-    (setting === undefined ? undefined : refusalByVersion(journal, STRICT_STREAMS_VERSION, setting)) ??
-    (option === undefined ? undefined : refusalByVersion(journal, EXTENDED_STREAMS_VERSION, option));
+    (setting === undefined ? undefined : refusalByVersion(journal, Feature.unrestrictedConfigs, setting)) ??
+    (option === undefined ? undefined : refusalByVersion(journal, Feature.publishOptions, option));
   if (problem !== undefined) return problem;
   const { mirror } = config;
   const origin = mirror === undefined || mirror.external !== undefined ? undefined : configOf(mirror.name);

@@ -1,17 +1,18 @@
 /** Purging a stream. */
 import { ApiErrors, FIRST_SEQUENCE_MAX, isSubject, streamNotPurged } from "../../../protocol/jetstream/mod.ts";
-import { EXACT_STREAMS_VERSION, EXTENDED_STREAMS_VERSION, type Operation } from "../../../protocol/operations.ts";
+import type { Operation } from "../../../protocol/operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import { isIndexed, type Machine } from "../../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
-import { errorOf, hasVersion } from "../errors.ts";
+import { errorOf } from "../errors.ts";
 import { localMirrors } from "../mirror/mirrors.ts";
 import type { StreamChannel } from "./stream_info.ts";
+import { allSupport, Feature } from "../../../protocol/features.ts";
 
-/** Before {@link EXACT_STREAMS_VERSION}, a mirror stores a placeholder for every sequence that its origin skips. */
+/** Without `Feature.originTimes`, a mirror stores a placeholder for every sequence that its origin skips. */
 const MIRRORED_SKIP_MAX = 1_000_000;
 
 type PurgeDependencies = CommitDependencies & { readonly machine: Pick<Machine, "state"> };
@@ -62,13 +63,9 @@ export async function purge(
  */
 function advances(deps: PurgeDependencies, { last, stream }: StreamChannel, { filter, before }: PurgeRequest): boolean {
   if (filter !== ">" || before <= last + 1 || before > FIRST_SEQUENCE_MAX) return false;
-  if (stream.config.mirror !== undefined || !canAdvance(deps)) return false;
-  if (hasVersion(deps.journal, EXACT_STREAMS_VERSION)) return true;
+  if (stream.config.mirror !== undefined || !allSupport(deps.journal, Feature.advancingPurges)) return false;
+  if (allSupport(deps.journal, Feature.originTimes)) return true;
   return before - last - 1 <= MIRRORED_SKIP_MAX || !localMirrors(deps.machine.state).has(stream.config.name);
-}
-
-function canAdvance({ journal }: CommitDependencies): boolean {
-  return hasVersion(journal, EXTENDED_STREAMS_VERSION);
 }
 
 /** Returns the operation that records a full purge of a stream that never had a message, if this is one. */
@@ -78,7 +75,7 @@ function markOfUnused(
   asked: PurgeRequest,
 ): Operation[] {
   const isFull = asked.filter === ">" && asked.before === 0 && asked.keep === 0;
-  if (last > 0 || !isFull || !canAdvance(deps)) return [];
+  if (last > 0 || !isFull || !allSupport(deps.journal, Feature.advancingPurges)) return [];
   return [{ kind: "purge", channel: name, incarnation, ...asked, before: 1, advances: true }];
 }
 

@@ -14,13 +14,7 @@ import {
   type StreamConfig,
   streamNotDeleted,
 } from "../../../protocol/jetstream/mod.ts";
-import {
-  EXTENDED_STREAMS_VERSION,
-  type Operation,
-  OPERATIONS_VERSION,
-  type SetStream,
-  STRICT_STREAMS_VERSION,
-} from "../../../protocol/operations.ts";
+import type { Operation, SetStream } from "../../../protocol/operations.ts";
 import { isLoading } from "../../../protocol/load_operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import { foldCase, overlap } from "../../../protocol/subjects.ts";
@@ -42,6 +36,7 @@ import { type CapacityDependencies, refusalToReserve } from "../limits/stream_ca
 import { channelNameFor } from "./stream_channel_name.ts";
 import { type StreamChannel, streamInfo } from "./stream_info.ts";
 import { purge } from "./stream_purge.ts";
+import { allSupport, Feature, supports, versionOf } from "../../../protocol/features.ts";
 
 export interface StreamDependencies extends CommitDependencies, MessageStores, CapacityDependencies {
   readonly machine: Machine;
@@ -209,8 +204,7 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
     return isSameStream(present.stream.config, config) ? createdInfo(deps, request) : ApiErrors.streamExists;
   }
   if (formsCycle(state, config)) return invalidStream("detected cycle");
-  const isStrict = versionOf(deps) >= STRICT_STREAMS_VERSION;
-  const place = isStrict ? channelNameFor(state, config) : channelOf(config);
+  const place = allSupport(deps.journal, Feature.indexedLiterals) ? channelNameFor(state, config) : channelOf(config);
   // This check avoids creating a channel in vain. The operation repeats it, so a long list is checked only there.
   const checked = hasLongList(config) ? undefined : runInSlices(refusalToCapture(state, config, place), deps.clock);
   const overlapping = isLater(checked) ? await checked : checked;
@@ -241,10 +235,6 @@ async function removeUnused(deps: StreamDependencies, name: string): Promise<voi
   }
 }
 
-function versionOf({ journal }: StreamDependencies): number {
-  return journal.operationsVersion ?? OPERATIONS_VERSION;
-}
-
 /** Nodes of the first JetStream release enforce new limits on a sealed stream, and index it for `discard: new`. */
 function sealedForOldNodes(config: StreamConfig, { stream }: StreamChannel): StreamConfig {
   const { max_msgs, max_bytes, max_msgs_per_subject, discard } = stream.config;
@@ -258,7 +248,8 @@ async function update(deps: StreamDependencies, request: ApiRequest): Promise<Ap
   if (present === undefined) return ApiErrors.streamNotFound;
   if (formsCycle(deps.machine.state, config)) return invalidStream("detected cycle");
   const previousRetention = present.stream.config.retention;
-  const hasOldNodes = Math.max(versionOf(deps), present.stream.version) < STRICT_STREAMS_VERSION;
+  const hasOldNodes = !allSupport(deps.journal, Feature.sealedAtApply) &&
+    !supports(present.stream, Feature.sealedAtApply);
   const proposed = config.sealed && hasOldNodes ? sealedForOldNodes(config, present) : config;
   const refusal = refusalToChange(present.stream.config, config) ?? await set(deps, proposed, present.name, false);
   if (refusal !== undefined) return refusal;
@@ -301,7 +292,7 @@ async function proposeStream(
     channel,
     config: JSON.stringify(config),
     created,
-    version: versionOf(deps),
+    version: versionOf(deps.journal),
     ...contentsFor(deps, channel, config),
   };
   const outcomes = await commit(
@@ -321,10 +312,12 @@ function contentsFor(
 ): Pick<SetStream, "first" | "size" | "sizes"> {
   const channel = deps.machine.state.channels.get(name);
   if (channel?.stream === undefined) return {};
-  if (!needsIndex(channel, config, Math.max(versionOf(deps), channel.stream.version))) return {};
+  if (!needsIndex(channel, config, Math.max(versionOf(deps.journal), channel.stream.version))) return {};
   const { contents } = channel.stream;
   const first = contents.first || channel.last + 1;
-  const length = versionOf(deps) < EXTENDED_STREAMS_VERSION ? 0 : Math.min(channel.last + 1 - first, EXACT_SIZES_MAX);
+  const length = !allSupport(deps.journal, Feature.exactSizes)
+    ? 0
+    : Math.min(channel.last + 1 - first, EXACT_SIZES_MAX);
   const sizes = Array.from({ length }, (_, i) => contents.sizeAt(first + i));
   return { first, size: contents.size === 0 ? 0 : Math.ceil(contents.bytes / contents.size), sizes };
 }
@@ -345,7 +338,7 @@ async function remove(deps: StreamDependencies, channel: StreamChannel): Promise
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const operations = admitChannelRemoval(channel);
     if ("kind" in operations) return streamNotDeleted(operations.text);
-    const ignoresLast = versionOf(deps) >= EXTENDED_STREAMS_VERSION;
+    const ignoresLast = allSupport(deps.journal, Feature.deletionOfBusyChannels);
     const deletion = operations.map((each) => ignoresLast ? { ...each, ignoresLast } : each);
     if ((await commit(deps, deletion)).at(-1)!.kind !== "channel deleted") continue;
     deps.advisories.stream(name, "delete");

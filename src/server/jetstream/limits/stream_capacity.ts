@@ -5,7 +5,6 @@
 import type { Journal } from "../../../ports/journal.ts";
 import { STREAMING_ACCOUNT } from "../../../protocol/jetstream/account_channels.ts";
 import { type ApiError, ApiErrors, type StreamConfig } from "../../../protocol/jetstream/mod.ts";
-import { EXTENDED_STREAMS_VERSION } from "../../../protocol/operations.ts";
 import { reservedBytes, type StorageBytes, type Stream } from "../../../streaming/mod.ts";
 import {
   exceedsWithUnstored,
@@ -16,6 +15,7 @@ import {
 } from "./account_quota.ts";
 import { refusalByVersion } from "../errors.ts";
 import { refusalOfReplicatedStream } from "./replicated_assets.ts";
+import { Feature } from "../../../protocol/features.ts";
 
 export interface CapacityDependencies extends QuotaDependencies {
   /** In bytes; negative or absent: no limit. */
@@ -30,7 +30,7 @@ export function refusalToReserve(
   const { state } = deps.machine;
   const outdated = state.account === STREAMING_ACCOUNT
     ? undefined
-    : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, "a stream outside the streaming account");
+    : refusalByVersion(deps.journal, Feature.accounts, "a stream outside the streaming account");
   return outdated ?? refusalOfStream(deps, config) ?? refusalByServer(deps, config) ??
     refusalOfReplicatedStream(deps, config);
 }

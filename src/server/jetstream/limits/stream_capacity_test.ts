@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../../tests/support/machine_driver.ts";
 import type { Journal } from "../../../ports/journal.ts";
-import { EXTENDED_STREAMS_VERSION, STRICT_STREAMS_VERSION } from "../../../protocol/operations.ts";
 import { refusalToReserve } from "./stream_capacity.ts";
+import { Feature } from "../../../protocol/features.ts";
 
 /** The streaming account has the stream `foo`, and the account B one of the same name and subject. */
 function withTwoAccounts(): MachineDriver {
@@ -15,7 +15,7 @@ function withTwoAccounts(): MachineDriver {
     channel,
     config: JSON.stringify(config),
     created: driver.wall,
-    version: EXTENDED_STREAMS_VERSION,
+    version: Feature.accounts,
   };
   assert.equal(driver.commit({ kind: "set stream", ...operation }).kind, "done");
   return driver;
@@ -40,9 +40,9 @@ Deno.test("another account's first stream waits until every node has been upgrad
     refusalToReserve({ machine: machine.forAccount(account), journal: { operationsVersion } as Journal }, config);
   const mixed = new MachineDriver();
   assert.match(
-    refusal(mixed, "C", STRICT_STREAMS_VERSION)!.description,
+    refusal(mixed, "C", Feature.ownTimestamps)!.description,
     /needs every node of the cluster to be upgraded/,
   );
-  assert.equal(refusal(mixed, "", STRICT_STREAMS_VERSION), undefined);
-  assert.equal(refusal(mixed, "C", EXTENDED_STREAMS_VERSION), undefined);
+  assert.equal(refusal(mixed, "", Feature.ownTimestamps), undefined);
+  assert.equal(refusal(mixed, "C", Feature.accounts), undefined);
 });

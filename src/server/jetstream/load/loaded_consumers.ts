@@ -100,7 +100,7 @@ async function cursorOf(
   }
 }
 
-/** Returns the record without what nodes before `EXACT_STREAMS_VERSION` would ignore. Throws LoadRefused. */
+/** Returns the record without what nodes without `Feature.exactLoads` would ignore. Throws LoadRefused. */
 export function withoutExactFields(record: ConsumerRecord): ConsumerRecord {
   const { name, config, created, cursor, delivered, floor, pending, exhausted, group } = record;
   if (group !== undefined && group !== consumerGroup(name, (config as ConsumerConfig).durable_name !== undefined)) {

@@ -26,12 +26,7 @@ import {
   LoadRecordWriter,
   SKIPPED_GAP_MIN,
 } from "../../../protocol/load_operations.ts";
-import {
-  EXACT_STREAMS_VERSION,
-  EXTENDED_STREAMS_VERSION,
-  type Operation,
-  OPERATIONS_VERSION,
-} from "../../../protocol/operations.ts";
+import type { Operation } from "../../../protocol/operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { withPresumedAcks } from "../../../streaming/mod.ts";
@@ -45,6 +40,7 @@ import { type CapacityDependencies, refusalToGrow, refusalToReserve } from "../l
 import { channelNameFor } from "../api/stream_channel_name.ts";
 import type { StreamChannel } from "../api/stream_info.ts";
 import { messagesOf, serialized, type StreamDependencies } from "../api/streams.ts";
+import { allSupport, Feature } from "../../../protocol/features.ts";
 
 const BATCH_BYTES = 1024 * 1024;
 /** What a missing sequence adds to the weight of a batch, because the store writes a placeholder for it. */
@@ -113,7 +109,7 @@ export class StreamLoad {
     this.#deps = deps;
     this.#isTrusted = isTrusted;
     this.#indexed = indexed;
-    this.#isExact = (deps.journal.operationsVersion ?? OPERATIONS_VERSION) >= EXACT_STREAMS_VERSION;
+    this.#isExact = allSupport(deps.journal, Feature.exactLoads);
     this.config = config;
     this.created = deps.clock.wall();
     this.#sources = new SourcePositions(config.sources ?? []);
@@ -329,7 +325,7 @@ export class StreamLoad {
     await this.#drain();
     const { name: channel, last, stream: { contents: { first, size, bytes } } } = this.channel;
     await this.#commit([{
-      ...{ kind: "set stream", channel, config: "", created: 0n, version: EXTENDED_STREAMS_VERSION },
+      ...{ kind: "set stream", channel, config: "", created: 0n, version: Feature.loads },
       ...{ first: first || last + 1, size: size === 0 ? 0 : Math.ceil(bytes / size) },
     }]);
     this.#subject = undefined;

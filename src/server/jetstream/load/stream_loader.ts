@@ -16,7 +16,6 @@ import {
   type StreamConfig,
 } from "../../../protocol/jetstream/mod.ts";
 import { isLoading, loadingName } from "../../../protocol/load_operations.ts";
-import { EXTENDED_STREAMS_VERSION } from "../../../protocol/operations.ts";
 import { runAtOnce } from "../../../protocol/steps.ts";
 import { type Channel, refusalToCapture } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
@@ -27,6 +26,7 @@ import { refusalToReserve } from "../limits/stream_capacity.ts";
 import { channelNameFor } from "../api/stream_channel_name.ts";
 import { type LoadDependencies, type LoadOptions, storedAs, StreamLoad } from "./stream_load.ts";
 import type { StreamDependencies } from "../api/streams.ts";
+import { Feature } from "../../../protocol/features.ts";
 
 export type LoaderDependencies = LoadDependencies & Partial<Pick<StreamDependencies, "advisories" | "whenSubscribed">>;
 
@@ -56,7 +56,7 @@ export class StreamLoader {
   /** Returns why the stream cannot be loaded now. Changes nothing. */
   refusalOf(config: StreamConfig, { isTrusted, indexed }: LoadOptions = {}): ApiError | undefined {
     const { machine: { state }, journal, recorder } = this.#deps;
-    const outdated = refusalByAge(journal) ?? refusalByVersion(journal, EXTENDED_STREAMS_VERSION, "a restore");
+    const outdated = refusalByAge(journal) ?? refusalByVersion(journal, Feature.loads, "a restore");
     if (outdated !== undefined) return outdated;
     if (state.streams.has(config.name) || this.#active.has(loadingName(config.name))) return NAME_IN_USE;
     if (formsCycle(state, config)) return invalidStream("detected cycle");

@@ -44,7 +44,7 @@ export class BatchBuilder {
   readonly #streamTransform: SubjectRewriting | undefined;
   readonly #packer = new MessagePacker();
 
-  /** `isExact`: every node has the rules of `EXACT_STREAMS_VERSION`. */
+  /** `isExact`: every node has `Feature.originTimes` and `Feature.byteTransforms`. */
   constructor(channel: string, origin: StreamSource, readonly config: StreamConfig, readonly isExact: boolean) {
     this.#channel = channel;
     this.#key = sourceKey(origin);

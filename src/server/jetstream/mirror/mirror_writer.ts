@@ -18,24 +18,17 @@ import {
 } from "../../../protocol/jetstream/mod.ts";
 import { checksum } from "../../../protocol/jetstream/sources.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
-import { EXACT_STREAMS_VERSION, type Publish } from "../../../protocol/operations.ts";
+import type { Publish } from "../../../protocol/operations.ts";
 import type { Outcome } from "../../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
-import {
-  type Channel,
-  isStrict,
-  lastOriginTime,
-  type Machine,
-  type Micros,
-  type Stream,
-} from "../../../streaming/mod.ts";
+import { type Channel, lastOriginTime, type Machine, type Micros, type Stream } from "../../../streaming/mod.ts";
 import type { StreamWrite, StreamWrites } from "../../publish/mod.ts";
-import { hasVersion } from "../errors.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
 import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } from "./mirror_reader.ts";
 import { resumedOrigin } from "./source_positions.ts";
+import { allSupport, Feature, supports } from "../../../protocol/features.ts";
 
 const MESSAGES_PER_COMMIT = 1_000;
 /** Backoff while the stream is full or the journal is busy. */
@@ -134,7 +127,7 @@ export class MirrorWriter implements MessageSink {
     const { machine, journal, log } = this.#deps;
     const { position } = this;
     const [channel, stream] = [machine.state.channels.get(this.#channel), this.#stream];
-    if (channel === undefined || stream === undefined || !hasVersion(journal, EXACT_STREAMS_VERSION)) return;
+    if (channel === undefined || stream === undefined || !allSupport(journal, Feature.originTimes)) return;
     const source = { channel: channel.name, incarnation: channel.incarnation, origin: sourceKey(this.#origin) };
     try {
       await journal.commit([{ kind: "restart source", ...source, position }]);
@@ -197,7 +190,7 @@ export class MirrorWriter implements MessageSink {
 
   #nextBatch(stream: Stream): Batch {
     const { config } = stream;
-    const isExact = hasVersion(this.#deps.journal, EXACT_STREAMS_VERSION);
+    const isExact = allSupport(this.#deps.journal, Feature.originTimes);
     if (this.#builder?.config !== config || this.#builder.isExact !== isExact) {
       this.#builder = new BatchBuilder(this.#channel, this.#origin, config, isExact);
     }
@@ -276,5 +269,5 @@ function withoutFlowControl(isMirror: boolean): ApiError {
 }
 
 function timeStep(stream: Stream): Nanos {
-  return isStrict(stream) ? 1n : 0n;
+  return supports(stream, Feature.ownTimestamps) ? 1n : 0n;
 }

@@ -9,12 +9,13 @@ import { MessagePacker } from "../../../protocol/message_packer.ts";
 import type { Operation, Publish } from "../../../protocol/operations.ts";
 import { runsOf } from "../../../protocol/sequence_runs.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
-import { type Channel, hasExactRules, NEVER } from "../../../streaming/mod.ts";
+import { type Channel, NEVER } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
 import type { Timers } from "../../replica/mod.ts";
 import { readStored } from "../read/stored_copy.ts";
 import type { StreamDependencies } from "../api/streams.ts";
 import { isLoading } from "../../../protocol/load_operations.ts";
+import { appliesTo, Feature, isBehind } from "../../../protocol/features.ts";
 
 /** The longest time between two rounds. */
 const ROUND_INTERVAL_MAX: Millis = 500;
@@ -59,7 +60,7 @@ export class MessageExpirer {
     if (version === undefined) return;
     // An update would give a loading stream an index. It is raised when its load has finished.
     const operations = [...machine.state.streams.values()]
-      .filter(({ stream }) => stream!.version < version && !isLoading(stream))
+      .filter(({ stream }) => isBehind(stream!, this.#deps.journal) && !isLoading(stream))
       .slice(0, RAISED_AT_ONCE)
       .map(({ name: channel }): Operation => ({ kind: "set stream", channel, config: "", created: 0n, version }));
     if (operations.length === 0) return;
@@ -103,7 +104,7 @@ export class MessageExpirer {
     const first = await messages.sequenceAt(wall - BigInt(config.max_age) + 1n, wall);
     if (index.first === 0 || index.first >= first) return due;
     // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
-    const isExact = hasExactRules(this.#deps.machine, channel);
+    const isExact = appliesTo(this.#deps.machine, channel.stream, Feature.maxAgeOverTtl);
     const all = new Set(due);
     index.visit(0, (sequence) => {
       if (sequence >= first || all.size >= AT_ONCE) return false;

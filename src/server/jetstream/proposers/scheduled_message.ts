@@ -12,9 +12,10 @@ import {
   UTC,
 } from "../../../protocol/jetstream/mod.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../../protocol/units.ts";
-import { type Channel, goneAt, hasExactRules, type Machine, NEVER } from "../../../streaming/mod.ts";
+import { type Channel, goneAt, type Machine, NEVER } from "../../../streaming/mod.ts";
 import { SubjectRewriting } from "../publish/republishing.ts";
 import { type MessageStores, readStored, type StoredCopy } from "../read/stored_copy.ts";
+import { appliesTo, Feature } from "../../../protocol/features.ts";
 
 export interface ScheduledMessage {
   /** The sequence of its schedule. */
@@ -62,7 +63,7 @@ export async function scheduledMessage(
   // A schedule that is staged but not applied may be rolled back.
   const own = sequence > channel.last ? CHANGED : await read(stores, channel, sequence);
   if ("retryAfter" in own) return own;
-  const isExact = hasExactRules(stores.machine, channel);
+  const isExact = appliesTo(stores.machine, channel.stream, Feature.maxAgeOverTtl);
   if (expiryOf(own, config, isExact) <= now) return EXPIRED;
   const headers = readScheduleHeaders(own.headers) ?? {};
   const pattern = parseSchedulePattern(headers.pattern ?? "", headers.timeZone);

@@ -10,9 +10,10 @@ import {
   sourceHeaderRanges,
   timesRepublishedBy,
 } from "../../../protocol/jetstream/mod.ts";
-import { type Channel, hasExactRules, type Machine } from "../../../streaming/mod.ts";
+import type { Channel, Machine } from "../../../streaming/mod.ts";
 import { copyOf } from "../../publish/mod.ts";
 import { transformedSubject } from "../proposers/scheduled_message.ts";
+import { appliesTo, Feature } from "../../../protocol/features.ts";
 
 const decoder = new TextDecoder();
 /** One character per byte, so that offsets in the text are offsets in the buffer. */
@@ -42,7 +43,11 @@ export function admitPublish(
   const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) => contents.lastOf(pattern);
   const context = { stream: config.name, last, lastOf, allowsCounters, hasPayload };
   const storedSubject = () =>
-    transformedSubject(config, buffer.subarray(subjectStart, subjectEnd), hasExactRules(machine, channel));
+    transformedSubject(
+      config,
+      buffer.subarray(subjectStart, subjectEnd),
+      appliesTo(machine, channel.stream, Feature.byteTransforms),
+    );
   const problem = headersProblem(decoder.decode(block), context) ??
     scheduleProblem(config, block, storedSubject);
   if (problem !== undefined) return problem;

@@ -24,14 +24,7 @@ import {
 import { accountOfChannel } from "../../../protocol/jetstream/account_channels.ts";
 import { runAtOnce, StepBudget, type Steps } from "../../../protocol/steps.ts";
 import { type Awaitable, millisFromNanos } from "../../../protocol/units.ts";
-import {
-  type Channel,
-  firstRefusalOfBatch,
-  hasExactRules,
-  isIndexed,
-  type Machine,
-  type Stream,
-} from "../../../streaming/mod.ts";
+import { type Channel, firstRefusalOfBatch, isIndexed, type Machine, type Stream } from "../../../streaming/mod.ts";
 import type { TakeLate } from "../../failover/mod.ts";
 import { runInSlices } from "../../replica/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../../publish/mod.ts";
@@ -43,6 +36,7 @@ import { Republishing, SubjectRewriting } from "./republishing.ts";
 import { type CapacityDependencies, refusalToGrow } from "../limits/stream_capacity.ts";
 import { SubjectSubscriptions } from "./subject_subscriptions.ts";
 import { refuseUncaptured, type UncapturedDependencies } from "./uncaptured_publishes.ts";
+import { appliesTo, Feature } from "../../../protocol/features.ts";
 
 const encoder = new TextEncoder();
 /** Every header that makes a publish conditional has this prefix. */
@@ -122,7 +116,7 @@ export class StreamPublishes implements PlainReplies {
     if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
     const { subjects, subject_transform: transform, republish } = config;
     const { fixedSubject } = contents!;
-    const isExact = known !== undefined && hasExactRules(machine, known);
+    const isExact = known !== undefined && appliesTo(machine, known.stream, Feature.byteTransforms);
     const settings = JSON.stringify([subjects, transform, republish, fixedSubject, isExact]);
     if (previous?.settings === settings) return;
     const transformSetting = transform && JSON.stringify([transform, isExact]);

@@ -14,9 +14,10 @@ import { PublishOutcomes, type Stored } from "../../../protocol/publish_outcomes
 import { subjectFilter } from "../../../protocol/subject_filter.ts";
 import { BadTransform, SubjectTransform } from "../../../protocol/subject_transform.ts";
 import type { Nanos } from "../../../protocol/units.ts";
-import { type Channel, hasExactRules, isOfInterest, isStrict, type Machine } from "../../../streaming/mod.ts";
+import { type Channel, isOfInterest, type Machine } from "../../../streaming/mod.ts";
 import { sendWithAddedHeaders } from "../read/added_headers.ts";
 import { apiTime } from "../read/stored_copy.ts";
+import { appliesTo, Feature, supports } from "../../../protocol/features.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -46,7 +47,7 @@ export class SubjectRewriting {
   /** Returns `undefined` if the rule does not match, or if the result is not a subject, as for `split` of a lone delimiter. */
   readonly apply: (subject: Uint8Array) => Uint8Array | undefined;
 
-  /** `isExact`: every node has the rules of `EXACT_STREAMS_VERSION`. */
+  /** `isExact`: every node has `Feature.byteTransforms`. */
   constructor(rule: SubjectRule, isExact: boolean) {
     this.apply = isExact ? compile(rule, BYTES) : compile(rule, CODE_UNITS);
   }
@@ -126,9 +127,9 @@ export function republishStored(
     bus,
     stream.config.name,
     stream.config.republish,
-    hasExactRules(machine, channel),
+    appliesTo(machine, channel.stream, Feature.byteTransforms),
   );
-  const step = isStrict(stream) ? 1n : 0n;
+  const step = supports(stream, Feature.ownTimestamps) ? 1n : 0n;
   // Applying may have raised the time. Only that of the stream's newest message is known.
   const isNewest = channel.last === outcome.first + outcome.count - 1;
   const firstTime = isNewest ? channel.lastTimestamp - BigInt(outcome.count - 1) * step : publish.time;
