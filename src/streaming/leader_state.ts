@@ -125,7 +125,7 @@ function* resumeChannel(promotion: Promotion, channel: Channel): Steps {
   for (const consumer of channel.consumers.values()) {
     if (consumer.sub.pending.size > 0) yield* resumeAckWaits(promotion, consumer);
     if (resumeUnfinished(context, consumer)) yield* numberPending(consumer, budget);
-    if (channel.stream!.contents.knowsSequences) consumer.storedAckState = undefined;
+    if (consumer.sub.channel.stream.contents.knowsSequences) consumer.storedAckState = undefined;
     resumeKeyOrder(context, consumer);
     expire(context, consumer.sub, now);
     if (budget.spend(1 + consumer.sub.pending.size)) yield;

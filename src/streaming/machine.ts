@@ -36,6 +36,7 @@ import {
 } from "./stan/mod.ts";
 import {
   accountState,
+  asStream,
   type Channel,
   checkpoint,
   checkpointAckState,
@@ -50,6 +51,7 @@ import {
   type MachineSettings,
   type State,
   type StoredMessages,
+  type StreamChannel,
   type Subscription,
   type WakeKey,
 } from "./core/mod.ts";
@@ -326,11 +328,11 @@ export class Machine {
     const channel = this.state.channels.get(name);
     return channel?.stream?.recorded === undefined
       ? undefined
-      : new Replay(this.#changing.channel(channel), channel, first, summary);
+      : new Replay(this.#changing.channel(channel), asStream(channel), first, summary);
   }
 
   /** The sizes of a channel-backed stream's messages were read from the store. */
-  measured(channel: Channel): void {
+  measured(channel: StreamChannel): void {
     measured(this.#changing.channel(channel), channel);
   }
 
@@ -338,9 +340,9 @@ export class Machine {
    * Records a stream's removals so far, for a compaction or a clean stop. Returns `false` while its contents include
    * staged publishes or are incomplete.
    */
-  checkpoint(channel: Channel): boolean {
+  checkpoint(channel: StreamChannel): boolean {
     checkpoint(this.#changing.channel(channel), channel);
-    return isQuiescent(channel.stream!);
+    return isQuiescent(channel.stream);
   }
 
   /** Whether {@link apply} has left work to {@link doDeferredStep}. */

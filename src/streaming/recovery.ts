@@ -190,7 +190,9 @@ function recoverGroup(
   records: readonly Stored[],
   metadata: ReadonlyMap<string, string>,
 ): void {
-  if (metadata.has(consumerKey({ name }))) return recoverConsumer(work, channel, name, records, metadata);
+  if (channel.stream !== undefined && metadata.has(consumerKey({ name }))) {
+    return recoverConsumer(work, channel, name, records, metadata);
+  }
   const { clients } = work.state;
   const members = records.filter(({ state }) => clients.has(state.clientId));
   const placeholders = records.filter(({ state }) => state.clientId === "" && state.isDurable);

@@ -1,13 +1,14 @@
 /** Converts a stream that a cluster holds in its log to the metadata records in which a standalone server stores it. */
 import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
 import {
-  type Channel,
   Context,
+  indexOf,
   recordSchedules,
   redeliveriesKey,
   restateAll,
   type State,
   storeConsumer,
+  type StreamChannel,
 } from "./core/mod.ts";
 import { encodeStreamRecord, recordAllDeleted, recordOrigins } from "./streams/mod.ts";
 import { storeAllAcks } from "./retention/mod.ts";
@@ -15,10 +16,10 @@ import { storeAllAcks } from "./retention/mod.ts";
 const STANDALONE = { heartbeatInterval: 0, heartbeatTimeout: 0, heartbeatFailCount: 0, clustered: false };
 
 /** Returns what `recoverState` needs besides the subscriptions. It changes the state, whose server must have stopped. */
-export function standaloneRecords(state: State, channel: Channel): Map<string, string> {
+export function standaloneRecords(state: State, channel: StreamChannel): Map<string, string> {
   const { consumers } = channel;
-  const stream = channel.stream!;
-  const { index, schedules, origins } = stream;
+  const stream = channel.stream;
+  const { schedules, origins } = stream;
   const context = new Context(state, STANDALONE);
   const records = new Map([[STREAM_KEY, encodeStreamRecord(stream)]]);
   for (const consumer of consumers.values()) {
@@ -32,7 +33,7 @@ export function standaloneRecords(state: State, channel: Channel): Map<string, s
   storeAllAcks(context, channel);
   if (schedules !== undefined) {
     const all = schedules.unrecorded = new Set();
-    index!.visitSequences(0, (sequence) => {
+    indexOf(stream).visitSequences(0, (sequence) => {
       if (schedules.get(sequence) !== undefined) all.add(sequence);
       return true;
     });

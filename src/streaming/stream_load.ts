@@ -37,6 +37,7 @@ import {
   type Context,
   countUsage,
   dropSelection,
+  indexOf,
   ordersByKey,
   queueRedelivery,
   recordRedeliveries,
@@ -47,6 +48,7 @@ import {
   storeConsumer,
   storeDelivered,
   type Stream,
+  type StreamChannel,
   streamsOf,
   unregisterStream,
 } from "./core/mod.ts";
@@ -83,9 +85,10 @@ export function applyLoad(context: Context, operation: LoadOperation, index: num
 }
 
 /** Returns the channel that the operation continues to load, or `undefined` if the operation will be refused. */
-export function loadingChannel(state: State, operation: LoadMessages | FinishLoad): Channel | undefined {
+export function loadingChannel(state: State, operation: LoadMessages | FinishLoad): StreamChannel | undefined {
   const channel = state.channels.get(operation.channel);
-  if (channel?.incarnation !== operation.incarnation || !isLoading(channel.stream)) return undefined;
+  if (channel?.stream === undefined || channel.incarnation !== operation.incarnation) return undefined;
+  if (!isLoading(channel.stream)) return undefined;
   return operation.kind === "finish load" || operation.after === channel.last ? channel : undefined;
 }
 
@@ -120,8 +123,8 @@ function isNameTaken(state: State, channel: Channel, { name }: StreamConfig): bo
 const parts = new MessageParts();
 
 /** The messages are already in the store. Their rollups took effect where they come from, and are not repeated. */
-function append(channel: Channel, operation: LoadMessages): Outcome {
-  const { contents, index, ids, sizing, config, schedules } = channel.stream!;
+function append(channel: StreamChannel, operation: LoadMessages): Outcome {
+  const { contents, index, ids, sizing, config, schedules } = channel.stream;
   const { records: bytes, idsSince } = operation;
   const hasTtl = config.allow_msg_ttl === true && index !== undefined;
   const subject = { bytes, start: 0, end: 0 };
@@ -137,26 +140,26 @@ function append(channel: Channel, operation: LoadMessages): Outcome {
     subject.start = parts.subjectStart;
     subject.end = parts.subjectEnd;
     if (subject.start === subject.end) continue;
-    loadCounter(channel.stream!, sequence, bytes, parts);
+    loadCounter(channel.stream, sequence, bytes, parts);
     if (schedules === undefined) contents.add(sequence, subject, sizeOf(parts, sizing));
     else {
-      const schedule = scheduleOf(channel.stream!, bytes, parts, Math.floor(millisFromNanos(timestamp)));
-      loadSchedule(channel.stream!, sequence, { subject, size: sizeOf(parts, sizing), schedule });
+      const schedule = scheduleOf(channel.stream, bytes, parts, Math.floor(millisFromNanos(timestamp)));
+      loadSchedule(channel.stream, sequence, { subject, size: sizeOf(parts, sizing), schedule });
     }
     if (parts.headersStart === parts.headersEnd || (!hasTtl && timestamp < idsSince)) continue;
     const { id, ttl, source } = readPublishConditions(bytes, parts.headersStart, parts.headersEnd) ?? {};
     const time = Math.floor(millisFromNanos(timestamp));
     if (id !== undefined && source === undefined && timestamp >= idsSince) ids.add({ id, sequence, time });
     const end = hasTtl ? goneAt(ttl, time) : undefined;
-    if (end !== undefined) index!.ending.add(sequence, end, index!);
+    if (end !== undefined) indexOf(channel.stream).ending.add(sequence, end, indexOf(channel.stream));
   }
   return DONE;
 }
 
 /** The stream's metadata record is written after all others, so a crash leaves the stream either loading or whole. */
-function finish(context: Context, channel: Channel, operation: FinishLoad, now: Millis): Outcome {
+function finish(context: Context, channel: StreamChannel, operation: FinishLoad, now: Millis): Outcome {
   const { state } = context;
-  const stream = channel.stream!;
+  const stream = channel.stream;
   const config = JSON.parse(operation.config) as StreamConfig;
   if (isNameTaken(state, channel, config)) return refused(ApiErrors.streamExists.description);
   const refusal = runAtOnce(refusalToCapture(state, config, channel.name));
@@ -196,7 +199,7 @@ function finish(context: Context, channel: Channel, operation: FinishLoad, now: 
   return outcome;
 }
 
-function restoreDetails(context: Context, channel: Channel, stream: Stream, details: FinishDetails): void {
+function restoreDetails(context: Context, channel: StreamChannel, stream: Stream, details: FinishDetails): void {
   const { schedules, exhausted, inherited, lastId } = details;
   if (inherited.length > 0) stream.inherited = inherited;
   if (lastId !== "") stream.ids.newest = { id: lastId, sequence: channel.last };
@@ -248,7 +251,7 @@ function addConsumer(context: Context, channel: Channel, record: ConsumerRecord,
 
 function restoreDeliveries(context: Context, consumer: Consumer, record: ConsumerRecord, now: Millis): void {
   const { sub, sub: { channel }, group } = consumer;
-  const isHeld = (sequence: number) => sequence <= group.lastSent && isRetained(channel.stream!, sequence);
+  const isHeld = (sequence: number) => sequence <= group.lastSent && isRetained(channel.stream, sequence);
   // With ordering by key, even a pending message that has left the stream stands for the undelivered ones of its key.
   const isByKey = record.queued !== undefined && ordersByKey(consumer);
   const pending = record.pending.filter(([sequence]) => isByKey ? sequence <= group.lastSent : isHeld(sequence));
@@ -263,7 +266,7 @@ function restoreDeliveries(context: Context, consumer: Consumer, record: Consume
   }
   consumer.delivered = record.delivered;
   storeDelivered(context, consumer);
-  if (channel.stream!.config.retention !== "limits") retainExhausted(context, channel, record.exhausted.filter(isHeld));
+  if (channel.stream.config.retention !== "limits") retainExhausted(context, channel, record.exhausted.filter(isHeld));
   if (pending.length === 0) return;
   const [number, sequence] = record.floor;
   const [lowestPending] = pending[0]!;

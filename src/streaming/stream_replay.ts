@@ -9,10 +9,12 @@ import {
   checkpoint,
   type Context,
   countUsage,
+  indexOf,
   type RecordedRemovals,
   recordSchedules,
   restateAll,
   type Stream,
+  type StreamChannel,
   type StreamLimits,
 } from "./core/mod.ts";
 import { resumeConsumers } from "./consumers/mod.ts";
@@ -39,7 +41,7 @@ export class Replay {
   /** Retention is replayed for the messages after this one. */
   readonly replayAfter: Sequence;
   readonly #context: Context;
-  readonly #channel: Channel;
+  readonly #channel: StreamChannel;
   readonly #stream: Stream;
   readonly #index: SubjectIndex;
   readonly #recorded: RecordedRemovals;
@@ -52,15 +54,15 @@ export class Replay {
   #limits: StreamLimits;
 
   /** `first`: the store's first message. With a summary, only the messages after it are to be given to {@link take}. */
-  constructor(context: Context, channel: Channel, first: Sequence, summary: StreamSummary | undefined) {
-    const stream = this.#stream = channel.stream!;
+  constructor(context: Context, channel: StreamChannel, first: Sequence, summary: StreamSummary | undefined) {
+    const stream = this.#stream = channel.stream;
     const { isTorn, legacy } = this.#recorded = stream.recorded!;
     const { latest } = stream.checkpoints;
     const { last: checkpointed = 0 } = latest ?? {};
     const { last: summarized = 0 } = summary ?? {};
     this.#context = context;
     this.#channel = channel;
-    this.#index = stream.index!;
+    this.#index = indexOf(stream);
     this.#first = Math.max(first, latest?.first ?? 0);
     this.isLegacy = latest === undefined;
     this.replayAfter = Math.max(checkpointed, summarized);

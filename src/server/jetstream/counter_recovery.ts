@@ -4,7 +4,7 @@ import { type Counter, readCounter, readPublishConditions } from "../../protocol
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { DeleteMessage } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { type Channel, counterBefore, restoreCounter } from "../../streaming/mod.ts";
+import { counterBefore, restoreCounter, type StreamChannel } from "../../streaming/mod.ts";
 import { type MessageStores, readStored } from "./read/stored_copy.ts";
 import type { StreamDependencies } from "./api/streams.ts";
 
@@ -13,9 +13,12 @@ const BYTES_AT_ONCE = 1024 * 1024;
 const SKIPPED_MAX = 64;
 
 /** Loads the counter of every subject. The stream's index must be complete. Rejects with StoreFailed. */
-export async function loadCounters({ reader, clock }: StreamDependencies, { name, stream }: Channel): Promise<void> {
-  if (stream!.config.allow_msg_counter !== true) return;
-  const wanted = Float64Array.from(stream!.contents.subjects(), ({ last }) => last).sort();
+export async function loadCounters(
+  { reader, clock }: StreamDependencies,
+  { name, stream }: StreamChannel,
+): Promise<void> {
+  if (stream.config.allow_msg_counter !== true) return;
+  const wanted = Float64Array.from(stream.contents.subjects(), ({ last }) => last).sort();
   const parts = new MessageParts();
   const pauses = new Pauses(clock);
   for (let i = 0; i < wanted.length; await pauses.pause()) {
@@ -24,7 +27,7 @@ export async function loadCounters({ reader, clock }: StreamDependencies, { name
       if (wanted[i] !== sequence) return true;
       parts.find(buffer, start, end);
       const headers = buffer.subarray(parts.headersStart, parts.headersEnd);
-      restoreCounter(stream!, sequence, counterIn(headers, buffer.subarray(parts.dataStart, parts.dataEnd)));
+      restoreCounter(stream, sequence, counterIn(headers, buffer.subarray(parts.dataStart, parts.dataEnd)));
       return wanted[++i]! - sequence <= SKIPPED_MAX;
     });
     while (wanted[i]! < next) i++;
@@ -34,10 +37,10 @@ export async function loadCounters({ reader, clock }: StreamDependencies, { name
 /** Returns what the deletion of a message must carry, so that every node knows the counter's value afterwards. */
 export async function counterAfterDeletion(
   stores: MessageStores,
-  channel: Channel,
+  channel: StreamChannel,
   deleted: Sequence,
 ): Promise<Pick<DeleteMessage, "counter">> {
-  const sequence = counterBefore(channel.stream!, deleted);
+  const sequence = counterBefore(channel.stream, deleted);
   if (sequence === 0) return {};
   const message = await readStored(stores, channel, sequence);
   return { counter: JSON.stringify([sequence, message && counterIn(message.headers, message.data)]) };

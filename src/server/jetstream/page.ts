@@ -4,7 +4,7 @@ import type { ClusterPage } from "../../ports/journal.ts";
 import { type AccountLimits, ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
-import { reservedBytes } from "../../streaming/mod.ts";
+import { reservedBytes, type StreamChannel } from "../../streaming/mod.ts";
 import { runInSlices } from "../replica/mod.ts";
 import { usageOf } from "./limits/account_quota.ts";
 import type { ConsumerDependencies } from "./api/consumer_commits.ts";
@@ -13,7 +13,7 @@ import { consumerInfo } from "./api/consumer_info.ts";
 import { contentsOf } from "./read/contents.ts";
 import { sharedGroups } from "./api/shared_groups.ts";
 import { apiTime } from "./read/stored_copy.ts";
-import { clusterInfo, type StreamChannel, streamInfo } from "./api/stream_info.ts";
+import { clusterInfo, streamInfo } from "./api/stream_info.ts";
 import { messagesOf } from "./api/streams.ts";
 
 /** The options of `/jsz`. `consumers` implies `streams`, which implies `accounts`. */

@@ -1,6 +1,6 @@
 /** Read-only access to the JetStream state that the status page cannot derive from the state machine. */
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
-import type { Channel, Consumer } from "../../streaming/mod.ts";
+import type { Channel, Consumer, StreamChannel } from "../../streaming/mod.ts";
 import type { Usage } from "./limits/account_quota.ts";
 import type { ConsumerDependencies } from "./api/consumer_commits.ts";
 import { contentsOf } from "./read/contents.ts";
@@ -17,7 +17,7 @@ export interface SourceState {
 
 export interface StreamInspector {
   /** The counters that `STREAM.INFO` reports. */
-  contents(channel: Channel): { first: number; count: number; bytes: number; subjects: number };
+  contents(channel: StreamChannel): { first: number; count: number; bytes: number; subjects: number };
   /** The mirror or the sources. Only the leader knows their lag. */
   sources(channel: Channel): readonly SourceState[];
   /** Includes STAN durables, which JetStream clients see as consumers. */

@@ -10,13 +10,14 @@ import { isErased } from "../../protocol/erased_message.ts";
 import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
 import {
-  type Channel,
+  asStream,
   conditionsOfCopy,
   goneAt,
   type Machine,
   type Replay,
   scheduleOf,
   sizeOf,
+  type StreamChannel,
 } from "../../streaming/mod.ts";
 import { loadCounters } from "./counter_recovery.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
@@ -37,7 +38,7 @@ export async function rebuildStreams(
       await rebuildStream(deps, name);
     } catch (error) {
       if (!(error instanceof StoreFailed)) throw error;
-      failed(stream!.config.name, error);
+      failed(stream.config.name, error);
     }
   }
   try {
@@ -55,8 +56,8 @@ async function rebuildStream(deps: StreamDependencies, name: string): Promise<vo
   const { machine, recorder, clock, outbound } = deps;
   const messages = recorder.channels.get(name)?.messages;
   if (messages === undefined) return;
-  const channel = machine.state.channels.get(name)!;
-  const stream = channel.stream!;
+  const channel = asStream(machine.state.channels.get(name));
+  const stream = channel.stream;
   const { mirror, duplicate_window: window } = stream.config;
   const { first, last } = messages;
   const summary = stream.recorded === undefined ? undefined : await findSummary(channel, messages);
@@ -84,9 +85,14 @@ async function rebuildStream(deps: StreamDependencies, name: string): Promise<vo
 }
 
 /** Returns the visitor that takes a stream's stored messages. Ids of messages published before `oldest` no longer count. */
-function messageVisitor(machine: Machine, channel: Channel, replay: Replay | undefined, oldest: Nanos): MessageVisitor {
+function messageVisitor(
+  machine: Machine,
+  channel: StreamChannel,
+  replay: Replay | undefined,
+  oldest: Nanos,
+): MessageVisitor {
   const { name } = channel;
-  const stream = channel.stream!;
+  const stream = channel.stream;
   const { mirror, sources, allow_msg_ttl: hasTtl = false } = stream.config;
   // In a stream without sources, a source header is the client's own.
   const countsEveryId = sources === undefined || deduplicatesSources(stream.config);

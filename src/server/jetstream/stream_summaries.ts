@@ -6,24 +6,24 @@ import type { MessageLog } from "../../ports/store.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
-import { type Channel, readSummary, type StreamSummary, summaryOf } from "../../streaming/mod.ts";
+import { readSummary, type StreamChannel, type StreamSummary, summaryOf } from "../../streaming/mod.ts";
 
 /** A smaller stream is read as quickly as its summary. */
 const LEAST_BYTES = 64 * 1024 * 1024;
 
-export function keepSummary(channel: Channel, messages: MessageLog | undefined): void {
+export function keepSummary(channel: StreamChannel, messages: MessageLog | undefined): void {
   if (messages?.summary === undefined || messages.bytes < LEAST_BYTES) return;
-  const { index, staged } = channel.stream!;
+  const { index, staged } = channel.stream;
   if (index?.isComplete === true && staged === 0) messages.summary.write(summaryOf(channel));
 }
 
 /** Returns `undefined` when there is no summary, or it describes other messages. */
-export async function findSummary({ stream }: Channel, messages: MessageLog): Promise<StreamSummary | undefined> {
+export async function findSummary({ stream }: StreamChannel, messages: MessageLog): Promise<StreamSummary | undefined> {
   if (messages.summary === undefined) return undefined;
   const summary = readSummary(messages.summary.read());
   if (summary === undefined) return undefined;
   // Without checkpoints, nothing says what consumers have removed since.
-  const isOutdated = stream!.checkpoints.latest === undefined && stream!.config.retention !== "limits" &&
+  const isOutdated = stream.checkpoints.latest === undefined && stream.config.retention !== "limits" &&
     summary.last !== messages.last;
   return !isOutdated && await timeAt(messages, summary.last) === summary.time ? summary : undefined;
 }

@@ -2,7 +2,7 @@
 import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
-import { type Channel, type Consumer, isIndexed } from "../../streaming/mod.ts";
+import { type Channel, type Consumer, isIndexed, type StreamChannel } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 import { byBytes, highestFirst, sortedPage } from "./paging.ts";
 import type { RateOf } from "./rates.ts";
@@ -10,7 +10,7 @@ import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } fro
 
 /** What the status page reads from the JetStream service. */
 export interface JetStreamState {
-  contents(channel: Channel): { first: number; count: number; bytes: number; subjects: number };
+  contents(channel: StreamChannel): { first: number; count: number; bytes: number; subjects: number };
   sources(channel: Channel): readonly {
     readonly name: string;
     readonly lag: number;
@@ -50,7 +50,7 @@ export function streamRows(server: Monitored, kind: StreamKind, query: ListQuery
     const config = configOf(channel);
     return kindOf(config) === kind && (isMatch(nameOf(channel)) || config.subjects.some(isMatch));
   });
-  const measures: Measures<Channel> = {
+  const measures: Measures<StreamChannel> = {
     rate: ({ name }) => rateOf(name) ?? 0,
     msgs: (channel) => jetstream.contents(channel).count,
     bytes: (channel) => jetstream.contents(channel).bytes,
@@ -77,14 +77,14 @@ export function streamDetails(server: Monitored, name: string, rateOf: RateOf): 
   };
 }
 
-function rowOf(server: Monitored, channel: Channel, rateOf: RateOf, listed: number): object {
+function rowOf(server: Monitored, channel: StreamChannel, rateOf: RateOf, listed: number): object {
   const config = configOf(channel);
   const { name, subjects, retention, max_msgs, max_bytes, max_age, max_msgs_per_subject } = config;
   const contents = server.jetstream!.contents(channel);
   const sources = server.jetstream!.sources(channel);
   return {
     ...{ name, kind: kindOf(config), retention, max_msgs, max_bytes, max_age, max_msgs_per_subject },
-    account: channel.stream!.account || undefined,
+    account: channel.stream.account || undefined,
     subjects: subjects.slice(0, listed),
     more_subjects: Math.max(0, subjects.length - listed),
     rate: rateOf(channel.name),
@@ -105,10 +105,10 @@ function rowOf(server: Monitored, channel: Channel, rateOf: RateOf, listed: numb
 }
 
 /** Returns the name by which the page addresses a stream. It includes the account, unless that is the streaming account. */
-export function nameOf({ stream }: Channel): string {
-  return qualifiedName(stream!.account, stream!.config.name);
+export function nameOf({ stream }: StreamChannel): string {
+  return qualifiedName(stream.account, stream.config.name);
 }
 
-function configOf({ stream }: Channel): StreamConfig {
-  return stream!.config;
+function configOf({ stream }: StreamChannel): StreamConfig {
+  return stream.config;
 }

@@ -34,7 +34,7 @@ export function summarize(server: Monitored): Summary {
   for (const channel of streaming.channels.values()) {
     const log = stores.get(channel.name)?.messages;
     const stream = jetstream && channel.stream;
-    const contents = stream === undefined ? log : jetstream!.contents(channel);
+    const contents = jetstream === undefined || channel.stream === undefined ? log : jetstream.contents(channel);
     summary.msgs += contents?.count ?? 0;
     summary.bytes += contents?.bytes ?? 0;
     if (!isIndexed(channel)) summary.tabs.channels++;

@@ -153,7 +153,7 @@ export class Replica implements ReplicaPort {
   get provenVersion(): number {
     let version = 0;
     for (const { stream } of this.#machine.state.streams.values()) {
-      version = Math.max(version, stream!.version);
+      version = Math.max(version, stream.version);
       if (version === OPERATIONS_VERSION) break;
     }
     return version;

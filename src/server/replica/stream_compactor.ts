@@ -2,7 +2,7 @@
 import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { MessageLog } from "../../ports/store.ts";
 import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
-import type { Channel, Machine } from "../../streaming/mod.ts";
+import type { Machine, StreamChannel } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
 
@@ -38,7 +38,7 @@ interface History {
 export class StreamCompactor {
   readonly #deps: Dependencies;
   readonly #histories = new WeakMap<MessageLog, History>();
-  #due: Channel[] = [];
+  #due: StreamChannel[] = [];
   #isRunning = false;
   #isStopped = false;
 
@@ -73,9 +73,9 @@ export class StreamCompactor {
     }
   }
 
-  #isDue(channel: Channel): boolean {
+  #isDue(channel: StreamChannel): boolean {
     const { machine, recorder, clock } = this.#deps;
-    const { contents, ids, config } = channel.stream!;
+    const { contents, ids, config } = channel.stream;
     const messages = recorder.channels.get(channel.name)?.messages;
     const footprint = messages?.footprint ?? 0;
     if (footprint < SLACK_AT_REST || !contents.isComplete) return false;
@@ -93,13 +93,13 @@ export class StreamCompactor {
   }
 
   /** Requires a current checkpoint, and drops only the messages that the checkpoint records as removed. */
-  async #compact(channel: Channel, messages: MessageLog): Promise<void> {
+  async #compact(channel: StreamChannel, messages: MessageLog): Promise<void> {
     const { machine, recorder, clock } = this.#deps;
     const { name, last, stream } = channel;
-    const live = stream!.contents.liveRecords();
+    const live = stream.contents.liveRecords();
     const isLive = (sequence: Sequence) =>
       sequence > last || live.has(sequence) || recorder.pins.needs(messages, sequence);
-    const { size } = stream!.contents;
+    const { size } = stream.contents;
     const { footprint: footprintBefore = 0 } = messages;
     this.#isRunning = true;
     try {
@@ -112,7 +112,7 @@ export class StreamCompactor {
       const pauses = new Pauses(clock);
       const isDone = await messages.compact?.({ isLive, pause: () => pauses.pause() });
       // If the stream has changed in the meantime, its dead bytes include new ones: one more compaction must tell.
-      const isUnchanged = channel.last === last && stream!.contents.size === size;
+      const isUnchanged = channel.last === last && stream.contents.size === size;
       const residue = isUnchanged && isDone ? deadBytes(channel, messages) : 0;
       const { footprint = 0 } = messages;
       const delay = footprint < footprintBefore ? 0 : DELAY_AFTER_NO_GAIN;
@@ -126,6 +126,6 @@ export class StreamCompactor {
   }
 }
 
-function deadBytes({ stream }: Channel, { footprint = 0 }: MessageLog): number {
-  return Math.max(0, footprint - stream!.contents.bytes - stream!.contents.size * STORE_OVERHEAD);
+function deadBytes({ stream }: StreamChannel, { footprint = 0 }: MessageLog): number {
+  return Math.max(0, footprint - stream.contents.bytes - stream.contents.size * STORE_OVERHEAD);
 }

@@ -6,7 +6,7 @@ import { type Clock, Pauses } from "../../ports/clock.ts";
 import { type MessageLog, MessagesUnreadable } from "../../ports/store.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
-import { type Channel, ChannelContents, type Machine, sizeOf } from "../../streaming/mod.ts";
+import { ChannelContents, type Machine, sizeOf, type StreamChannel } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
 
@@ -24,7 +24,7 @@ interface Dependencies {
 /** Measures the channel-backed streams among `names` that need it, and enforces their limits. */
 export function measureStreams(deps: Dependencies, names: Iterable<string>): Awaitable<void> {
   const { machine: { state, isClustered } } = deps;
-  const channels = [...names].map((name) => state.channels.get(name)).filter((channel): channel is Channel => {
+  const channels = [...names].map((name) => state.channels.get(name)).filter((channel): channel is StreamChannel => {
     const stream = channel?.stream;
     if (!(stream?.contents instanceof ChannelContents)) return false;
     // Without fsync, a checkpoint can outlive the messages that it describes.
@@ -34,7 +34,10 @@ export function measureStreams(deps: Dependencies, names: Iterable<string>): Awa
   if (channels.length > 0) return measureAll(deps, channels);
 }
 
-async function measureAll({ machine, recorder, outbound, clock }: Dependencies, channels: Channel[]): Promise<void> {
+async function measureAll(
+  { machine, recorder, outbound, clock }: Dependencies,
+  channels: StreamChannel[],
+): Promise<void> {
   const pauses = new Pauses(clock);
   for (const channel of channels) {
     const messages = recorder.channels.get(channel.name)?.messages;
@@ -45,9 +48,9 @@ async function measureAll({ machine, recorder, outbound, clock }: Dependencies, 
   await recorder.policy.flush();
 }
 
-async function measure({ stream }: Channel, messages: MessageLog, pauses: Pauses): Promise<void> {
-  const { sizing, config, checkpoints: { latest } } = stream!;
-  const contents = stream!.contents as ChannelContents;
+async function measure({ stream }: StreamChannel, messages: MessageLog, pauses: Pauses): Promise<void> {
+  const { sizing, config, checkpoints: { latest } } = stream;
+  const contents = stream.contents as ChannelContents;
   const last = contents.unmeasuredUpTo;
   contents.removeBefore(messages.first);
   let next = contents.first;

@@ -126,7 +126,7 @@ export class DeadLetters {
    */
   async #copyOf({ subscription, sequence, deliveries }: Letter): Promise<Uint8Array | undefined> {
     const { machine, reader, outbound } = this.#deps;
-    const { name: channel, stream } = subscription.channel;
+    const { name: channel } = subscription.channel;
     const subject = subjectOf(subscription);
     if (subject === undefined) return undefined;
     const consumer = subscription.group?.consumer;
@@ -139,9 +139,10 @@ export class DeadLetters {
       const parts = new MessageParts();
       parts.find(buffer, start, end);
       const names = consumer && {
-        stream: stream!.config.name,
+        stream: consumer.sub.channel.stream.config.name,
         consumer: consumer.name,
-        subject: stream!.contents.fixedSubject ?? decodeText(buffer, parts.subjectStart, parts.subjectEnd),
+        subject: consumer.sub.channel.stream.contents.fixedSubject ??
+          decodeText(buffer, parts.subjectStart, parts.subjectEnd),
       };
       const fields = fieldsUnder(new TextEncoder().encode(subject), original);
       parts.find(fields, 0, fields.length);
@@ -184,9 +185,10 @@ export class DeadLetters {
   /** A consumer's own dead letters go to the stream that captures their subject. */
   #channelFor(letter: Letter): string | undefined {
     const { channel: source, group } = letter.subscription;
-    const subject = group?.consumer?.config.dead_letter;
-    if (subject === undefined) return deadLetterChannelOf(source);
-    const { streams, subjects } = accountState(this.#deps.machine.state, source.stream!.account);
+    const consumer = group?.consumer;
+    const subject = consumer?.config.dead_letter;
+    if (consumer === undefined || subject === undefined) return deadLetterChannelOf(source);
+    const { streams, subjects } = accountState(this.#deps.machine.state, consumer.sub.channel.stream.account);
     const target = streams.get(subjects.findCovering(subject)?.value ?? "");
     if (target !== undefined && target !== source) return target.name;
     this.#failed(letter, "no other stream captures that subject");

@@ -6,6 +6,7 @@ import {
   type Consumer,
   type Context,
   DELIVERY_BATCH,
+  indexOf,
   ordersByKey,
   pinAckFloor,
   selectionOf,
@@ -57,7 +58,7 @@ function learnDeliveredByKey(consumer: Consumer, { sequence, number }: AckedDeli
   const { sub, group, numbers, dispatch: { keys } } = consumer;
   if (keys === undefined || sequence > group.lastSent || keys.unsent.has(sequence)) return false;
   if (!sub.pending.has(sequence)) {
-    const subject = sub.channel.stream!.index!.subjectAt(sequence);
+    const subject = indexOf(sub.channel.stream).subjectAt(sequence);
     return subject === undefined || !keys.isHeld(sequence, subject.bytes);
   }
   if (!numbers.has(sequence)) numbers.set(sequence, number);
@@ -71,7 +72,7 @@ function messagesUpTo(consumer: Consumer, last: Sequence): Sequence[] {
   const count = Math.max(0, Math.min(last - after, UNREPORTED_MAX + 1));
   const sequences = selectionOf(consumer)?.after(after, count) ??
     Array.from({ length: count }, (_, i) => after + 1 + i);
-  return sequences.filter((sequence) => sequence <= last && isRetained(stream!, sequence));
+  return sequences.filter((sequence) => sequence <= last && isRetained(stream, sequence));
 }
 
 /**
@@ -85,7 +86,7 @@ export function acknowledgeUpTo(context: Context, consumer: Consumer, last: Sequ
   if (to < from) return;
   dispatch.pendingFloor = to + 1;
   // The ack also covers the messages that retention has kept after `max_deliver`.
-  const exhausted = [dispatch.undeliverable, sub.channel.stream!.exhausted];
+  const exhausted = [dispatch.undeliverable, sub.channel.stream.exhausted];
   for (const messages of [...group.members.map(({ pending }) => pending), ...exhausted]) {
     const candidates = to - from < messages.size
       ? Array.from({ length: to - from + 1 }, (_, i) => from + i)

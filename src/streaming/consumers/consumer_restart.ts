@@ -11,7 +11,7 @@ import {
   storeAckState,
   storeDelivered,
 } from "../core/mod.ts";
-import { configureSub, consumerInUse, newConsumerSub } from "./consumers.ts";
+import { configureSub, consumerInUse, newConsumerSub, onStream } from "./consumers.ts";
 import { newGroup, positionBefore, storeRecord } from "../stan/mod.ts";
 import { beginAcks, withChangedInterest } from "../retention/mod.ts";
 
@@ -34,7 +34,7 @@ function restart(context: Context, consumer: Consumer, operation: RestartConsume
   channel.subscriptions.delete(former.id);
   const group = consumer.group = newGroup(consumer.group.name, position);
   channel.groups.set(group.name, group);
-  const sub = consumer.sub = newConsumerSub(channel, group);
+  const sub = consumer.sub = onStream(newConsumerSub(channel, group));
   group.consumer = sub.consumer = consumer;
   group.members.push(sub);
   configureSub(sub, consumer.config);

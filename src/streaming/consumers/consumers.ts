@@ -16,6 +16,7 @@ import {
   ackWait,
   applyStoredNumbers,
   armAtMost,
+  asStream,
   type Channel,
   type Consumer,
   consumerKey,
@@ -36,6 +37,8 @@ import {
   selectionOf,
   storeAckState,
   storeConsumer,
+  type StreamChannel,
+  type StreamSubscription,
   type Subscription,
   subscriptionOf,
 } from "../core/mod.ts";
@@ -147,12 +150,12 @@ function isByLastOfSubjects(channel: Channel, { deliver_policy: policy }: Consum
 }
 
 /** Resolves a "last" start position to the last message that matches the consumer's filters. */
-function startIn(channel: Channel, start: Start, config: ConsumerConfig): Start {
-  const { index } = channel.stream!;
+function startIn(channel: StreamChannel, start: Start, config: ConsumerConfig): Start {
+  const { index } = channel.stream;
   if (index === undefined || start.kind !== "last") return start;
   const filters = filtersOf(config);
   if (isByLastOfSubjects(channel, config)) {
-    if (channel.stream!.config.max_msgs_per_subject === 1) {
+    if (channel.stream.config.max_msgs_per_subject === 1) {
       return { kind: "sequence", sequence: index.first || channel.last + 1 };
     }
     const first = oldestLastValue(index, new SubjectPatterns(filters));
@@ -160,6 +163,11 @@ function startIn(channel: Channel, start: Start, config: ConsumerConfig): Start 
   }
   const last = findLastMatch(index, new SubjectPatterns(filters));
   return { kind: "sequence", sequence: last || index.first || channel.last + 1 };
+}
+
+export function onStream(sub: Subscription): StreamSubscription {
+  asStream(sub.channel);
+  return sub as StreamSubscription;
 }
 
 /** Creates the subscription for a group's consumer. */
@@ -194,7 +202,7 @@ export function attachConsumer(
   const consumer: Consumer = {
     name,
     group,
-    sub,
+    sub: onStream(sub),
     config,
     created,
     delivered,

@@ -39,7 +39,7 @@ import { releaseBefore, releaseMessage } from "./removed_messages.ts";
 export function nextDeliveries(context: Context, consumer: Consumer, limit: number, first: Sequence): Sequence[] {
   const { sub, dispatch } = consumer;
   const { channel } = sub;
-  if (!sub.initialised || !channel.stream!.contents.knowsSequences) return [];
+  if (!sub.initialised || !channel.stream.contents.knowsSequences) return [];
   channel.first = Math.max(first, channel.expiredBefore);
   resumeKeyOrder(context, consumer);
   // The machine's backlog releases many messages in steps.
@@ -75,7 +75,7 @@ function newMessages(consumer: Consumer, limit: number): Sequence[] {
   if (selected !== undefined) return selected.filter((sequence) => sequence <= last);
   const sequences: Sequence[] = [];
   for (let sequence = after + 1; sequence <= last && sequences.length < limit; sequence++) {
-    if (isRetained(stream!, sequence)) sequences.push(sequence);
+    if (isRetained(stream, sequence)) sequences.push(sequence);
   }
   return sequences;
 }
@@ -86,7 +86,7 @@ function newMessages(consumer: Consumer, limit: number): Sequence[] {
  */
 export function priorDeliveries(consumer: Consumer, sequence: Sequence): number | undefined {
   const { group, sub, dispatch } = consumer;
-  if (!isRetained(sub.channel.stream!, sequence) || sequence < sub.channel.expiredBefore) return undefined;
+  if (!isRetained(sub.channel.stream, sequence) || sequence < sub.channel.expiredBefore) return undefined;
   if (sequence > group.lastSent) return 0;
   if (!dispatch.redeliveryQueue.has(sequence)) return undefined;
   return awaitsFirstDelivery(consumer, sequence) ? 0 : (group.redeliveries.get(sequence) ?? 0) + 1;
@@ -147,7 +147,7 @@ export function skipMissing(context: Context, consumer: Consumer, sequence: Sequ
 function advanceCursor({ config, group, sub }: Consumer, sequence: Sequence): void {
   // With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer.
   const { stream, first } = sub.channel;
-  if (first > group.lastSent + 1 && stream!.config.retention === "limits" && filtersOf(config).length === 0) {
+  if (first > group.lastSent + 1 && stream.config.retention === "limits" && filtersOf(config).length === 0) {
     group.missed += first - 1 - group.lastSent;
   }
   group.lastSent = sub.lastSent = sequence;

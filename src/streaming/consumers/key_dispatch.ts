@@ -8,6 +8,7 @@ import {
   type Context,
   cursorOf,
   DELIVERY_BATCH,
+  indexOf,
   KeyOrder,
   pendingInOrder,
   reserve,
@@ -21,11 +22,11 @@ const PASSED_MAX = 8 * DELIVERY_BATCH;
 /** Leader: finds the keys of the pending messages, once the stream's index is complete. */
 export function resumeKeyOrder(context: Context, consumer: Consumer): void {
   const { sub, group, dispatch, config } = consumer;
-  const stream = sub.channel.stream!;
-  if (!context.leading || !awaitsKeys(consumer) || !stream.index!.isComplete) return;
+  const stream = sub.channel.stream;
+  if (!context.leading || !awaitsKeys(consumer) || !indexOf(stream).isComplete) return;
   const selection = selectionOf(consumer)!;
   const keys = new KeyOrder({
-    index: stream.index!,
+    index: indexOf(stream),
     positions: config.order_by!,
     wants: (subject) => selection.wants(subject),
     cursor: () => group.lastSent,
@@ -43,7 +44,7 @@ export function resumeKeyOrder(context: Context, consumer: Consumer): void {
 export function queueByKey(context: Context, consumer: Consumer, keys: KeyOrder, wanted: number): void {
   const { sub, group, dispatch: { redeliveryQueue: queue } } = consumer;
   const { channel } = sub;
-  const index = channel.stream!.index!;
+  const index = indexOf(channel.stream);
   const isSatisfied = () => {
     for (const sequence of keys.takeReady()) queue.add(sequence);
     return queue.size >= wanted || sub.pending.size >= sub.maxInFlight;

@@ -2,7 +2,15 @@
 import { type ApiError, ApiErrors, type ConsumerConfig } from "../../protocol/jetstream/mod.ts";
 import type { SetConsumer } from "../../protocol/operations.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
-import { allConsumersOf, type Channel, consumerIndexOf, type Context, filtersOf, type State } from "../core/mod.ts";
+import {
+  allConsumersOf,
+  type Channel,
+  consumerIndexOf,
+  type Context,
+  filtersOf,
+  type State,
+  type StreamChannel,
+} from "../core/mod.ts";
 
 export function conflictInQueue(
   { queueConflicts }: Context,
@@ -30,11 +38,12 @@ export function* prepareSetConsumer({ state, queueConflicts }: Context, operatio
   queueConflicts.set(operation, yield* findConflict(channel, JSON.parse(operation.config) as ConsumerConfig));
 }
 
-function joinsOthers({ stream, consumers }: Channel, { consumer }: SetConsumer): boolean {
+function joinsOthers(channel: Channel, { consumer }: SetConsumer): channel is StreamChannel {
+  const { stream, consumers } = channel;
   return stream?.config.retention === "workqueue" && consumers.size > 0 && !consumers.has(consumer);
 }
 
-function* findConflict(channel: Channel, config: ConsumerConfig): Steps<ApiError | undefined> {
+function* findConflict(channel: StreamChannel, config: ConsumerConfig): Steps<ApiError | undefined> {
   const filters = filtersOf(config);
   if (filters.length === 0) return ApiErrors.consumerWorkQueueUnfiltered;
   const overlaps = yield* allConsumersOf(channel).overlaps(filters, undefined);

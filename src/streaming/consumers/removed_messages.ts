@@ -10,7 +10,6 @@ import type { Sequence } from "../../protocol/units.ts";
 import {
   allConsumersOf,
   awaitsKeys,
-  type Channel,
   type Consumer,
   consumerIndexOf,
   type Context,
@@ -19,6 +18,7 @@ import {
   keepDelivered,
   pinAckFloor,
   type Rollup,
+  type StreamChannel,
 } from "../core/mod.ts";
 import { isRetained } from "../streams/mod.ts";
 import { forgetRedeliveries, release, storeRecord } from "../stan/mod.ts";
@@ -50,10 +50,10 @@ export function releaseRemoved(context: Context, operation: Operation): void {
 }
 
 /** Releases pending messages that have left an indexed stream. If they are many, the rest is deferred. */
-export function releaseSome(context: Context, channel: Channel): void {
+export function releaseSome(context: Context, channel: StreamChannel): void {
   const removals = consumerIndexOf(channel)?.takeRemovals(RELEASED_AT_ONCE) ?? [];
   for (const [consumer, sequence] of removals) {
-    if (channel.consumers.get(consumer.name) === consumer && !isRetained(channel.stream!, sequence)) {
+    if (channel.consumers.get(consumer.name) === consumer && !isRetained(channel.stream, sequence)) {
       evict(context, consumer, sequence);
     }
   }
@@ -76,8 +76,8 @@ export function moveSomeCursors(context: Context): void {
  * is applied between the steps, so all replicas compute the same positions. Dispatch skips purged messages meanwhile, and
  * also after a crash before the last step; the purge has not been acknowledged then.
  */
-function* skipPurged(context: Context, channel: Channel, filter: string): Steps {
-  const { contents } = channel.stream!;
+function* skipPurged(context: Context, channel: StreamChannel, filter: string): Steps {
+  const { contents } = channel.stream;
   let firstOfFilter: Sequence | undefined;
   let visited = 0;
   for (const consumer of channel.consumers.values()) {
@@ -103,7 +103,7 @@ function* skipPurged(context: Context, channel: Channel, filter: string): Steps 
 }
 
 /** A rollup changes only the reported positions, which saves a record per consumer. Dispatch skips what is removed. */
-function reportRollup(channel: Channel, { subject, sequence, first }: Rollup): void {
+function reportRollup(channel: StreamChannel, { subject, sequence, first }: Rollup): void {
   const name = subject && decodeText(subject.bytes, subject.start, subject.end);
   const report = (consumer: Consumer) => {
     const own = filtersOf(consumer.config);
@@ -137,10 +137,10 @@ export function releaseBefore(context: Context, consumer: Consumer, first: Seque
  */
 export function* releaseAllRemoved(context: Context, consumer: Consumer, budget = new StepBudget()): Steps {
   const { stream } = consumer.sub.channel;
-  if (!stream!.contents.knowsSequences) return;
+  if (!stream.contents.knowsSequences) return;
   for (const tracked of [...consumer.group.members.map(({ pending }) => pending), consumer.dispatch.undeliverable]) {
     for (const sequence of tracked.keys()) {
-      if (!isRetained(stream!, sequence)) evict(context, consumer, sequence);
+      if (!isRetained(stream, sequence)) evict(context, consumer, sequence);
       if (budget.spend()) yield;
     }
   }

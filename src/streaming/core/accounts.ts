@@ -2,7 +2,7 @@
 import { qualifiedName, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
-import type { AccountStreams, Channel, State, Stream } from "./state.ts";
+import type { AccountStreams, State, Stream, StreamChannel } from "./state.ts";
 
 /** Stands in for an account without streams. It is never changed. */
 const NO_STREAMS = newAccountStreams();
@@ -28,8 +28,8 @@ export function accountState(state: State, account: string): State {
 }
 
 /** Makes a new or updated stream known by its name and subjects. `added` maps the new ones, by default all, to the name. */
-export function registerStream(state: State, channel: Channel, added?: SubjectMap<string>): void {
-  const { account, config: { name, subjects } } = channel.stream!;
+export function registerStream(state: State, channel: StreamChannel, added?: SubjectMap<string>): void {
+  const { account, config: { name, subjects } } = channel.stream;
   const own = state.accounts.get(account) ?? newAccountStreams();
   state.accounts.set(account, own);
   state.streams.set(qualifiedName(account, name), channel);
@@ -43,11 +43,15 @@ export function* unregisterSubjects(state: State, { account }: Stream, subjects:
 }
 
 /** `subjects`: those that are still registered. */
-export function unregisterStream(state: State, channel: Channel, subjects = channel.stream!.config.subjects): void {
-  const { account, config: { name } } = channel.stream!;
+export function unregisterStream(
+  state: State,
+  channel: StreamChannel,
+  subjects = channel.stream.config.subjects,
+): void {
+  const { account, config: { name } } = channel.stream;
   const own = state.accounts.get(account)!;
   state.streams.delete(qualifiedName(account, name));
   own.streams.delete(name);
-  runAtOnce(unregisterSubjects(state, channel.stream!, subjects));
+  runAtOnce(unregisterSubjects(state, channel.stream, subjects));
   if (own.streams.size === 0 && account !== STREAMING_ACCOUNT) state.accounts.delete(account);
 }

@@ -21,7 +21,7 @@
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { recordSchedules } from "./schedule_records.ts";
-import type { Channel, Stream } from "./state.ts";
+import type { Stream, StreamChannel } from "./state.ts";
 import { assert } from "../../protocol/assert.ts";
 
 const PREFIX = "removed/";
@@ -61,15 +61,15 @@ export class CheckpointLog {
 }
 
 /** Writes a checkpoint if messages were removed since the last one. */
-export function checkpointRemovals(context: Context, channel: Channel): void {
-  const { contents, checkpoints: { latest } } = channel.stream!;
+export function checkpointRemovals(context: Context, channel: StreamChannel): void {
+  const { contents, checkpoints: { latest } } = channel.stream;
   const hasMoved = (contents.first || channel.last + 1) !== latest?.first;
   if (hasMoved || (contents.removals?.length ?? 0) > 0) checkpoint(context, channel);
 }
 
 /** Writes a checkpoint if enough messages were published since the last one. */
-export function checkpointIfDue(context: Context, channel: Channel): void {
-  const { contents: { removals }, checkpoints: { latest } } = channel.stream!;
+export function checkpointIfDue(context: Context, channel: StreamChannel): void {
+  const { contents: { removals }, checkpoints: { latest } } = channel.stream;
   if (removals !== undefined && removals.length > REMOVALS_AT_ONCE) context.unrecordedRemovals.add(channel);
   else if (channel.last - (latest?.last ?? 0) >= MESSAGES_BETWEEN) checkpoint(context, channel);
 }
@@ -78,8 +78,8 @@ export function checkpointIfDue(context: Context, channel: Channel): void {
 export function recordRemovals(context: Context): void {
   const [channel] = context.unrecordedRemovals;
   if (channel === undefined) return;
-  const { contents: { removals = [], first } } = channel.stream!;
-  if (removals.length > REMOVALS_AT_ONCE / 4 && isQuiescent(channel.stream!)) {
+  const { contents: { removals = [], first } } = channel.stream;
+  if (removals.length > REMOVALS_AT_ONCE / 4 && isQuiescent(channel.stream)) {
     const runs = runsOfRemovals(removals.splice(-REMOVALS_AT_ONCE / 4), first || Infinity);
     return append(context, channel, `${CONTINUED} 0 0${encodeRuns(runs)}`);
   }
@@ -93,8 +93,8 @@ export function isQuiescent({ contents, staged }: Stream): boolean {
 }
 
 /** Writes a checkpoint unless the last one is current. */
-export function checkpoint(context: Context, channel: Channel): void {
-  const stream = channel.stream!;
+export function checkpoint(context: Context, channel: StreamChannel): void {
+  const stream = channel.stream;
   if (context.settings.clustered !== false || !isQuiescent(stream)) return;
   const { index, contents, checkpoints: log } = stream;
   const { latest } = log;
@@ -114,15 +114,15 @@ export function checkpoint(context: Context, channel: Channel): void {
 }
 
 /** Writes a checkpoint that replaces all earlier ones. */
-export function restateAll(context: Context, channel: Channel): void {
-  const { contents, checkpoints } = channel.stream!;
+export function restateAll(context: Context, channel: StreamChannel): void {
+  const { contents, checkpoints } = channel.stream;
   contents.removals = [];
   beginRestating(checkpoints);
   write(context, channel, [restate(channel, Infinity)]);
 }
 
-function stateOf({ stream, last }: Channel): Checkpoint {
-  return { last, first: stream!.contents.first || last + 1, bytes: stream!.contents.bytes };
+function stateOf({ stream, last }: StreamChannel): Checkpoint {
+  return { last, first: stream.contents.first || last + 1, bytes: stream.contents.bytes };
 }
 
 function beginRestating(log: CheckpointLog): void {
@@ -130,8 +130,8 @@ function beginRestating(log: CheckpointLog): void {
 }
 
 /** Returns the gaps between the next `most` messages as runs, by their first and last sequences. */
-function restate({ stream, last }: Channel, most: number): Sequence[] {
-  const { index, checkpoints } = stream!;
+function restate({ stream, last }: StreamChannel, most: number): Sequence[] {
+  const { index, checkpoints } = stream;
   const restating = checkpoints.restating!;
   const runs: Sequence[] = [];
   let next = Math.max(restating.from, index?.first || last + 1);
@@ -157,8 +157,8 @@ function runsOfRemovals(removals: readonly Sequence[], first: Sequence): Sequenc
 }
 
 /** Each of `lists` is ascending. */
-function write(context: Context, channel: Channel, lists: readonly (readonly Sequence[])[]): void {
-  const log = channel.stream!.checkpoints;
+function write(context: Context, channel: StreamChannel, lists: readonly (readonly Sequence[])[]): void {
+  const log = channel.stream.checkpoints;
   recordSchedules(context, channel);
   const bodies: string[] = [];
   for (const runs of lists) {
@@ -178,8 +178,8 @@ function write(context: Context, channel: Channel, lists: readonly (readonly Seq
   log.restating = undefined;
 }
 
-function append(context: Context, { name, stream }: Channel, text: string): void {
-  const log = stream!.checkpoints;
+function append(context: Context, { name, stream }: StreamChannel, text: string): void {
+  const log = stream.checkpoints;
   context.emit({ kind: "metadata", channel: name, key: PREFIX + log.next++, text });
   log.weight += text.length + RECORD_OVERHEAD;
 }

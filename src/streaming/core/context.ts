@@ -9,7 +9,7 @@ import type { SubjectIndex } from "../contents/mod.ts";
 import type { Effect } from "./effects.ts";
 import type { Rollup, StagedPublish } from "./staged_publish.ts";
 import { RecentPublishes } from "./recent_publishes.ts";
-import type { Channel, Consumer, State, Subscription } from "./state.ts";
+import type { Channel, Consumer, State, StreamChannel, Subscription } from "./state.ts";
 
 /** What a machine needs to know besides its state. Times in milliseconds. */
 export interface MachineSettings {
@@ -66,9 +66,9 @@ export class Context {
   /** The remaining steps in which the last purge moves the cursors of its stream's consumers. */
   cursorMoves: Steps | undefined;
   /** Standalone: streams with more removals than one checkpoint should list. */
-  readonly unrecordedRemovals = new Set<Channel>();
+  readonly unrecordedRemovals = new Set<StreamChannel>();
   /** Indexed streams whose consumers may still have removed messages pending. */
-  readonly unreleased = new Set<Channel>();
+  readonly unreleased = new Set<StreamChannel>();
   /** The consumers of streams that have just got an index, until {@link selectInAdvance} has seen them. */
   readonly unselected: Consumer[] = [];
   /** The indexes that were built in advance for these operations. */

@@ -67,20 +67,26 @@ export {
 export { RecordedSet } from "./recorded_set.ts";
 export type { Rollup, StagedPublish, StoredMessages } from "./staged_publish.ts";
 export {
+  asStream,
   type Channel,
   type Client,
   type Consumer,
   emptyState,
   hasIndex,
   type IndexedChannel,
+  type IndexedStream,
+  indexOf,
   isIndexed,
   type QueueGroup,
   rebuildProblem,
   removesAcked,
   type State,
   type Stream,
+  type StreamChannel,
   type StreamLimits,
+  type StreamSubscription,
   type Subscription,
+  withStream,
 } from "./state.ts";
 export { accountState, registerStream, streamsOf, unregisterStream, unregisterSubjects } from "./accounts.ts";
 export { countUsage, reservedBytes, type StorageBytes } from "./stream_usage.ts";

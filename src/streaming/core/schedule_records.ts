@@ -8,15 +8,15 @@
  */
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
-import type { Channel, Stream } from "./state.ts";
+import type { Stream, StreamChannel } from "./state.ts";
 
 const PREFIX = "schedules/";
 const SPAN = 128;
 const RADIX = 36;
 
 /** Writes the records that have changed. */
-export function recordSchedules(context: Context, { name: channel, stream }: Channel): void {
-  const { schedules } = stream!;
+export function recordSchedules(context: Context, { name: channel, stream }: StreamChannel): void {
+  const { schedules } = stream;
   if (schedules?.unrecorded === undefined) return;
   for (const span of new Set(schedules.unrecorded.values().map((sequence) => Math.floor(sequence / SPAN)))) {
     const numbers: number[] = [];

@@ -5,7 +5,7 @@ import type { Steps } from "../../protocol/steps.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { ConsumerIndex } from "./consumer_index.ts";
-import type { Channel, Consumer, Stream } from "./state.ts";
+import { type Channel, type Consumer, indexOf, type Stream, type StreamChannel } from "./state.ts";
 import { countSubjects, type Subject, SubjectIndex, SubjectPatterns } from "../contents/mod.ts";
 
 /** The number of consumers whose selections one operation may have to create. */
@@ -46,8 +46,8 @@ export function consumerIndexOf({ stream }: Channel): ConsumerIndex | undefined 
 }
 
 /** Returns the index of all consumers of an indexed stream. */
-export function allConsumersOf(channel: Channel): ConsumerIndex {
-  const indexed = ConsumerIndex.of(channel.stream!.index!);
+export function allConsumersOf(channel: StreamChannel): ConsumerIndex {
+  const indexed = ConsumerIndex.of(indexOf(channel.stream));
   if (indexed.size < channel.consumers.size) {
     for (const consumer of channel.consumers.values()) {
       selectionOf(consumer);
@@ -58,7 +58,7 @@ export function allConsumersOf(channel: Channel): ConsumerIndex {
 
 /** Whether the consumer's filters exclude the only subject of a channel-backed stream. */
 export function isForNone({ config, sub }: Consumer): boolean {
-  return excludesAll(sub.channel.stream!, config);
+  return excludesAll(sub.channel.stream, config);
 }
 
 export function excludesAll({ contents }: Stream, config: ConsumerConfig): boolean {

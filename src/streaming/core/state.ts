@@ -19,6 +19,7 @@ import type { StorageBytes } from "./stream_usage.ts";
 import type { Subscription } from "./subscription_state.ts";
 import type { CommittedAcks } from "./committed_acks.ts";
 import type { RecordedSet } from "./recorded_set.ts";
+import { assert, required } from "../../protocol/assert.ts";
 
 export type { Subscription };
 
@@ -64,7 +65,7 @@ export interface Consumer {
   readonly name: string;
   group: QueueGroup;
   /** The group member that represents the consumer's clients. */
-  sub: Subscription;
+  sub: StreamSubscription;
   config: ConsumerConfig;
   readonly created: Nanos;
   /** The consumer sequence of the last delivery, redeliveries included. */
@@ -141,7 +142,7 @@ export interface Stream {
   recorded: RecordedRemovals | undefined;
 }
 
-export interface Channel {
+interface ChannelFields {
   readonly name: string;
   /**
    * The log index of the operation that created the channel, or 0 if it was recovered from a store. It distinguishes
@@ -161,8 +162,6 @@ export interface Channel {
   /** By `clientID-channel-durableName`. */
   readonly durables: Map<string, Subscription>;
   readonly groups: Map<string, QueueGroup>;
-  /** Set once a JetStream client has made it a stream. */
-  stream: Stream | undefined;
   /** By name. */
   readonly consumers: Map<string, Consumer>;
   /** The highest id ever given. */
@@ -201,8 +200,34 @@ export function rebuildProblem(channel: Channel | undefined): string | undefined
   return `stream "${stream.config.name}" has not been read from the store since the start`;
 }
 
-/** The channel of an indexed stream. */
-export type IndexedChannel = Channel & { readonly stream: Stream & { readonly index: SubjectIndex } };
+/** Testing `stream` narrows the type. */
+export type Channel = (ChannelFields & { readonly stream: undefined }) | StreamChannel;
+
+/** A channel that a JetStream client has made a stream. It stays one until it is deleted. */
+export type StreamChannel = ChannelFields & { stream: Stream };
+
+/** Makes the channel a stream. */
+export function withStream(channel: Channel, stream: Stream): StreamChannel {
+  return Object.assign(channel as ChannelFields, { stream });
+}
+
+/** An index is never removed from a stream. */
+export type IndexedStream = Stream & { readonly index: SubjectIndex };
+
+export type IndexedChannel = ChannelFields & { readonly stream: IndexedStream };
+
+export type StreamSubscription = Subscription & { readonly channel: StreamChannel };
+
+/** For code that has a stream's channel by its name, or through a subscription. */
+export function asStream(channel: Channel | undefined): StreamChannel {
+  assert(channel?.stream !== undefined, "the channel is not a stream");
+  return channel;
+}
+
+/** For the rules that only an indexed stream's configuration can ask for. */
+export function indexOf({ index }: Stream): SubjectIndex {
+  return required(index, "the stream's index");
+}
 
 /** As {@link isIndexed}, and narrows the type. */
 export function hasIndex(channel: Channel): channel is IndexedChannel {
@@ -216,7 +241,7 @@ export function removesAcked(channel: Channel): channel is IndexedChannel {
 
 /** The streams of one account. */
 export interface AccountStreams {
-  readonly streams: Map<string, Channel>;
+  readonly streams: Map<string, StreamChannel>;
   readonly subjects: SubjectMap<string>;
   /** Local: their bytes, by `num_replicas`. */
   readonly usage: Map<number, StorageBytes>;
@@ -232,7 +257,7 @@ export interface State {
   /** Lower-cased name → channel: names must differ in more than case. */
   readonly channelsByFold: Map<string, Channel>;
   /** The streams of all accounts, by `qualifiedName`. */
-  readonly streams: Map<string, Channel>;
+  readonly streams: Map<string, StreamChannel>;
   /** The names of the streaming account's streams, by the subjects that they capture. */
   subjects: SubjectMap<string>;
   /** The streaming account, and every other account that has streams. */

@@ -23,7 +23,7 @@ export function reservedBytes({ accounts }: State, storage: StreamConfig["storag
   let reserved = 0;
   for (const { streams } of accounts.values()) {
     for (const { stream } of streams.values()) {
-      if (stream!.config.storage === storage && stream !== except) reserved += Math.max(0, stream!.config.max_bytes);
+      if (stream.config.storage === storage && stream !== except) reserved += Math.max(0, stream.config.max_bytes);
     }
   }
   return reserved;

@@ -20,7 +20,7 @@ import { refusalToCreate } from "../streams/mod.ts";
 import { connIdKey } from "./clients.ts";
 import { refusalOfMoved } from "./moved.ts";
 import { startOf } from "./start_position.ts";
-import { type Client, isIndexed, type State } from "../core/mod.ts";
+import { type Client, hasIndex, type State } from "../core/mod.ts";
 import { refusalToAttach, refusalToEnd } from "./subscription_lifecycle.ts";
 
 const CLIENT_ID = /^[a-zA-Z0-9_-]+$/;
@@ -93,7 +93,7 @@ export function admitSubscribe(
   };
   const existing = state.channels.get(channel);
   if (existing === undefined) return subscribe;
-  if (isIndexed(existing)) return refused(ofStream(existing.stream!.config.name));
+  if (hasIndex(existing)) return refused(ofStream(existing.stream.config.name));
   return refusalOfMoved(existing, subscribe) ?? refusalToAttach(existing, subscribe) ?? subscribe;
 }
 

@@ -12,6 +12,7 @@ import {
   type Context,
   DELIVERY_BATCH,
   FIRST_RETRY,
+  indexOf,
   isFull,
   isIndexed,
   isShared,
@@ -194,6 +195,6 @@ export function acknowledge(context: Context, subscription: Subscription, sequen
 }
 
 function isSelected(consumer: Consumer, sequence: Sequence): boolean {
-  const subject = consumer.sub.channel.stream!.index!.subjectAt(sequence);
+  const subject = indexOf(consumer.sub.channel.stream).subjectAt(sequence);
   return subject !== undefined && selectionOf(consumer)!.takes(sequence, subject);
 }

@@ -13,7 +13,7 @@ import {
 import type { PackedMessages } from "../../protocol/operations.ts";
 import { decodeText } from "../../protocol/text.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { Channel } from "../core/mod.ts";
+import type { StreamChannel } from "../core/mod.ts";
 import { count, type Counted, counterOf } from "./counters.ts";
 import { refusalToSchedule } from "./schedules.ts";
 import { messageAt, type StagedMessage } from "./staged_message.ts";
@@ -34,12 +34,12 @@ const EARLY_ERRORS = new Set(
  * admission has refused with `error`. Precondition: no publish to the channel is in flight.
  */
 export function firstRefusalOfBatch(
-  channel: Channel,
+  channel: StreamChannel,
   messages: PackedMessages,
   error: ApiError,
   time: Millis,
 ): ApiError {
-  const position = { channel, stream: channel.stream!, last: channel.last, time };
+  const position = { channel, stream: channel.stream, last: channel.last, time };
   const members = Array.from({ length: messages.count }, (_, i) => messageAt(position, messages, i));
   const refused = members.pop()!;
   const check = new BatchCheck(position);

@@ -19,11 +19,13 @@ import type { Steps } from "../../protocol/steps.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import {
+  asStream,
   type Channel,
   type Context,
   countUsage,
   isIndexed,
   type State,
+  type StreamChannel,
   timestampsOf,
   unregisterStream,
   unregisterSubjects,
@@ -137,7 +139,7 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
   channel.lastActivity = now;
   const { unstored, previous, details, firstLeft, origins, rollups } = stagedPublish ?? {};
   if (firstLeft !== undefined) trimTo(context, channel, firstLeft);
-  if (origins !== undefined) recordOrigins(context, channel, origins);
+  if (origins !== undefined) recordOrigins(context, asStream(channel), origins);
   if (rollups !== undefined && context.leading) context.appliedRollups.push(...rollups);
   const outcome: Outcome = {
     kind: "published",
@@ -157,8 +159,13 @@ const parts = new MessageParts();
  * Adds stored messages to a channel-backed stream. It always discards old ones, so its limits are enforced once per
  * batch.
  */
-function retain(context: Context, channel: Channel, first: Sequence, { count, bytes, bounds }: PackedMessages): void {
-  const { contents, config, sizing } = channel.stream!;
+function retain(
+  context: Context,
+  channel: StreamChannel,
+  first: Sequence,
+  { count, bytes, bounds }: PackedMessages,
+): void {
+  const { contents, config, sizing } = channel.stream;
   for (let i = 0; i < count; i++) {
     parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
     contents.add(first + i, channel.name, sizeOf(parts, sizing));

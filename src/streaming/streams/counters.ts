@@ -24,7 +24,7 @@ import {
 import type { MessageParts } from "../../protocol/message_headers.ts";
 import type { DeleteMessage } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { Stream } from "../core/mod.ts";
+import { indexOf, type Stream } from "../core/mod.ts";
 import { contentOf, type Destination, rewritten, type StagedMessage } from "./staged_message.ts";
 
 /** The entries of removed messages are dropped once they outnumber the others by this many. */
@@ -37,8 +37,9 @@ export interface Counted {
 }
 
 /** Returns the counter of the message's subject; `undefined` if the subject's last message holds none. */
-export function counterOf({ index, counters }: Stream, { arrival }: StagedMessage): Counter | undefined {
-  const last = index!.subject(arrival!.subject)?.last;
+export function counterOf(stream: Stream, { arrival }: StagedMessage): Counter | undefined {
+  const { counters } = stream;
+  const last = indexOf(stream).subject(arrival!.subject)?.last;
   return last === undefined ? ZERO_COUNTER : counters.get(last);
 }
 
@@ -78,14 +79,16 @@ function holding(to: Destination, original: StagedMessage, counter: Counter, inc
 }
 
 /** Must not be called while a publish is staged, because its rollback can bring messages back. */
-export function forgetRemovedCounters({ index, counters }: Stream): void {
-  if (counters.size <= STALE_SLACK || counters.size <= 2 * index!.subjectCount + STALE_SLACK) return;
-  for (const sequence of counters.keys()) if (!index!.has(sequence)) counters.delete(sequence);
+export function forgetRemovedCounters(stream: Stream): void {
+  const { counters } = stream;
+  if (counters.size <= STALE_SLACK || counters.size <= 2 * indexOf(stream).subjectCount + STALE_SLACK) return;
+  for (const sequence of counters.keys()) if (!indexOf(stream).has(sequence)) counters.delete(sequence);
 }
 
 /** Returns the message that holds a subject's counter once `sequence` is deleted; 0 if the deletion changes none. */
-export function counterBefore({ index, config }: Stream, sequence: Sequence): Sequence {
-  const subject = config.allow_msg_counter === true ? index!.subjectAt(sequence) : undefined;
+export function counterBefore(stream: Stream, sequence: Sequence): Sequence {
+  const { config } = stream;
+  const subject = config.allow_msg_counter === true ? indexOf(stream).subjectAt(sequence) : undefined;
   return subject?.last === sequence && subject.count > 1 ? subject.lastUpTo(sequence - 1) : 0;
 }
 

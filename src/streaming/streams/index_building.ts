@@ -4,7 +4,7 @@ import type { SetStream } from "../../protocol/operations.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import { SubjectIndex } from "../contents/mod.ts";
-import type { Channel, Context } from "../core/mod.ts";
+import type { Channel, Context, StreamChannel } from "../core/mod.ts";
 import { Feature, supports } from "../../protocol/features.ts";
 
 const MESSAGES_PER_STEP = 2_048;
@@ -18,10 +18,10 @@ export function needsIndex({ name, stream }: Channel, config: StreamConfig, vers
 }
 
 /** Nodes of a cluster take the first sequence and the sizes from the operation, because their own may differ. */
-export function* buildIndex(context: Context, channel: Channel, operation: SetStream): Steps<SubjectIndex> {
+export function* buildIndex(context: Context, channel: StreamChannel, operation: SetStream): Steps<SubjectIndex> {
   const { first = 0, size = 0, sizes = [] } = operation;
   const { name, last } = channel;
-  const { contents, deletions, created } = channel.stream!;
+  const { contents, deletions, created } = channel.stream;
   const index = new SubjectIndex(seedOf(created));
   const bytes = new TextEncoder().encode(name);
   const subject = { bytes, start: 0, end: bytes.length };
@@ -35,10 +35,10 @@ export function* buildIndex(context: Context, channel: Channel, operation: SetSt
   return index;
 }
 
-export function addIndex(context: Context, channel: Channel, operation: SetStream): void {
+export function addIndex(context: Context, channel: StreamChannel, operation: SetStream): void {
   const index = context.builtIndexes.get(operation) ?? runAtOnce(buildIndex(context, channel, operation));
   context.builtIndexes.delete(operation);
-  channel.stream = { ...channel.stream!, index, contents: index };
+  channel.stream = { ...channel.stream, index, contents: index };
   for (const consumer of channel.consumers.values()) {
     context.unselected.push(consumer);
     context.emit({ kind: "consumer changed", consumer });

@@ -5,7 +5,7 @@ import type { DeleteMessage } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { Channel, Context, Stream } from "../core/mod.ts";
+import type { Channel, Context, Stream, StreamChannel } from "../core/mod.ts";
 import { rewindCounter } from "./counters.ts";
 import { trim } from "./retention.ts";
 
@@ -57,16 +57,16 @@ export function forgetDeleted(context: Context, channel: Channel, first: Sequenc
 }
 
 /** Writes the records of all deleted sequences. */
-export function recordAllDeleted(context: Context, channel: Channel): void {
-  for (const span of new Set(channel.stream!.deletions.sorted.map(spanOf))) record(context, channel, span);
+export function recordAllDeleted(context: Context, channel: StreamChannel): void {
+  for (const span of new Set(channel.stream.deletions.sorted.map(spanOf))) record(context, channel, span);
 }
 
 function spanOf(sequence: Sequence): number {
   return Math.floor(sequence / RECORD_SPAN);
 }
 
-function record(context: Context, { name, stream }: Channel, span: number): void {
-  const deleted = stream!.deletions.between(span * RECORD_SPAN, (span + 1) * RECORD_SPAN);
+function record(context: Context, { name, stream }: StreamChannel, span: number): void {
+  const deleted = stream.deletions.between(span * RECORD_SPAN, (span + 1) * RECORD_SPAN);
   const text = deleted.length === 0 ? undefined : runsOf(deleted).join(" ");
   context.emit({ kind: "metadata", channel: name, key: PREFIX + span, text });
 }

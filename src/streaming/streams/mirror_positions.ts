@@ -13,7 +13,7 @@ import { ApiErrors, type CounterSource } from "../../protocol/jetstream/mod.ts";
 import { MARKS, messageKind, type PackedMessages, type RestartSource } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { type Channel, checkpoint, type Context, type Stream } from "../core/mod.ts";
+import { type Channel, checkpoint, type Context, type Stream, type StreamChannel } from "../core/mod.ts";
 
 /** A wall time in microseconds, which unlike nanoseconds is a safe integer. */
 export type Micros = number;
@@ -86,9 +86,9 @@ export function restartSource(context: Context, operation: RestartSource): Outco
 const PREFIX = "origin/";
 
 /** Persists the positions, because the messages that record them may be removed before a restart. */
-export function recordOrigins(context: Context, { name, stream }: Channel, origins: Iterable<string>): void {
+export function recordOrigins(context: Context, { name, stream }: StreamChannel, origins: Iterable<string>): void {
   for (const origin of origins) {
-    const text = String(stream!.origins.get(origin));
+    const text = String(stream.origins.get(origin));
     context.emit({ kind: "metadata", channel: name, key: PREFIX + origin, text });
   }
 }

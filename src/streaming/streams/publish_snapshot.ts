@@ -1,7 +1,7 @@
 /** A stream's counters and fast batches in a snapshot, as sorted JSON. Both are empty texts in a stream without any. */
 import type { Counter } from "../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { FastBatch, Stream } from "../core/mod.ts";
+import { type FastBatch, indexOf, type Stream } from "../core/mod.ts";
 
 export interface PublishSnapshot {
   readonly counters: string;
@@ -10,10 +10,11 @@ export interface PublishSnapshot {
 
 type CounterRow = [sequence: Sequence, value: Counter["value"], sources: Counter["sources"]];
 
-export function publishSnapshot({ counters, fastBatches, index }: Stream): PublishSnapshot {
+export function publishSnapshot(stream: Stream): PublishSnapshot {
+  const { counters, fastBatches } = stream;
   const rows: CounterRow[] = [];
   for (const [sequence, { value, sources }] of counters) {
-    if (index!.has(sequence)) rows.push([sequence, value, sources]);
+    if (indexOf(stream).has(sequence)) rows.push([sequence, value, sources]);
   }
   return {
     counters: rows.length === 0 ? "" : JSON.stringify(rows.sort(([a], [b]) => a - b)),

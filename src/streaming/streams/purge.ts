@@ -3,7 +3,7 @@ import { ApiErrors, STREAM_KEY } from "../../protocol/jetstream/mod.ts";
 import type { Purge } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { Channel, Context } from "../core/mod.ts";
+import type { Context, StreamChannel } from "../core/mod.ts";
 import { forgetDeleted } from "./message_deletion.ts";
 import { trim } from "./retention.ts";
 import { encodeStreamRecord } from "./streams.ts";
@@ -41,8 +41,8 @@ export function purge(context: Context, operation: Purge): Outcome {
  * - A store need not remember the new end until it has a message there. A standalone server recovers the end from the
  *   checkpoint that follows this operation, and a cluster node from its log or snapshot.
  */
-function advance(context: Context, channel: Channel, next: Sequence): Outcome {
-  const { contents } = channel.stream!;
+function advance(context: Context, channel: StreamChannel, next: Sequence): Outcome {
+  const { contents } = channel.stream;
   const { size } = contents;
   contents.removeBefore(next);
   const count = size - contents.size;
@@ -54,12 +54,12 @@ function advance(context: Context, channel: Channel, next: Sequence): Outcome {
     if (contents instanceof ChannelContents) contents.restartAt(next);
   }
   if (channel.last === 0) {
-    channel.stream!.purgedUnused = true;
+    channel.stream.purgedUnused = true;
     context.emit({
       kind: "metadata",
       channel: channel.name,
       key: STREAM_KEY,
-      text: encodeStreamRecord(channel.stream!),
+      text: encodeStreamRecord(channel.stream),
     });
   }
   context.emit({ kind: "advance", channel: channel.name, next });

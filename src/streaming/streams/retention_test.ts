@@ -13,6 +13,7 @@ import { MessageParts } from "../../protocol/message_headers.ts";
 import { readPublishConditions, readStreamConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { recoverState } from "../recovery.ts";
 import { readSummary, type StreamSummary, summaryOf } from "./stream_summary.ts";
+import { asStream } from "../core/mod.ts";
 
 const CHANNEL = "$JS.s";
 const SETTINGS = { heartbeatInterval: 1_000, heartbeatTimeout: 100, heartbeatFailCount: 3 };
@@ -233,7 +234,7 @@ Deno.test("random publishes, purges and limit changes end alike on replicas, aft
       for (const step of steps) {
         const { last, incarnation } = driver.channel(CHANNEL);
         if ("summary" in step) {
-          summary = Array.from(summaryOf(driver.channel(CHANNEL)), (piece) => piece.slice());
+          summary = Array.from(summaryOf(asStream(driver.channel(CHANNEL))), (piece) => piece.slice());
         } else if ("subject" in step) {
           const { subject, rollup } = step;
           const message = { subject, lines: rollup === undefined ? [] : [`Nats-Rollup: ${rollup}`] };

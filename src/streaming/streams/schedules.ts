@@ -23,8 +23,9 @@ import type { MessageParts } from "../../protocol/message_headers.ts";
 import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { MessageSchedules, type Subject } from "../contents/mod.ts";
-import type { Context, Stream } from "../core/mod.ts";
+import { type Context, indexOf, type Stream } from "../core/mod.ts";
 import type { Arrival, Removed } from "./retention.ts";
+import { required } from "../../protocol/assert.ts";
 
 /** Per stream. A `Map` holds at most 2^24 entries. */
 const SCHEDULES_MAX = 10_000_000;
@@ -84,7 +85,7 @@ export function refusalToFire(
 export function refusalToSchedule(stream: Stream, arrival: Arrival | undefined): ApiError | undefined {
   if (arrival?.schedule === undefined) return undefined;
   const { subject, schedule: { headers } } = arrival;
-  const schedules = stream.schedules!;
+  const schedules = schedulesOf(stream);
   const cancelled = headers.next === PURGE ? schedulerOf(stream, headers) : undefined;
   if (cancelled !== undefined && schedules.get(cancelled.last) === undefined) return ScheduleErrors.scheduler;
   if (!headers.pattern || schedules.size < SCHEDULES_MAX) return undefined;
@@ -97,34 +98,36 @@ export function refusalToSchedule(stream: Stream, arrival: Arrival | undefined):
  * the subject's first message. `removed` collects the removed messages, for a rollback.
  */
 export function updateSchedules(stream: Stream, { subject, schedule }: Arrival, removed: Removed[] | undefined): void {
-  const { index, schedules } = stream;
+  const schedules = schedulesOf(stream);
   const { pattern, scheduler, next = "" } = schedule?.headers ?? {};
   if (!pattern && !scheduler?.length) {
-    const superseded = index!.subject(subject)?.first ?? 0;
-    const state = schedules!.get(superseded)?.state ?? "stopped";
-    if (state !== "stopped") schedules!.set(superseded, { state: "stopped", due: 0 });
+    const superseded = indexOf(stream).subject(subject)?.first ?? 0;
+    const state = schedules.get(superseded)?.state ?? "stopped";
+    if (state !== "stopped") schedules.set(superseded, { state: "stopped", due: 0 });
   }
   const owner = schedulerOf(stream, schedule?.headers);
   if (owner === undefined) return;
   if (next === PURGE) {
     for (const sequence of owner.sequences) {
-      const message = index!.remove(sequence)!;
+      const message = indexOf(stream).remove(sequence)!;
       removed?.push({ sequence, ...message });
     }
     return;
   }
   const due = parseScheduleTime(next);
-  const state = schedules!.get(owner.first)?.state ?? "stopped";
-  if (due !== undefined && due > 0 && state !== "stopped") schedules!.set(owner.first, { state: "repeating", due });
+  const state = schedules.get(owner.first)?.state ?? "stopped";
+  if (due !== undefined && due > 0 && state !== "stopped") schedules.set(owner.first, { state: "repeating", due });
 }
 
 /** Adds the schedule that a message defines, if the stream has retained the message. */
-export function addSchedule({ index, schedules }: Stream, sequence: Sequence, { schedule }: Arrival): void {
-  if (!schedule?.headers.pattern || sequence <= schedules!.enabledAfter || !index!.has(sequence)) return;
+export function addSchedule(stream: Stream, sequence: Sequence, { schedule }: Arrival): void {
+  if (!schedule?.headers.pattern) return;
+  const schedules = schedulesOf(stream);
+  if (sequence <= schedules.enabledAfter || !indexOf(stream).has(sequence)) return;
   const pattern = parseSchedulePattern(schedule.headers.pattern, schedule.headers.timeZone);
   // If this node cannot evaluate the pattern, it reports that when it tries to fire the schedule.
   const due = (pattern && firstDueTime(pattern, schedule.published)) ?? schedule.published;
-  schedules!.set(sequence, { state: "new", due });
+  schedules.set(sequence, { state: "new", due });
 }
 
 /**
@@ -132,7 +135,7 @@ export function addSchedule({ index, schedules }: Stream, sequence: Sequence, { 
  * origin, so the rollup of a schedule is repeated.
  */
 export function loadSchedule(stream: Stream, sequence: Sequence, arrival: Arrival): void {
-  const index = stream.index!;
+  const index = indexOf(stream);
   updateSchedules(stream, arrival, undefined);
   if (arrival.schedule?.headers.pattern) {
     for (const replaced of index.subject(arrival.subject)?.sequences ?? []) index.remove(replaced);
@@ -141,7 +144,11 @@ export function loadSchedule(stream: Stream, sequence: Sequence, arrival: Arriva
   addSchedule(stream, sequence, arrival);
 }
 
-function schedulerOf({ index }: Stream, headers: ScheduleHeaders | undefined): Subject | undefined {
+function schedulerOf(stream: Stream, headers: ScheduleHeaders | undefined): Subject | undefined {
   const bytes = headers?.scheduler;
-  return bytes?.length ? index!.subject({ bytes, start: 0, end: bytes.length }) : undefined;
+  return bytes?.length ? indexOf(stream).subject({ bytes, start: 0, end: bytes.length }) : undefined;
+}
+
+export function schedulesOf({ schedules }: Stream): MessageSchedules {
+  return required(schedules, "the stream's schedules");
 }

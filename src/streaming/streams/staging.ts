@@ -10,7 +10,7 @@ import {
 import type { PackedMessages } from "../../protocol/operations.ts";
 import type { AckDetails, Unstored } from "../../protocol/outcomes.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
-import type { Channel, Rollup, StagedPublish, Stream } from "../core/mod.ts";
+import { indexOf, type Rollup, type StagedPublish, type Stream, type StreamChannel } from "../core/mod.ts";
 import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
 import { isOfInterest, retainArrival } from "./arrivals.ts";
@@ -22,7 +22,7 @@ import { endFor } from "./stream_end.ts";
 import { Feature, supports } from "../../protocol/features.ts";
 
 export class Staging {
-  readonly channel: Channel;
+  readonly channel: StreamChannel;
   readonly stream: Stream;
   readonly time: Millis;
   readonly #messages: PackedMessages;
@@ -45,8 +45,8 @@ export class Staging {
   #last: Sequence;
   #skipped = 0;
 
-  constructor(channel: Channel, messages: PackedMessages, last: Sequence, time: Millis) {
-    const stream = this.stream = channel.stream!;
+  constructor(channel: StreamChannel, messages: PackedMessages, last: Sequence, time: Millis) {
+    const stream = this.stream = channel.stream;
     this.channel = channel;
     this.#messages = messages;
     this.#last = last;
@@ -217,7 +217,7 @@ export class Staging {
   }
 
   #undo(): void {
-    const { ids, index, contents } = this.stream;
+    const { ids, contents } = this.stream;
     for (const [map, key, value] of this.#replaced.toReversed()) {
       if (value === undefined) map.delete(key);
       else map.set(key, value);
@@ -226,10 +226,10 @@ export class Staging {
     ids.newest = this.#newestBefore;
     for (const { added, removed } of this.#changes.toReversed()) {
       contents.remove(added);
-      index!.ending.delete(added);
+      indexOf(this.stream).ending.delete(added);
       for (const each of removed.toReversed()) {
         if (typeof each === "function") each();
-        else if (each.sequence !== added) index!.putBack(each.sequence, each.name, each.size);
+        else if (each.sequence !== added) indexOf(this.stream).putBack(each.sequence, each.name, each.size);
       }
     }
     this.stream.schedules?.undo(this.#scheduleChanges);

@@ -5,13 +5,13 @@ import type { Operation } from "../../protocol/operations.ts";
 import { type Refusal, refused } from "../../protocol/outcomes.ts";
 import { ChannelContents } from "../contents/mod.ts";
 import {
-  type Channel,
   checkpoint,
   checkpointIfDue,
   checkpointRemovals,
   type Context,
   countUsage,
   type State,
+  type StreamChannel,
 } from "../core/mod.ts";
 import { limit, trim } from "./retention.ts";
 import { upgradeStream } from "./streams.ts";
@@ -51,17 +51,17 @@ export function refusalBySeal(state: State, operation: Operation): Refusal | und
 }
 
 /** Writes a checkpoint before an operation that changes what a replay of the preceding publishes would keep. */
-export function beforeStreamChange(context: Context, channel: Channel, { kind }: Operation): void {
-  const { config, index } = channel.stream!;
+export function beforeStreamChange(context: Context, channel: StreamChannel, { kind }: Operation): void {
+  const { config, index } = channel.stream;
   const changesInterest = config.retention === "interest" && (kind === "set consumer" || kind === "delete consumer");
   if (kind === "set stream" || changesInterest || (kind === "delete message" && index === undefined)) {
     checkpoint(context, channel);
   }
 }
 
-export function afterStreamChange(context: Context, channel: Channel, kind: Operation["kind"]): void {
-  countUsage(context.state, channel.stream!);
-  if (context.leading && channel.stream!.schedules?.size) {
+export function afterStreamChange(context: Context, channel: StreamChannel, kind: Operation["kind"]): void {
+  countUsage(context.state, channel.stream);
+  if (context.leading && channel.stream.schedules?.size) {
     context.emit({ kind: "schedules changed", channel: channel.name });
   }
   if (kind === "publish") checkpointIfDue(context, channel);
@@ -70,8 +70,8 @@ export function afterStreamChange(context: Context, channel: Channel, kind: Oper
 }
 
 /** The sizes of a channel-backed stream's messages were read from the store: its limits can be enforced. */
-export function measured(context: Context, channel: Channel): void {
-  const stream = channel.stream!;
+export function measured(context: Context, channel: StreamChannel): void {
+  const stream = channel.stream;
   const { contents, config } = stream;
   if (!(contents instanceof ChannelContents)) return;
   contents.unmeasuredUpTo = 0;

@@ -5,7 +5,7 @@
 import { pieceOf, PieceReader, PiecesMissing } from "../../protocol/pieces.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import type { Channel, Stream } from "../core/mod.ts";
+import { indexOf, type Stream, type StreamChannel } from "../core/mod.ts";
 import { written } from "./snapshot_pieces.ts";
 import { IdsSnapshot, restoreIds, writeIds } from "./stream_snapshot.ts";
 import { SubjectIndex } from "../contents/mod.ts";
@@ -24,12 +24,12 @@ export interface StreamSummary {
   readonly schedules?: Uint8Array;
 }
 
-export function* summaryOf({ stream, last, lastTimestamp }: Channel): Iterable<Uint8Array> {
-  const schedules = stream!.schedules?.size ? stream!.schedules : undefined;
+export function* summaryOf({ stream, last, lastTimestamp }: StreamChannel): Iterable<Uint8Array> {
+  const schedules = stream.schedules?.size ? stream.schedules : undefined;
   const format = schedules === undefined ? FORMAT : FORMAT_WITH_SCHEDULES;
   yield pieceOf(Float64Array.of(format, last, Number(lastTimestamp / HALF), Number(lastTimestamp % HALF)));
-  yield written(writeIds(stream!.ids));
-  yield* stream!.index!.pieces();
+  yield written(writeIds(stream.ids));
+  yield* indexOf(stream).pieces();
   if (schedules !== undefined) yield schedules.serialize();
 }
 
@@ -55,8 +55,9 @@ export function readSummary(pieces: Iterable<Uint8Array>): StreamSummary | undef
 }
 
 /** Takes over the summary's index, ids and schedules. */
-export function resume({ index, ids, schedules }: Stream, summary: StreamSummary): void {
-  index!.adopt(summary.index);
+export function resume(stream: Stream, summary: StreamSummary): void {
+  const { ids, schedules } = stream;
+  indexOf(stream).adopt(summary.index);
   if (summary.schedules !== undefined) schedules?.restore(summary.schedules);
   runAtOnce(restoreIds(ids, IdsSnapshot.decode(summary.ids)));
 }

@@ -21,13 +21,16 @@ import {
   CheckpointLog,
   type Context,
   countUsage,
+  indexOf,
   RecordedSet,
   registerStream,
   type State,
   type Stream,
   type StreamChange,
+  type StreamChannel,
   streamsOf,
   unregisterSubjects,
+  withStream,
 } from "../core/mod.ts";
 import { addIndex, buildIndex, needsIndex, seedOf } from "./index_building.ts";
 import { limit, trim } from "./retention.ts";
@@ -35,14 +38,15 @@ import { enableSchedules } from "./schedules.ts";
 import { Feature, OPERATIONS_VERSION, supports } from "../../protocol/features.ts";
 export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
   const { state } = context;
-  const channel = state.channels.get(operation.channel);
-  if (channel === undefined) return refused(Text.channelBeingDeleted);
-  const change = context.streamChanges.get(operation) ?? runAtOnce(changeOf(context, channel, operation));
+  const known = state.channels.get(operation.channel);
+  if (known === undefined) return refused(Text.channelBeingDeleted);
+  const change = context.streamChanges.get(operation) ?? runAtOnce(changeOf(context, known, operation));
   context.streamChanges.delete(operation);
   if ("kind" in change) return change;
   const { config, version } = change;
-  if (channel.stream === undefined) channel.stream = createStream(channel, config, operation.created, version);
-  else {
+  const isNew = known.stream === undefined;
+  const channel = isNew ? withStream(known, createStream(known, config, operation.created, version)) : known;
+  if (!isNew) {
     if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
     runAtOnce(unregisterSubjects(state, channel.stream, change.removedSubjects));
     // The bytes are counted again after the operation, under the new configuration.
@@ -67,7 +71,7 @@ export function* prepareSetStream(context: Context, operation: SetStream): Steps
   const change = yield* changeOf(context, channel, operation);
   context.streamChanges.set(operation, "kind" in change ? change : { ...change, removedSubjects: [] });
   if ("kind" in change) return;
-  if (needsIndex(channel, change.config, change.version)) {
+  if (channel.stream !== undefined && needsIndex(channel, change.config, change.version)) {
     context.builtIndexes.set(operation, yield* buildIndex(context, channel, operation));
   }
   if (channel.stream !== undefined) yield* unregisterSubjects(context.state, channel.stream, change.removedSubjects);
@@ -97,8 +101,8 @@ function* changeOf(
   return { config, version, addedSubjects: captured, removedSubjects };
 }
 
-function enforceLimits(context: Context, channel: Channel): void {
-  const stream = channel.stream!;
+function enforceLimits(context: Context, channel: StreamChannel): void {
+  const stream = channel.stream;
   // Nodes of earlier releases trim a sealed index, and the index is replicated.
   if (stream.config.sealed && (supports(stream, Feature.sealedAtApply) || stream.index === undefined)) return;
   limit(stream.contents, stream.config);
@@ -230,23 +234,24 @@ export function encodeStreamRecord(stream: Stream): string {
 }
 
 /** Makes a channel, whose sequences are already restored, the stream that a metadata record describes. */
-export function restoreStream(state: State, channel: Channel, text: string): Stream {
+export function restoreStream(state: State, plain: Channel, text: string): Stream {
   const record = JSON.parse(text) as StreamRecord;
   const { config, created, apart: indexed = !isChannel(config), version = Feature.jetStream, sizing = "file" } = record;
   const { schedulesAfter, omitsSubjects } = record;
-  channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing, omitsSubjects }, indexed);
+  const recorded = { config, created: BigInt(created), version, sizing, omitsSubjects };
+  const channel = withStream(plain, newStream(plain, recorded, indexed));
   if (record.purgedUnused) channel.stream.purgedUnused = true;
   if (record.inherited) channel.stream.inherited = record.inherited;
   if (schedulesAfter !== undefined) {
-    channel.stream.schedules = new MessageSchedules(channel.stream.index!, schedulesAfter);
+    channel.stream.schedules = new MessageSchedules(indexOf(channel.stream), schedulesAfter);
   }
   registerStream(state, channel);
   return channel.stream;
 }
 
 /** A standalone server has recovered the stream. It has no older peers, so the current rules apply from now on. */
-export function upgradeStream(context: Context, { name, stream }: Channel): void {
-  if (context.settings.clustered !== false || supports(stream!, Feature.replicatedLimits)) return;
-  stream!.version = Feature.replicatedLimits;
-  context.emit({ kind: "metadata", channel: name, key: STREAM_KEY, text: encodeStreamRecord(stream!) });
+export function upgradeStream(context: Context, { name, stream }: StreamChannel): void {
+  if (context.settings.clustered !== false || supports(stream, Feature.replicatedLimits)) return;
+  stream.version = Feature.replicatedLimits;
+  context.emit({ kind: "metadata", channel: name, key: STREAM_KEY, text: encodeStreamRecord(stream) });
 }

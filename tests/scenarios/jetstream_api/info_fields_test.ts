@@ -7,6 +7,7 @@ import type { Publish } from "../../../src/protocol/operations.ts";
 import { contentsOf } from "../../../src/server/jetstream/read/contents.ts";
 import { TestConsumer } from "./test_consumer.ts";
 import { standalone, threeNodes, virtualTest } from "./virtual_jetstream.ts";
+import { asStream } from "../../../src/streaming/mod.ts";
 
 Deno.test("a stream's counters leave out the publishes that are staged and not stored", () => {
   const driver = new MachineDriver();
@@ -19,7 +20,7 @@ Deno.test("a stream's counters leave out the publishes that are staged and not s
     driver.machine.stage(publish, last);
     return publish;
   };
-  const shown = () => contentsOf(channel, {} as MessageLog);
+  const shown = () => contentsOf(asStream(channel), {} as MessageLog);
   driver.machine.apply(stage("s.a", 0), 1, driver.now);
   const staged = [stage("s.b", 1), stage("s.c", 2)];
   assert.deepEqual(shown(), { first: 1, count: 1, bytes: 33, gone: 0, subjects: 1 });

@@ -38,7 +38,7 @@ export function accountOperations(deps: StreamDependencies, api: () => Pick<Api,
 function tiersOf(deps: StreamDependencies): object {
   const limits = limitsOf(deps);
   const channels = deps.machine.state.streams.values();
-  const byTier = Map.groupBy(channels, ({ stream }) => tierName(limits, stream!.config.num_replicas));
+  const byTier = Map.groupBy(channels, ({ stream }) => tierName(limits, stream.config.num_replicas));
   return Object.fromEntries(
     [...new Set([...limits.keys(), ...byTier.keys()])].sort()
       .map((tier) => [tier, { ...usageOf(byTier.get(tier) ?? []), limits: limits.get(tier) ?? NO_LIMITS }]),

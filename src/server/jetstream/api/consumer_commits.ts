@@ -4,7 +4,7 @@ import { type ApiError, type ConsumerConfig, invalidConsumer, pauseLeft } from "
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Operation, Start } from "../../../protocol/operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
-import type { Consumer } from "../../../streaming/mod.ts";
+import type { Consumer, StreamChannel } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
 import { consumerInfo, type ConsumerUse } from "./consumer_info.ts";
 import type { ConsumerServices } from "../consume/consumer_services.ts";
@@ -12,7 +12,7 @@ import { errorOf, refusalByAge } from "../errors.ts";
 import type { KeyedQueue } from "../keyed_queue.ts";
 import type { ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "../read/stored_copy.ts";
-import { clusterInfo, type StreamChannel } from "./stream_info.ts";
+import { clusterInfo } from "./stream_info.ts";
 import { messagesOf, type StreamDependencies } from "./streams.ts";
 
 export interface ConsumerDependencies extends StreamDependencies {

@@ -17,7 +17,7 @@ import {
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
 import type { Operation, Start } from "../../../protocol/operations.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
-import { consumerGroup, filtersOf, SubjectPatterns } from "../../../streaming/mod.ts";
+import { consumerGroup, filtersOf, type StreamChannel, SubjectPatterns } from "../../../streaming/mod.ts";
 import { runInSlices } from "../../replica/mod.ts";
 import { withinAckLimit, withinConsumerLimit } from "../limits/account_quota.ts";
 import { type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
@@ -30,7 +30,6 @@ import { historyOf } from "../mirror/origin_history.ts";
 import { refusalOfReplicatedConsumer } from "../limits/replicated_assets.ts";
 import { sharedGroups } from "./shared_groups.ts";
 import { apiTime, readStored } from "../read/stored_copy.ts";
-import type { StreamChannel } from "./stream_info.ts";
 import { onStream } from "./streams.ts";
 import { refusalOfQueue, withDisjointFilters } from "./work_queue_consumers.ts";
 import { Feature } from "../../../protocol/features.ts";

@@ -2,12 +2,11 @@
 import type { MessageLog } from "../../../ports/store.ts";
 import { shownConsumerConfig } from "../../../protocol/jetstream/mod.ts";
 import type { Nanos } from "../../../protocol/units.ts";
-import { ackFloorOf, countPending, cursorOf } from "../../../streaming/mod.ts";
+import { ackFloorOf, countPending, cursorOf, type StreamChannel } from "../../../streaming/mod.ts";
 import { messagesAfter, pendingAfter } from "../read/contents.ts";
 import type { Pin } from "../consume/priority_group.ts";
 import type { ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "../read/stored_copy.ts";
-import type { StreamChannel } from "./stream_info.ts";
 
 export interface ConsumerUse {
   /** The number of waiting pull requests. */

@@ -2,9 +2,8 @@
 import { type ConsumerConfig, parseApiTime } from "../../../protocol/jetstream/mod.ts";
 import type { Start } from "../../../protocol/operations.ts";
 import type { Sequence } from "../../../protocol/units.ts";
-import { excludesAll, filtersOf, SubjectPatterns } from "../../../streaming/mod.ts";
+import { excludesAll, filtersOf, type StreamChannel, SubjectPatterns } from "../../../streaming/mod.ts";
 import { contentsOf } from "../read/contents.ts";
-import type { StreamChannel } from "./stream_info.ts";
 import { messagesOf, type StreamDependencies } from "./streams.ts";
 
 export async function startOf(

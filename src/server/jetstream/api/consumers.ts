@@ -2,7 +2,7 @@
 import { ApiErrors, type ConsumerConfig, parseApiTime, pauseLeft } from "../../../protocol/jetstream/mod.ts";
 import type { Operation } from "../../../protocol/operations.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
-import { ackFloorOf, type Consumer, consumerInUse } from "../../../streaming/mod.ts";
+import { ackFloorOf, type Consumer, consumerInUse, type StreamChannel } from "../../../streaming/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
 import { createConsumer } from "./consumer_creation.ts";
@@ -12,7 +12,6 @@ import { isListed } from "../mirror/mirror_consumers.ts";
 import { pageOf } from "./lists.ts";
 import { sharedGroups, type ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "../read/stored_copy.ts";
-import type { StreamChannel } from "./stream_info.ts";
 import { messagesOf, onStream } from "./streams.ts";
 import { Feature } from "../../../protocol/features.ts";
 

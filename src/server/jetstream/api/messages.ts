@@ -9,9 +9,9 @@ import { counterAfterDeletion } from "../counter_recovery.ts";
 import { getDirectly } from "../read/direct_gets.ts";
 import { FollowerGets } from "../read/follower_gets.ts";
 import { apiTime, readStored, type StoredCopy } from "../read/stored_copy.ts";
-import type { StreamChannel } from "./stream_info.ts";
 import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
 import { findMessage, isContradictory, readGetRequest, selectsNothing } from "../read/wanted_message.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
 
 export function messageOperations(deps: StreamDependencies): ApiOperations {
   const followerGets = new FollowerGets(deps);

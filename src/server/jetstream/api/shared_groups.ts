@@ -7,6 +7,7 @@ import {
   movedTo,
   type QueueGroup,
   sharedDurable,
+  type StreamChannel,
   type Subscription,
 } from "../../../streaming/mod.ts";
 
@@ -21,7 +22,9 @@ export interface ShownConsumer extends Pick<Consumer, "name" | "config" | "creat
 }
 
 /** Returns the durables and durable groups that have no consumer yet, by consumer name. */
-export function sharedGroups({ groups, durables, consumers, stream }: Channel): ReadonlyMap<string, ShownConsumer> {
+export function sharedGroups(
+  { groups, durables, consumers, stream }: StreamChannel,
+): ReadonlyMap<string, ShownConsumer> {
   // Every consumer has a group of its own.
   if (groups.size === consumers.size && durables.size === 0) return new Map();
   const shared = [
@@ -38,7 +41,7 @@ export function sharedGroups({ groups, durables, consumers, stream }: Channel): 
   names.add(shared.map(({ text }) => text));
   return new Map(shared.map(({ group, text }) => {
     const name = names.of(text);
-    const { created } = stream!;
+    const { created } = stream;
     return [name, { name, group, config: configOf(name, group), created, delivered: 0, numbers: new Map() }];
   }));
 }

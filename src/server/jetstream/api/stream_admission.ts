@@ -14,10 +14,10 @@ import {
 import { type ServerLimits, withinWindowLimit } from "../../../protocol/jetstream/server_limits.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import {
-  type Channel,
   filtersOf,
   type Machine,
   type Stream,
+  type StreamChannel,
   type Subject,
   SubjectPatterns,
 } from "../../../streaming/mod.ts";
@@ -110,16 +110,16 @@ function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConf
 /** Interest retention would delete the messages that no consumer's filter matches, although nobody has read them. */
 async function retentionProblem(
   { retention }: StreamConfig,
-  channel: Channel | undefined,
+  channel: StreamChannel | undefined,
   pauses: Pauses,
 ): Promise<ApiError | undefined> {
-  if (retention !== "interest" || channel === undefined || channel.stream!.config.retention !== "limits") return;
+  if (retention !== "interest" || channel === undefined || channel.stream.config.retention !== "limits") return;
   const filters = [...channel.consumers.values()].filter(({ config }) => config.direct !== true)
     .flatMap(({ config }) => filtersOf(config).length === 0 ? [">"] : filtersOf(config));
   if (filters.includes(">")) return;
   const patterns = new SubjectPatterns([...new Set(filters)]);
   let count = 0;
-  for (const subject of subjectsOf(channel.stream!)) {
+  for (const subject of subjectsOf(channel.stream)) {
     if (filters.length > 0 && patterns.matches(subject.bytes)) {
       if (++count % CLOCK_INTERVAL === 0 && pauses.isDue) await pauses.pause();
       continue;

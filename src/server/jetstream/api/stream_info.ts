@@ -4,14 +4,11 @@ import type { ClusterPage } from "../../../ports/journal.ts";
 import { shownStreamConfig } from "../../../protocol/jetstream/mod.ts";
 import { subjectFilter } from "../../../protocol/subject_filter.ts";
 import type { Nanos } from "../../../protocol/units.ts";
-import type { Channel } from "../../../streaming/mod.ts";
+import type { Channel, StreamChannel } from "../../../streaming/mod.ts";
 import { contentsOf } from "../read/contents.ts";
 import { isListed } from "../mirror/mirror_consumers.ts";
 import { sharedGroups } from "./shared_groups.ts";
 import { apiTime, type MessageStores, readStored } from "../read/stored_copy.ts";
-
-/** A channel that is a stream. */
-export type StreamChannel = Channel & { readonly stream: NonNullable<Channel["stream"]> };
 
 /** The optional parts of stream info. */
 export interface InfoDetails {

@@ -4,12 +4,11 @@ import type { Operation } from "../../../protocol/operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { Sequence } from "../../../protocol/units.ts";
-import { isIndexed, type Machine } from "../../../streaming/mod.ts";
+import { isIndexed, type Machine, type StreamChannel } from "../../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { errorOf } from "../errors.ts";
 import { localMirrors } from "../mirror/mirrors.ts";
-import type { StreamChannel } from "./stream_info.ts";
 import { allSupport, Feature } from "../../../protocol/features.ts";
 
 /** Without `Feature.originTimes`, a mirror stores a placeholder for every sequence that its origin skips. */

@@ -20,7 +20,13 @@ import { isRefusal } from "../../../protocol/outcomes.ts";
 import { foldCase, overlap } from "../../../protocol/subjects.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import { UNLIMITED_ACCOUNT } from "../../../protocol/jetstream/account_limits.ts";
-import { admitChannelRemoval, type Machine, needsIndex, refusalToCapture } from "../../../streaming/mod.ts";
+import {
+  admitChannelRemoval,
+  type Machine,
+  needsIndex,
+  refusalToCapture,
+  type StreamChannel,
+} from "../../../streaming/mod.ts";
 import { type Outbound, type Recorder, runInSlices } from "../../replica/mod.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { limitsOf } from "../limits/account_quota.ts";
@@ -34,7 +40,7 @@ import { formsCycle, localMirrors, type Mirrors } from "../mirror/mirrors.ts";
 import { admitStream, hasLongList } from "./stream_admission.ts";
 import { type CapacityDependencies, refusalToReserve } from "../limits/stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
-import { type StreamChannel, streamInfo } from "./stream_info.ts";
+import { streamInfo } from "./stream_info.ts";
 import { purge } from "./stream_purge.ts";
 import { allSupport, Feature, supports, versionOf } from "../../../protocol/features.ts";
 
@@ -178,7 +184,7 @@ async function infoOf(
     // Its mirrors can serve its messages too.
     ...(alternates.length < 2 ? {} : {
       alternates: alternates.map(({ stream }) => ({
-        name: stream!.config.name,
+        name: stream.config.name,
         ...(domain === "" ? {} : { domain }),
         cluster: clusterName,
       })),

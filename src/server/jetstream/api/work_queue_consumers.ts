@@ -3,10 +3,9 @@ import type { Clock } from "../../../ports/clock.ts";
 import { workQueueProblem } from "../../../protocol/jetstream/consumer_request.ts";
 import { type ApiError, ApiErrors, type ConsumerConfig } from "../../../protocol/jetstream/mod.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
-import { allConsumersOf, type Machine } from "../../../streaming/mod.ts";
+import { allConsumersOf, type Machine, type StreamChannel } from "../../../streaming/mod.ts";
 import { runInSlices } from "../../replica/mod.ts";
 import type { KeyedQueue } from "../keyed_queue.ts";
-import type { StreamChannel } from "./stream_info.ts";
 
 /** As on nats-server, a stream at its consumer limit reports that first. */
 export function refusalOfQueue(

@@ -18,10 +18,11 @@ import { isJetStreamCommand } from "../../../protocol/reserved_subjects.ts";
 import { replyTo } from "../../publish/mod.ts";
 import { refusalOfRestored } from "../limits/account_quota.ts";
 import type { ConsumerDependencies } from "../api/consumer_commits.ts";
-import { type StreamChannel, streamInfo } from "../api/stream_info.ts";
+import { streamInfo } from "../api/stream_info.ts";
 import type { StreamLoad } from "../load/stream_load.ts";
 import type { LoaderDependencies, StreamLoader } from "../load/stream_loader.ts";
 import { TransferAborted, TransferWait } from "./transfer_wait.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
 
 /** The limits for a client that does not wait for the replies. */
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024;

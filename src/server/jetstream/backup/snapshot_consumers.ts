@@ -2,10 +2,9 @@
 import { type Clock, Pauses } from "../../../ports/clock.ts";
 import { type ConsumerConfig, type LoadedConsumerState, MILLISECOND } from "../../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
-import { ackFloorOf, cursorOf, isRetained, selectionOf } from "../../../streaming/mod.ts";
+import { ackFloorOf, cursorOf, indexOf, isRetained, selectionOf, type StreamChannel } from "../../../streaming/mod.ts";
 import { consumersOf } from "../api/consumers.ts";
 import type { ShownConsumer } from "../api/shared_groups.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
 
 /** The clock is read after this many pending messages. */
 const CLOCK_INTERVAL = 1_024;
@@ -93,6 +92,6 @@ function exhaustedBy({ stream, consumers }: StreamChannel, { name, config }: Sho
   if (consumer === undefined || config.max_deliver <= 0) return [];
   const own = stream.config.retention === "interest" ? consumer.committedAcks?.exhausted : undefined;
   return [...own ?? stream.exhausted].filter((sequence) =>
-    isRetained(stream, sequence) && selectionOf(consumer)!.takes(sequence, stream.index!.subjectAt(sequence)!)
+    isRetained(stream, sequence) && selectionOf(consumer)!.takes(sequence, indexOf(stream).subjectAt(sequence)!)
   );
 }

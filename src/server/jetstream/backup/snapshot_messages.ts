@@ -9,9 +9,8 @@ import type { LoadedMessage, SourcesState } from "../../../protocol/jetstream/mo
 import { MessageParts } from "../../../protocol/message_headers.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { VarintReader } from "../../../protocol/varint.ts";
-import { isRetained } from "../../../streaming/mod.ts";
+import { isRetained, type StreamChannel } from "../../../streaming/mod.ts";
 import { natsSourceHeaders, natsSourcesState } from "../mirror/source_positions.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
 import type { StreamDependencies } from "../api/streams.ts";
 import { TransferAborted } from "./transfer_wait.ts";
 

@@ -8,9 +8,9 @@ import type { SnapshotConsumer } from "./snapshot_consumers.ts";
 import { SnapshotMessages } from "./snapshot_messages.ts";
 import { sendStatus } from "../statuses.ts";
 import { apiTime } from "../read/stored_copy.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
 import type { LoaderDependencies } from "../load/stream_loader.ts";
 import { TransferAborted, TransferWait } from "./transfer_wait.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
 
 const KIB = 1024;
 const CHUNK_SIZE = { min: KIB, usual: 128 * KIB, max: 1024 * KIB };

@@ -12,9 +12,10 @@ import type { ConsumerDependencies } from "../api/consumer_commits.ts";
 import { RestoreTransfer } from "./restore_transfer.ts";
 import { snapshotConsumers } from "./snapshot_consumers.ts";
 import { SnapshotTransfer } from "./snapshot_transfer.ts";
-import { type StreamChannel, streamInfo } from "../api/stream_info.ts";
+import { streamInfo } from "../api/stream_info.ts";
 import type { LoaderDependencies, StreamLoader } from "../load/stream_loader.ts";
 import { onStream } from "../api/streams.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
 
 /** Each transfer buffers a block of messages. */
 const TRANSFERS_MAX = 32;

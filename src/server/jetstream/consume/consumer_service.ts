@@ -63,7 +63,7 @@ export class ConsumerService {
 
   constructor(deps: ServiceDependencies, consumer: Consumer, receivers: Receivers) {
     const { channel } = consumer.sub;
-    const { max_msg_size: largest } = channel.stream!.config;
+    const { max_msg_size: largest } = channel.stream.config;
     this.#deps = deps;
     this.consumer = consumer;
     this.receivers = receivers;

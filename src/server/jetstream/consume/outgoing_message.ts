@@ -23,7 +23,7 @@ export interface Envelope {
 }
 
 export function envelopeOf(consumer: Consumer): Envelope {
-  const { config } = consumer.sub.channel.stream!;
+  const { config } = consumer.sub.channel.stream;
   const subject = new TextEncoder().encode(config.subjects[0]);
   return { consumer, subject, ackPrefix: ackPrefix(config.name, consumer.name) };
 }
@@ -66,7 +66,7 @@ export class OutgoingMessage {
     this.sequence = sequence;
     this.#varint.reset(stored, parts.timeStart, end);
     const timestamp = this.timestamp = parts.timeStart === 0 ? 0n : this.#varint.readInt64();
-    const hasOwnSubject = consumer.sub.channel.stream!.contents.fixedSubject === undefined;
+    const hasOwnSubject = consumer.sub.channel.stream.contents.fixedSubject === undefined;
     this.#subject = hasOwnSubject ? stored.subarray(parts.subjectStart, parts.subjectEnd) : envelope.subject;
     const itself = consumer.dispatch.keys?.unsent.has(sequence) === true ? 1 : 0;
     const pending = pendingAfter(consumer, log, Math.max(sequence, consumer.group.lastSent)) - itself;

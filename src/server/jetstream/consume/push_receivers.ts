@@ -136,7 +136,7 @@ export class PushReceivers implements Receivers {
 
   #requestFlowReply(): void {
     const { name, sub } = this.#consumer;
-    this.#flowRequest = `$JS.FC.${sub.channel.stream!.config.name}.${name}.${this.#uniqueId()}`;
+    this.#flowRequest = `$JS.FC.${sub.channel.stream.config.name}.${name}.${this.#uniqueId()}`;
     sendStatus(this.#bus, this.lastSubject, "100 FlowControl Request", {}, encoder.encode(this.#flowRequest));
   }
 

@@ -13,7 +13,7 @@ import {
 import { consumerPendingAboveLimit } from "../../../protocol/jetstream/api_error.ts";
 import { type ApiError, ApiErrors, type ConsumerConfig, type StreamConfig } from "../../../protocol/jetstream/mod.ts";
 import type { ServerLimits } from "../../../protocol/jetstream/server_limits.ts";
-import { type Channel, type State, type StorageBytes, type Stream, streamsOf } from "../../../streaming/mod.ts";
+import { type State, type StorageBytes, type Stream, type StreamChannel, streamsOf } from "../../../streaming/mod.ts";
 import type { Publisher } from "../../publish/mod.ts";
 import type { KeyedQueue } from "../keyed_queue.ts";
 
@@ -137,14 +137,14 @@ export function withinAckLimit(
  */
 export function withinConsumerLimit(
   deps: QuotaDependencies & { readonly mutations: KeyedQueue },
-  { stream, consumers }: Channel,
+  { stream, consumers }: StreamChannel,
   config: ConsumerConfig,
   commit: () => Promise<ApiError | undefined>,
 ): Promise<ApiError | undefined> {
   const limits = limitsOf(deps);
-  const limit = limits.get(tierName(limits, config.num_replicas || stream!.config.num_replicas))?.max_consumers ?? -1;
+  const limit = limits.get(tierName(limits, config.num_replicas || stream.config.num_replicas))?.max_consumers ?? -1;
   if (limit <= 0 || consumers.has(config.name!) || !isCounted(config)) return commit();
-  return deps.mutations.run(stream!.config.name, async () => {
+  return deps.mutations.run(stream.config.name, async () => {
     const count = [...consumers.values()].filter(({ config }) => isCounted(config)).length;
     return count >= limit ? ApiErrors.maximumConsumers : await commit();
   });
@@ -188,12 +188,12 @@ export interface Usage {
   consumers: number;
 }
 
-export function usageOf(channels: Iterable<Channel>): Usage {
+export function usageOf(channels: Iterable<StreamChannel>): Usage {
   const [used, reserved]: [StorageBytes, StorageBytes] = [{ file: 0, memory: 0 }, { file: 0, memory: 0 }];
   const counts = { streams: 0, consumers: 0 };
   for (const { stream, consumers } of channels) {
-    const { storage, max_bytes: maxBytes, num_replicas: replicas } = stream!.config;
-    used[storage] += stream!.countedBytes * replicas;
+    const { storage, max_bytes: maxBytes, num_replicas: replicas } = stream.config;
+    used[storage] += stream.countedBytes * replicas;
     reserved[storage] += Math.max(0, maxBytes);
     counts.streams++;
     counts.consumers += consumers.size;
@@ -205,7 +205,7 @@ export function usageOf(channels: Iterable<Channel>): Usage {
 }
 
 function configsIn({ streams }: State, limits: AccountLimits, tier: string): StreamConfig[] {
-  return [...streams.values()].map(({ stream }) => stream!.config)
+  return [...streams.values()].map(({ stream }) => stream.config)
     .filter(({ num_replicas: replicas }) => tierName(limits, replicas) === tier);
 }
 

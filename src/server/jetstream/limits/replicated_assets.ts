@@ -3,7 +3,7 @@
  * replica. The leader checks it before it proposes, and does not count the requests that are in flight.
  */
 import { type ApiError, ApiErrors, type ConsumerConfig, type StreamConfig } from "../../../protocol/jetstream/mod.ts";
-import type { Channel } from "../../../streaming/mod.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
 import type { QuotaDependencies } from "./account_quota.ts";
 
 /** Returns why a stream cannot be created with several replicas, or updated to have them. */
@@ -19,11 +19,11 @@ export function refusalOfReplicatedStream(deps: QuotaDependencies, config: Strea
 /** As {@link refusalOfReplicatedStream}, for a consumer with a name. */
 export function refusalOfReplicatedConsumer(
   deps: QuotaDependencies,
-  { stream, consumers }: Channel,
+  { stream, consumers }: StreamChannel,
   config: ConsumerConfig,
 ): ApiError | undefined {
   const present = consumers.get(config.name!)?.config;
-  const isAdded = isReplicated(config, stream!.config) && !(present && isReplicated(present, stream!.config));
+  const isAdded = isReplicated(config, stream.config) && !(present && isReplicated(present, stream.config));
   return isAdded && isFull(deps) ? ApiErrors.insufficientResources : undefined;
 }
 

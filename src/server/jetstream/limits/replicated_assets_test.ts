@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { MachineDriver } from "../../../../tests/support/machine_driver.ts";
 import type { ConsumerConfig } from "../../../protocol/jetstream/mod.ts";
 import { refusalOfReplicatedConsumer, refusalOfReplicatedStream } from "./replicated_assets.ts";
+import { asStream } from "../../../streaming/mod.ts";
 
 Deno.test("max_ha_assets refuses only what adds a replicated stream or consumer", () => {
   const driver = new MachineDriver();
@@ -22,7 +23,7 @@ Deno.test("max_ha_assets refuses only what adds a replicated stream or consumer"
     const streams = [{ ...stream, name: "new" }, stream, { ...stream, name: "new", num_replicas: 1 }];
     return [
       streams.map((config) => refusalOfReplicatedStream(deps, config)?.err_code ?? 0),
-      consumers.map((config) => refusalOfReplicatedConsumer(deps, channel, config)?.err_code ?? 0),
+      consumers.map((config) => refusalOfReplicatedConsumer(deps, asStream(channel), config)?.err_code ?? 0),
     ];
   };
   assert.deepEqual(codesAt(2), [[10005, 0, 0], [10023, 10023, 0, 0, 0]]);

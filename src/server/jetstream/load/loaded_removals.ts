@@ -4,7 +4,7 @@ import type { StreamConfig } from "../../../protocol/jetstream/mod.ts";
 import type { Operation } from "../../../protocol/operations.ts";
 import { runsOf } from "../../../protocol/sequence_runs.ts";
 import { millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
 
 const REMOVED_AT_ONCE = 50_000;
 /** A channel-backed stream erases each message in its store. */

@@ -29,7 +29,7 @@ import {
 import type { Operation } from "../../../protocol/operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
-import { withPresumedAcks } from "../../../streaming/mod.ts";
+import { type StreamChannel, withPresumedAcks } from "../../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { errorOf } from "../errors.ts";
 import { admittedConsumers, problemOf, storedConsumers } from "./load_checks.ts";
@@ -38,7 +38,6 @@ import { removals, unexpired } from "./loaded_removals.ts";
 import { inheritedOrigins, SourcePositions } from "../mirror/source_positions.ts";
 import { type CapacityDependencies, refusalToGrow, refusalToReserve } from "../limits/stream_capacity.ts";
 import { channelNameFor } from "../api/stream_channel_name.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
 import { messagesOf, serialized, type StreamDependencies } from "../api/streams.ts";
 import { allSupport, Feature } from "../../../protocol/features.ts";
 

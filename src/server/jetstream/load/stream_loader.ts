@@ -153,7 +153,7 @@ export class StreamLoader {
     const { state, leading } = this.#deps.machine;
     if (!leading) return;
     const abandoned = [...state.streams.values()]
-      .filter(({ stream }) => isLoading(stream) && !this.#active.has(stream!.config.name));
+      .filter(({ stream }) => isLoading(stream) && !this.#active.has(stream.config.name));
     if (abandoned.length > 0) {
       await (this.#cleanup = this.#deleteAll(abandoned).finally(() => this.#cleanup = undefined));
     }

@@ -22,7 +22,14 @@ import type { Publish } from "../../../protocol/operations.ts";
 import type { Outcome } from "../../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
-import { type Channel, lastOriginTime, type Machine, type Micros, type Stream } from "../../../streaming/mod.ts";
+import {
+  asStream,
+  type Channel,
+  lastOriginTime,
+  type Machine,
+  type Micros,
+  type Stream,
+} from "../../../streaming/mod.ts";
 import type { StreamWrite, StreamWrites } from "../../publish/mod.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
@@ -75,7 +82,7 @@ export class MirrorWriter implements MessageSink {
     this.#deps = deps;
     this.#channel = channel;
     this.#origin = origin;
-    const stream = deps.machine.state.channels.get(channel)!.stream!;
+    const { stream } = asStream(deps.machine.state.channels.get(channel));
     this.#created = stream.created;
     this.position = stream.origins.get(sourceKey(origin)) ?? 0;
     this.consumerName = identity.name;

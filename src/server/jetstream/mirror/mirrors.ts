@@ -2,7 +2,7 @@
 import type { Cancel } from "../../../ports/clock.ts";
 import { sourceKey, type StreamConfig, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { findInSteps, runAtOnce, StepBudget, type Steps } from "../../../protocol/steps.ts";
-import type { Channel, Machine, Stream } from "../../../streaming/mod.ts";
+import type { Machine, Stream, StreamChannel } from "../../../streaming/mod.ts";
 import { doInSlices } from "../../replica/mod.ts";
 import { hasCycle, originsOf } from "./mirror_cycles.ts";
 import type { ConsumerIdentity } from "./mirror_origin.ts";
@@ -142,17 +142,17 @@ export class Mirrors {
 }
 
 /** Returns the mirrors of local streams, by the name of their origin. It visits every stream. */
-export function localMirrors({ streams }: Machine["state"]): ReadonlyMap<string, readonly Channel[]> {
+export function localMirrors({ streams }: Machine["state"]): ReadonlyMap<string, readonly StreamChannel[]> {
   const mirrors = streams.values().filter(({ stream }) => {
-    const { mirror } = stream!.config;
+    const { mirror } = stream.config;
     return mirror !== undefined && mirror.external === undefined;
   });
-  return Map.groupBy(mirrors, ({ stream }) => stream!.config.mirror!.name);
+  return Map.groupBy(mirrors, ({ stream }) => stream.config.mirror!.name);
 }
 
 /** Returns whether local streams would copy a message in a loop if `config` took effect. */
 export function formsCycle({ streams }: Machine["state"], config: StreamConfig): boolean {
   // A cycle passes through a local origin, or through the stream itself.
   const isConnected = originsOf(config).some(({ name }) => name === config.name || streams.has(name));
-  return isConnected && hasCycle(config, [...streams.values()].map(({ stream }) => stream!.config));
+  return isConnected && hasCycle(config, [...streams.values()].map(({ stream }) => stream.config));
 }

@@ -9,7 +9,7 @@ import { MessagePacker } from "../../../protocol/message_packer.ts";
 import type { Operation, Publish } from "../../../protocol/operations.ts";
 import { runsOf } from "../../../protocol/sequence_runs.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
-import { type Channel, NEVER } from "../../../streaming/mod.ts";
+import { indexOf, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
 import type { Timers } from "../../replica/mod.ts";
 import { readStored } from "../read/stored_copy.ts";
@@ -60,7 +60,7 @@ export class MessageExpirer {
     if (version === undefined) return;
     // An update would give a loading stream an index. It is raised when its load has finished.
     const operations = [...machine.state.streams.values()]
-      .filter(({ stream }) => isBehind(stream!, this.#deps.journal) && !isLoading(stream))
+      .filter(({ stream }) => isBehind(stream, this.#deps.journal) && !isLoading(stream))
       .slice(0, RAISED_AT_ONCE)
       .map(({ name: channel }): Operation => ({ kind: "set stream", channel, config: "", created: 0n, version }));
     if (operations.length === 0) return;
@@ -72,7 +72,7 @@ export class MessageExpirer {
   }
 
   /** Returns `false` when the removal was not committed. */
-  async #removeFrom(channel: Channel, wall: Nanos): Promise<boolean> {
+  async #removeFrom(channel: StreamChannel, wall: Nanos): Promise<boolean> {
     try {
       const due = await this.#dueIn(channel, wall);
       if (due.length === 0) return true;
@@ -94,9 +94,9 @@ export class MessageExpirer {
   }
 
   /** Returns the expired sequences in ascending order. */
-  async #dueIn(channel: Channel, wall: Nanos): Promise<readonly Sequence[]> {
+  async #dueIn(channel: StreamChannel, wall: Nanos): Promise<readonly Sequence[]> {
     const { name, stream } = channel;
-    const { index, config } = stream!;
+    const { index, config } = stream;
     if (index?.isComplete !== true) return [];
     const due = index.ending.due(millisFromNanos(wall), AT_ONCE);
     const messages = this.#deps.recorder.channels.get(name)?.messages;
@@ -117,22 +117,24 @@ export class MessageExpirer {
 
   /** `putOff`: messages that have to wait for the next round. */
   async #markersFor(
-    channel: Channel,
+    channel: StreamChannel,
     due: readonly Sequence[],
     time: Nanos,
   ): Promise<{ readonly markers?: Publish; readonly putOff: ReadonlySet<Sequence> }> {
-    const { index, config: { subject_delete_marker_ttl: ttl = 0 } } = channel.stream!;
+    const { config: { subject_delete_marker_ttl: ttl = 0 } } = channel.stream;
     const putOff = new Set<Sequence>();
     if (ttl === 0) return { putOff };
     const bySubject = new Map<string, Sequence[]>();
     for (const sequence of due) {
-      const name = index!.subjectAt(sequence)?.name;
+      const name = indexOf(channel.stream).subjectAt(sequence)?.name;
       if (name === undefined) continue;
       const known = bySubject.get(name);
       if (known === undefined) bySubject.set(name, [sequence]);
       else known.push(sequence);
     }
-    const ended = [...bySubject].filter(([name, sequences]) => sequences.length === index!.subject(name)!.count);
+    const ended = [...bySubject].filter(([name, sequences]) =>
+      sequences.length === indexOf(channel.stream).subject(name)!.count
+    );
     const packer = new MessagePacker();
     for (const [name, sequences] of ended) {
       if (packer.count === MARKERS_AT_ONCE) {
@@ -156,8 +158,8 @@ export class MessageExpirer {
   }
 }
 
-function hasExpiringMessages({ stream }: Channel): boolean {
-  const { index, config } = stream!;
+function hasExpiringMessages({ stream }: StreamChannel): boolean {
+  const { index, config } = stream;
   return index !== undefined && !config.sealed && (config.allow_msg_ttl === true || index.nextExpiry < Infinity);
 }
 

@@ -12,7 +12,7 @@ import {
   UTC,
 } from "../../../protocol/jetstream/mod.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../../protocol/units.ts";
-import { type Channel, goneAt, type Machine, NEVER } from "../../../streaming/mod.ts";
+import { goneAt, indexOf, type Machine, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
 import { SubjectRewriting } from "../publish/republishing.ts";
 import { type MessageStores, readStored, type StoredCopy } from "../read/stored_copy.ts";
 import { appliesTo, Feature } from "../../../protocol/features.ts";
@@ -55,11 +55,11 @@ export function transformedSubject(
 /** `now` is the wall time of the publish that will store the message. Throws StoreFailed. */
 export async function scheduledMessage(
   stores: MessageStores & { readonly machine: Machine },
-  channel: Channel,
+  channel: StreamChannel,
   sequence: Sequence,
   now: Millis,
 ): Promise<ScheduledMessage | NotProduced> {
-  const { config, index, schedules } = channel.stream!;
+  const { config, schedules } = channel.stream;
   // A schedule that is staged but not applied may be rolled back.
   const own = sequence > channel.last ? CHANGED : await read(stores, channel, sequence);
   if ("retryAfter" in own) return own;
@@ -68,12 +68,12 @@ export async function scheduledMessage(
   const headers = readScheduleHeaders(own.headers) ?? {};
   const pattern = parseSchedulePattern(headers.pattern ?? "", headers.timeZone);
   if (pattern === undefined || !headers.target) return UNSUPPORTED;
-  const source = headers.source ? index!.subject(headers.source) : undefined;
+  const source = headers.source ? indexOf(channel.stream).subject(headers.source) : undefined;
   const content = source === undefined ? own : await read(stores, channel, source.lastUpTo(channel.last));
   if ("retryAfter" in content) return content;
   const schedule = schedules!.get(sequence);
   if (schedule === undefined) return CHANGED;
-  const { bytes, start, end } = index!.subjectAt(sequence)!.bytes;
+  const { bytes, start, end } = indexOf(channel.stream).subjectAt(sequence)!.bytes;
   const due = nextDueTime(pattern, schedule.due, now);
   const next = due === undefined ? PURGE : formatInZone(due, pattern.kind === "cron" ? pattern.zone : UTC);
   const block = producedHeaders(content.headers, bytes.subarray(start, end), headers, next);
@@ -87,8 +87,12 @@ export async function scheduledMessage(
   };
 }
 
-async function read(stores: MessageStores, channel: Channel, sequence: Sequence): Promise<StoredCopy | NotProduced> {
-  return await readStored(stores, channel, sequence) ?? (channel.stream!.contents.has(sequence) ? UNREADABLE : CHANGED);
+async function read(
+  stores: MessageStores,
+  channel: StreamChannel,
+  sequence: Sequence,
+): Promise<StoredCopy | NotProduced> {
+  return await readStored(stores, channel, sequence) ?? (channel.stream.contents.has(sequence) ? UNREADABLE : CHANGED);
 }
 
 /** After an outage, a schedule can be due although it has expired and is not removed yet. */

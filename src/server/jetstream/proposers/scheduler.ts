@@ -12,7 +12,7 @@ import type { Publish } from "../../../protocol/operations.ts";
 import type { Outcome } from "../../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
-import { type Channel, firingMark } from "../../../streaming/mod.ts";
+import { asStream, type Channel, firingMark, type StreamChannel } from "../../../streaming/mod.ts";
 import type { Timers } from "../../replica/mod.ts";
 import { commit, type StreamWrite } from "../../publish/mod.ts";
 import { type ScheduledMessage, scheduledMessage } from "./scheduled_message.ts";
@@ -35,7 +35,7 @@ export type SchedulerDependencies = StreamDependencies & { readonly timers: Time
 
 /** The messages that one stream gets in a round. */
 interface Firing {
-  readonly channel: Channel;
+  readonly channel: StreamChannel;
   readonly messages: readonly ScheduledMessage[];
 }
 
@@ -132,9 +132,9 @@ export class Scheduler {
 
   #isBeingRestored(name: string): boolean {
     const { clock, machine } = this.#deps;
-    const channel = machine.state.channels.get(name)!;
+    const channel = asStream(machine.state.channels.get(name));
     const { last, stream } = channel;
-    if ((stream!.origins.get(RESTORE_ORIGIN) ?? -1) < last) return false;
+    if ((stream.origins.get(RESTORE_ORIGIN) ?? -1) < last) return false;
     if (this.#restores.get(channel)?.last !== last) this.#restores.set(channel, { last, since: clock.now() });
     return clock.now() < this.#restores.get(channel)!.since + RESTORE_PAUSE;
   }
@@ -149,7 +149,7 @@ export class Scheduler {
       if (this.#nextOf(name) > now || this.#isBeingRestored(name)) continue;
       this.#waiting.delete(name);
       this.#waiting.add(name);
-      prepared.push(await this.#prepare(machine.state.channels.get(name)!, now, budget, write));
+      prepared.push(await this.#prepare(asStream(machine.state.channels.get(name)), now, budget, write));
     }
     // A stream may have been deleted, or replaced by a snapshot, while messages were read.
     const firings = prepared.filter(({ channel, messages }) =>
@@ -162,8 +162,8 @@ export class Scheduler {
     firings.forEach((firing, i) => this.#committed(firing, publishes[i]!, outcomes[i]!));
   }
 
-  async #prepare(channel: Channel, now: Millis, budget: Budget, write: StreamWrite): Promise<Firing> {
-    const stream = channel.stream!;
+  async #prepare(channel: StreamChannel, now: Millis, budget: Budget, write: StreamWrite): Promise<Firing> {
+    const stream = channel.stream;
     const messages: ScheduledMessage[] = [];
     for (const sequence of stream.schedules!.due(now, budget.schedules)) {
       if (budget.bytes <= 0) break;
@@ -191,12 +191,12 @@ export class Scheduler {
     }
   }
 
-  #postpone({ stream }: Channel, sequence: Sequence, until: Millis, problem: string | undefined): void {
-    stream!.schedules!.postpone(sequence, until);
+  #postpone({ stream }: StreamChannel, sequence: Sequence, until: Millis, problem: string | undefined): void {
+    stream.schedules!.postpone(sequence, until);
     if (problem === undefined || !this.#isLeading) return;
     this.#log ??= new LimitedLog(this.#deps.log, this.#deps.clock, "schedules that cannot fire");
     this.#log.error(() =>
-      `The schedule at sequence ${sequence} of stream "${stream!.config.name}" is delayed: ${problem}`
+      `The schedule at sequence ${sequence} of stream "${stream.config.name}" is delayed: ${problem}`
     );
   }
 }

@@ -24,6 +24,6 @@ export function refusalOfFastBatch(
   const openIn = ({ fastBatches }: Stream) => [...fastBatches.values()].filter(({ time }) => time >= oldest).length;
   if ((stream.fastBatches.get(step.id)?.time ?? -Infinity) >= oldest) return undefined;
   const isFull = openIn(stream) >= perStream ||
-    (total < Infinity && machine.state.streams.values().reduce((sum, each) => sum + openIn(each.stream!), 0) >= total);
+    (total < Infinity && machine.state.streams.values().reduce((sum, each) => sum + openIn(each.stream), 0) >= total);
   return isFull ? PublishErrors.fastTooMany : undefined;
 }

@@ -10,7 +10,7 @@ import {
   sourceHeaderRanges,
   timesRepublishedBy,
 } from "../../../protocol/jetstream/mod.ts";
-import type { Channel, Machine } from "../../../streaming/mod.ts";
+import type { Machine, StreamChannel } from "../../../streaming/mod.ts";
 import { copyOf } from "../../publish/mod.ts";
 import { transformedSubject } from "../proposers/scheduled_message.ts";
 import { appliesTo, Feature } from "../../../protocol/features.ts";
@@ -26,19 +26,19 @@ const LOWER_CASE_BIT = 0x20;
  */
 export function admitPublish(
   machine: Machine,
-  channel: Channel,
+  channel: StreamChannel,
   message: Inbound,
 ): Inbound | ApiError | undefined {
   const { stream, last } = channel;
   const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart } = message;
-  const { config, contents } = stream!;
+  const { config, contents } = stream;
   const allowsCounters = config.allow_msg_counter === true;
   const hasPayload = message.payloadEnd > payloadStart;
   if (headersStart === payloadStart) return allowsCounters && hasPayload ? PublishErrors.incrementMissing : message;
   const block = buffer.subarray(headersStart, payloadStart);
   const hasReturned = config.republish !== undefined && replyStart === replyEnd &&
     timesRepublishedBy(config.name, decoder.decode(block)) > 0 &&
-    isInRepublishCycle(config, machine.state.streams.values().map(({ stream }) => stream!.config));
+    isInRepublishCycle(config, machine.state.streams.values().map(({ stream }) => stream.config));
   if (hasReturned) return undefined;
   const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) => contents.lastOf(pattern);
   const context = { stream: config.name, last, lastOf, allowsCounters, hasPayload };

@@ -24,7 +24,13 @@ import {
 import { accountOfChannel } from "../../../protocol/jetstream/account_channels.ts";
 import { runAtOnce, StepBudget, type Steps } from "../../../protocol/steps.ts";
 import { type Awaitable, millisFromNanos } from "../../../protocol/units.ts";
-import { type Channel, firstRefusalOfBatch, isIndexed, type Machine, type Stream } from "../../../streaming/mod.ts";
+import {
+  firstRefusalOfBatch,
+  isIndexed,
+  type Machine,
+  type Stream,
+  type StreamChannel,
+} from "../../../streaming/mod.ts";
 import type { TakeLate } from "../../failover/mod.ts";
 import { runInSlices } from "../../replica/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../../publish/mod.ts";
@@ -239,14 +245,14 @@ export class StreamPublishes implements PlainReplies {
     );
   }
 
-  #propose({ name, stream }: Channel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
+  #propose({ name, stream }: StreamChannel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
     if (this.#deps.publisher.handlePlain(name, storedSubject(endpoint, message), message, isConditional)) return;
-    this.#refuse(stream!, endpoint, message, TOO_MANY_WAITING);
+    this.#refuse(stream, endpoint, message, TOO_MANY_WAITING);
   }
 
   /** Every message of a fast batch goes through the log, which has the batch's progress: see `fast_batches.ts`. */
-  #admitFast(channel: Channel, endpoint: Endpoint, received: Inbound, admitted: Inbound | ApiError): void {
-    const stream = channel.stream!;
+  #admitFast(channel: StreamChannel, endpoint: Endpoint, received: Inbound, admitted: Inbound | ApiError): void {
+    const stream = channel.stream;
     const refusal = refusalOfFastBatch(this.#deps, stream, received);
     if (refusal !== undefined) return this.#refuse(stream, endpoint, received, refusal);
     const { requiredLevel = "0" } = headersOf(received) ?? {};
@@ -257,15 +263,15 @@ export class StreamPublishes implements PlainReplies {
   }
 
   #admitAtomic(
-    channel: Channel,
+    channel: StreamChannel,
     endpoint: Endpoint,
     received: Inbound,
     headers: PublishConditions,
     admitted: Inbound | ApiError,
   ): void {
     const { name, stream } = channel;
-    const { allow_atomic: isAllowed, no_ack: noAck } = stream!.config;
-    if (isAllowed !== true) return this.#refuse(stream!, endpoint, received, ApiErrors.atomicPublishDisabled);
+    const { allow_atomic: isAllowed, no_ack: noAck } = stream.config;
+    if (isAllowed !== true) return this.#refuse(stream, endpoint, received, ApiErrors.atomicPublishDisabled);
     const problem = "err_code" in admitted ? admitted : undefined;
     const message = copyOf("err_code" in admitted ? received : admitted);
     const batch = this.#batches.add(name, headers, { subject: storedSubject(endpoint, message), message }, problem);
@@ -274,16 +280,16 @@ export class StreamPublishes implements PlainReplies {
       if (reply.length > 0 && noAck !== true) this.#deps.bus.publish(reply, NONE);
       return;
     }
-    if ("err_code" in batch) return this.#refuse(stream!, endpoint, received, batch);
+    if ("err_code" in batch) return this.#refuse(stream, endpoint, received, batch);
     const refusal = this.#problemOf(channel, batch) ??
-      refusalToGrow(this.#deps, stream!, batch.bytes + batch.messages.length * RECORD_OVERHEAD_BYTES);
+      refusalToGrow(this.#deps, stream, batch.bytes + batch.messages.length * RECORD_OVERHEAD_BYTES);
     if (refusal === undefined && this.#deps.publisher.handleAtomic(name, batch.messages)) return;
     if (batch.messages.length > 1) this.#abandoned(batch, undefined);
-    this.#refuse(stream!, endpoint, received, refusal ?? TOO_MANY_WAITING);
+    this.#refuse(stream, endpoint, received, refusal ?? TOO_MANY_WAITING);
   }
 
   /** An earlier message may fail a condition, but that is certain only while no other publish is in flight. */
-  #problemOf(channel: Channel, { messages, problem }: OpenBatch): ApiError | undefined {
+  #problemOf(channel: StreamChannel, { messages, problem }: OpenBatch): ApiError | undefined {
     const { publisher, clock } = this.#deps;
     if (problem === undefined || publisher.unstoredByChannel().has(channel.name)) return problem?.error;
     const prefix = new PublishBatch(0);

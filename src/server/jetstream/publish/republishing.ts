@@ -97,7 +97,7 @@ export class Republishing {
     parts.find(bytes, 0, bytes.length);
     // A mirror's placeholder has no subject.
     if (parts.subjectStart === parts.subjectEnd) return;
-    const isDropped = channel?.stream?.contents.has(sequence) === false &&
+    const isDropped = channel?.stream !== undefined && !channel.stream.contents.has(sequence) &&
       !isOfInterest(channel, { bytes, start: parts.subjectStart, end: parts.subjectEnd });
     if (isDropped) return;
     const subject = bytes.subarray(parts.subjectStart, parts.subjectEnd);

@@ -1,7 +1,7 @@
 /** The counters of a stream's state, and how many of its messages follow a position. */
 import type { MessageLog } from "../../../ports/store.ts";
 import type { Sequence } from "../../../protocol/units.ts";
-import { type Channel, type Consumer, selectionOf } from "../../../streaming/mod.ts";
+import { type Consumer, selectionOf, type StreamChannel } from "../../../streaming/mod.ts";
 
 export interface Contents {
   /** `last + 1` when there are no messages. */
@@ -14,8 +14,8 @@ export interface Contents {
 }
 
 /** Like the channel's last sequence, the counters leave out publishes that are not stored yet. */
-export function contentsOf({ stream, last }: Channel, log: MessageLog): Contents {
-  const { contents, staged, unstagedTotals } = stream!;
+export function contentsOf({ stream, last }: StreamChannel, log: MessageLog): Contents {
+  const { contents, staged, unstagedTotals } = stream;
   const unstaged = staged > 0 ? unstagedTotals : undefined;
   const totals = unstaged ?? contents;
   const first = totals.first || last + 1;
@@ -32,12 +32,12 @@ export function pendingAfter(consumer: Consumer, log: MessageLog, sequence: Sequ
 
 /** Returns how many messages follow `sequence` in a channel-backed stream. */
 export function messagesAfter(
-  { stream, last }: Channel,
+  { stream, last }: StreamChannel,
   { first, count }: MessageLog,
   sequence: Sequence,
 ): number {
   // The store's end can be ahead of the stream's while a write is in flight.
-  const next = Math.max(sequence + 1, first, stream!.contents.first);
+  const next = Math.max(sequence + 1, first, stream.contents.first);
   const stored = Math.min(count, Math.max(0, last - next + 1));
-  return Math.max(0, stored - stream!.deletions.countFrom(next));
+  return Math.max(0, stored - stream.deletions.countFrom(next));
 }

@@ -3,13 +3,12 @@ import { Pauses } from "../../../ports/clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import { JsonFields, SUBJECTS_MAX } from "../../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../../protocol/units.ts";
-import { type Machine, SubjectPatterns } from "../../../streaming/mod.ts";
+import { type Machine, type StreamChannel, SubjectPatterns } from "../../../streaming/mod.ts";
 import { sendWithAddedHeaders } from "./added_headers.ts";
 import { type ApiRequest, fieldsOf } from "../api/api.ts";
 import { matchingSubjects, prepareCount } from "./message_search.ts";
 import { sendStatus } from "../statuses.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
 import { findStream, type StreamDependencies } from "../api/streams.ts";
 import {
   findMessage,

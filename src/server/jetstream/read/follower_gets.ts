@@ -6,12 +6,11 @@ import { StoreFailed } from "../../../ports/store.ts";
 import { TurnQueue } from "../../../ports/turn_queue.ts";
 import { WrongField } from "../../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../../protocol/units.ts";
-import type { StreamContents } from "../../../streaming/mod.ts";
+import type { StreamChannel, StreamContents } from "../../../streaming/mod.ts";
 import { type ApiRequest, type FollowerRead, GETS_PER_TURN } from "../api/api.ts";
 import { sendMessage, wantedBy } from "./direct_gets.ts";
 import { sendStatus } from "../statuses.ts";
 import { readStored } from "./stored_copy.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
 import { findStream, type StreamDependencies } from "../api/streams.ts";
 import type { GetRequest } from "./wanted_message.ts";
 

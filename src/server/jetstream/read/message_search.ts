@@ -2,8 +2,7 @@
 import { type Clock, Pauses } from "../../../ports/clock.ts";
 import { latin1 } from "../../../protocol/bytes.ts";
 import type { Sequence } from "../../../protocol/units.ts";
-import { type SubjectMessages, SubjectPatterns } from "../../../streaming/mod.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
+import { type StreamChannel, type SubjectMessages, SubjectPatterns } from "../../../streaming/mod.ts";
 
 /** Reading the names of this many subjects takes a few milliseconds. */
 const NAMES_AT_ONCE = 20_000;

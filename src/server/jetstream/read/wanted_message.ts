@@ -3,8 +3,8 @@ import { NotCommitted } from "../../../ports/journal.ts";
 import { type JsonFields, parseApiTime } from "../../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { readStored, type StoredCopy } from "./stored_copy.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
 import { messagesOf, type StreamDependencies } from "../api/streams.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
 
 /** Absent numbers are 0, and absent subjects are empty. */
 export interface GetRequest {
