@@ -7,7 +7,7 @@ import type { PackedMessages } from "../protocol/operations.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { Machine } from "../streaming/mod.ts";
-import { ClusterLimits, FailoverBuffers } from "./failover/mod.ts";
+import { ClusterLimits, Failover } from "./failover/mod.ts";
 import {
   Arrivals,
   Expiry,
@@ -51,7 +51,7 @@ export interface Assembled {
   readonly replica: Replica;
   readonly jetstream: JetStream | undefined;
   /** Only in a cluster. */
-  readonly buffers: FailoverBuffers | undefined;
+  readonly buffers: Failover | undefined;
   /** Only in a cluster. */
   readonly clusterLimits: ClusterLimits | undefined;
   /** `reader` and `refusals` must be closed at shutdown. */
@@ -86,7 +86,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const router = new Router(bus, handlers);
   const recent = clustered ? new RecentRequests() : undefined;
   const keptBytes = settings.buffers?.keptPublishes;
-  const buffers = recent && new FailoverBuffers({ bus, clock, handlers, machine, recent, keptBytes });
+  const buffers = recent && new Failover({ bus, clock, handlers, machine, recent, keptBytes });
   const arrivals = new Arrivals();
   const expiry = new Expiry({ ...common, arrivals });
   const commands = {

@@ -9,7 +9,7 @@ import type { Steps } from "../protocol/steps.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import { isLater } from "../protocol/units.ts";
 import type { Machine } from "../streaming/mod.ts";
-import { type ClusterLimits, type FailoverBuffers, repeatAcks, repropose } from "./failover/mod.ts";
+import { type ClusterLimits, type Failover, repeatAcks, repropose } from "./failover/mod.ts";
 import {
   type Expiry,
   type Outbound,
@@ -36,7 +36,7 @@ export interface LeaderRoleDependencies {
   /** With partitioning, the channels that this server owns. */
   readonly partitions: { readonly channels: readonly string[] } | undefined;
   /** In a cluster, receives all requests except pings, whichever server leads. */
-  readonly buffers: FailoverBuffers | undefined;
+  readonly buffers: Failover | undefined;
   /** Set in a cluster. */
   readonly clusterLimits: ClusterLimits | undefined;
   /** Receives admin commands; absent if they are disabled. */

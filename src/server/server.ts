@@ -10,7 +10,7 @@ import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable, Millis, Nanos } from "../protocol/units.ts";
 import { type Leader, Machine } from "../streaming/mod.ts";
 import { assemble } from "./assembly.ts";
-import { type ClusterLimits, type FailoverBuffers, metaStepDown } from "./failover/mod.ts";
+import { type ClusterLimits, type Failover, metaStepDown } from "./failover/mod.ts";
 import {
   adopt,
   finishCopies,
@@ -52,7 +52,7 @@ export class StreamingServer {
   readonly #housekeeping: Timers;
   readonly #leaderRole: LeaderRole;
   readonly #replica: Replica;
-  readonly #buffers: FailoverBuffers | undefined;
+  readonly #buffers: Failover | undefined;
   readonly #jetstream: JetStream | undefined;
   readonly #clusterLimits: ClusterLimits | undefined;
   readonly #refusals: LimitedLog;

@@ -3,8 +3,8 @@
  * request handlers and the replica, and does not depend on how a leader is elected.
  */
 export { ClusterLimits } from "./cluster_limits.ts";
-export { FailoverBuffers } from "./failover_buffers.ts";
-export type { TakeLate } from "./publish_buffer.ts";
+export { Failover } from "./failover.ts";
+export type { TakeLate } from "./publish_replay.ts";
 export { repeatAcks } from "./repeated_acks.ts";
 export { repropose } from "./reproposal.ts";
 export { metaStepDown, stepDown } from "./step_down.ts";

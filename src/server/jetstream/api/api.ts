@@ -32,7 +32,7 @@ import type { Outbound } from "../../replica/mod.ts";
 import { type Publisher, replyTo } from "../../publish/mod.ts";
 import { Advisories } from "../advisories.ts";
 import { apiPrefixes, routeOf } from "./api_subjects.ts";
-import { type HeldPull, HeldRequests } from "./held_requests.ts";
+import { type HeldPull, RequestReplay } from "./request_replay.ts";
 import { sendStatus } from "../statuses.ts";
 
 /** Further requests are refused while this many are in flight. */
@@ -127,7 +127,7 @@ interface Rejection {
 export class Api {
   readonly #deps: ApiDependencies;
   readonly #operations: ReadonlyMap<string, ApiOperation>;
-  readonly #held: HeldRequests;
+  readonly #held: RequestReplay;
   readonly #advisories: Advisories;
   readonly #failures: LimitedLog;
   readonly #requests: TurnQueue;
@@ -144,7 +144,7 @@ export class Api {
   constructor(deps: ApiDependencies, operations: ApiOperations) {
     this.#deps = deps;
     this.#operations = new Map(Object.entries(operations));
-    this.#held = new HeldRequests(
+    this.#held = new RequestReplay(
       deps.clustered ? { replies: deps.publisher.replies, clock: deps.clock, account: deps.account } : undefined,
     );
     this.#requests = new TurnQueue(deps.clock, REQUESTS_PER_TURN);

@@ -6,7 +6,7 @@ import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "..
 import type { ConsumerServices } from "./consumer_services.ts";
 import type { ConsumerDependencies } from "../api/consumer_commits.ts";
 import { adopt, findConsumer } from "../api/consumers.ts";
-import type { HeldPull } from "../api/held_requests.ts";
+import type { HeldPull } from "../api/request_replay.ts";
 import { readPullRequest } from "./pull_requests.ts";
 import { sendNoResponders, sendStatus } from "../statuses.ts";
 import { findStream, onStream } from "../api/streams.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
 import { ReplyLog } from "../../publish/mod.ts";
 import type { ApiOperation } from "./api.ts";
-import { type HeldRequest, HeldRequests } from "./held_requests.ts";
+import { type HeldRequest, RequestReplay } from "./request_replay.ts";
 
 const repeatable: ApiOperation = { replyType: "a", isRepeatable: true, handle: () => undefined };
 const once: ApiOperation = { replyType: "b", handle: () => undefined };
@@ -16,7 +16,7 @@ function times(requests: readonly HeldRequest[]): number[] {
 }
 
 Deno.test("a request without a reply for three seconds is overdue once, and is not executed later", () => {
-  const requests = new HeldRequests();
+  const requests = new RequestReplay();
   for (const each of [held(repeatable, 1_000), held(once, 2_000), held(repeatable, 3_000)]) requests.keep(each);
   assert.deepEqual(times(requests.overdue(3_999)), []);
   const overdue = requests.overdue(5_000);
@@ -26,7 +26,7 @@ Deno.test("a request without a reply for three seconds is overdue once, and is n
 });
 
 Deno.test("a request that only this server received is executed however late, but pull requests expire", () => {
-  const requests = new HeldRequests();
+  const requests = new RequestReplay();
   const lasting = { position: () => 0, resume: () => {} };
   requests.keepOnly(held(once, 1_000));
   requests.keepOnly(held({ ...repeatable, lasting }, 1_001));
@@ -45,11 +45,11 @@ Deno.test("the next leader replays neither an acknowledged write nor a read whos
     return { operation, at, request: { ...request, reply: Uint8Array.of(inbox) } };
   };
   const [refused, late] = [request(create, 1, 1), request(create, 6, 6)];
-  const requests = new HeldRequests({ replies: follower, clock });
+  const requests = new RequestReplay({ replies: follower, clock });
   const reads = [request(repeatable, 3, 3), request(repeatable, 4, 3), request(repeatable, 5, 5)];
   for (const each of [refused, request(create, 2, 2), ...reads]) requests.keep(each);
   let sent = 0;
-  const previous = new HeldRequests({ replies: leader, clock });
+  const previous = new RequestReplay({ replies: leader, clock });
   for (const each of [refused, late]) previous.reply(create, each.request, true, () => sent++);
   assert.equal(sent, 0, "a refusal waits for its commit");
   await clock.settle();
@@ -59,7 +59,7 @@ Deno.test("the next leader replays neither an acknowledged write nor a read whos
 });
 
 Deno.test("a held pull request is forgotten once it is old and its inbox has no subscriber", () => {
-  const requests = new HeldRequests();
+  const requests = new RequestReplay();
   for (const [inbox, at] of [[1, 1_000], [2, 2_000], [3, 20_000]] as const) {
     const pull = held(once, at);
     requests.keepPull(`${inbox}`, { ...pull, request: { ...pull.request, reply: Uint8Array.of(inbox) }, position: 0 });

@@ -38,7 +38,7 @@ interface Slab {
   oldest: Millis;
 }
 
-export class PublishBuffer {
+export class PublishReplay {
   readonly #clock: Clock;
   readonly #publisher: Publisher;
   readonly #machine: Machine;

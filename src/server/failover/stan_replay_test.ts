@@ -8,7 +8,7 @@ import { serverInfo } from "../../protocol/subjects.ts";
 import { RecentRequests } from "../replica/recent_requests.ts";
 import { RequestLedger } from "../publish/request_ledger.ts";
 import { clientRequests } from "../stan/router.ts";
-import { RequestBuffer } from "./request_buffer.ts";
+import { StanReplay } from "./stan_replay.ts";
 
 const encoder = new TextEncoder();
 
@@ -19,7 +19,7 @@ class Fixture {
   readonly recent = new RecentRequests();
   readonly told: string[] = [];
   readonly connections = new Map<string, object>();
-  readonly buffer: RequestBuffer;
+  readonly buffer: StanReplay;
 
   constructor() {
     const note = (what: string) => ({ buffer, payloadStart, payloadEnd }: Inbound) => {
@@ -40,7 +40,7 @@ class Fixture {
     const handlers = { sessions, subscriptions } as never;
     const node = this.client.connect("node");
     const connectionOf = (clientId: string) => this.connections.get(clientId);
-    this.buffer = new RequestBuffer({
+    this.buffer = new StanReplay({
       clock: this.clock,
       recent: this.recent,
       ledger: new RequestLedger(),

@@ -14,22 +14,22 @@ import { doInSlices, type RecentRequests, runInSlices } from "../replica/mod.ts"
 import { ARRIVAL_SKEW, type RequestLedger } from "../publish/mod.ts";
 import { clientRequests, type RequestHandlers } from "../stan/mod.ts";
 import { DecisionTracker } from "./decision_tracker.ts";
-import { PublishBuffer, type TakeLate } from "./publish_buffer.ts";
+import { PublishReplay, type TakeLate } from "./publish_replay.ts";
 import { CLIENT_TIMEOUT } from "./recent_replies.ts";
-import { RequestBuffer } from "./request_buffer.ts";
+import { StanReplay } from "./stan_replay.ts";
 
 /** A leader that transferred its leadership has sent the replies to publishes that are older than this. */
 const TRANSFER_REPLY_WINDOW: Millis = 1_000;
 
-export class FailoverBuffers {
+export class Failover {
   readonly #bus: MessageBus;
   readonly #clock: Clock;
   readonly #handlers: RequestHandlers;
   readonly #machine: Machine;
   readonly #ledger: RequestLedger;
   readonly #decisions: DecisionTracker;
-  readonly #publishes: PublishBuffer;
-  readonly #requests: RequestBuffer;
+  readonly #publishes: PublishReplay;
+  readonly #requests: StanReplay;
   readonly #startedAt: Millis;
   #leading = false;
   /** Whether another server has led since this one was started. */
@@ -60,9 +60,9 @@ export class FailoverBuffers {
     this.#ledger = ledger;
     this.#startedAt = clock.now();
     this.#decisions = new DecisionTracker(ledger, clock);
-    this.#publishes = new PublishBuffer({ clock, publisher, machine, ledger, maxBytes: deps.keptBytes });
+    this.#publishes = new PublishReplay({ clock, publisher, machine, ledger, maxBytes: deps.keptBytes });
     const connectionOf = (clientId: string) => machine.state.clients.get(clientId);
-    this.#requests = new RequestBuffer({ clock, recent, ledger, connectionOf });
+    this.#requests = new StanReplay({ clock, recent, ledger, connectionOf });
   }
 
   /** The journal must report every applied entry to this observer. */
@@ -90,7 +90,7 @@ export class FailoverBuffers {
   /** Buffers a JetStream publish while another server leads. */
   readonly keepPublish = (message: Inbound, stream: TakeLate): void => this.#publishes.keep(message, stream);
 
-  readonly withdrawPublishes: PublishBuffer["withdraw"] = (...args) => this.#publishes.withdraw(...args);
+  readonly withdrawPublishes: PublishReplay["withdraw"] = (...args) => this.#publishes.withdraw(...args);
 
   /** While `skipsPublishes`, this follower does not buffer publishes; the preferred successor does. */
   skipPublishes(skipsPublishes: boolean): void {

@@ -24,7 +24,7 @@ interface Held {
   readonly connection: unknown;
 }
 
-export class RequestBuffer {
+export class StanReplay {
   readonly #clock: Clock;
   readonly #recent: RecentRequests;
   readonly #ledger: RequestLedger;

@@ -6,7 +6,7 @@ import type { Inbound } from "../../ports/message_bus.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { KnownPublishes } from "../../streaming/mod.ts";
 import { RequestLedger } from "../publish/request_ledger.ts";
-import { PublishBuffer } from "./publish_buffer.ts";
+import { PublishReplay } from "./publish_replay.ts";
 
 const encoder = new TextEncoder();
 
@@ -25,10 +25,10 @@ class Fixture {
   /** Resolves when the publisher has replied. */
   readonly replied = Promise.resolve();
   readonly ledger = new RequestLedger();
-  readonly buffer: PublishBuffer;
+  readonly buffer: PublishReplay;
 
   constructor() {
-    this.buffer = new PublishBuffer({
+    this.buffer = new PublishReplay({
       clock: this.clock,
       ledger: this.ledger,
       publisher: {

@@ -40,7 +40,7 @@ interface Cluster {
   readonly account?: string;
 }
 
-export class HeldRequests {
+export class RequestReplay {
   readonly #cluster: Cluster | undefined;
   /** By inbox. A new pull request replaces the earlier one of its inbox. */
   #pulls = new Map<string, HeldPull>();

@@ -9,7 +9,7 @@ import { serverInfo } from "../../protocol/subjects.ts";
 import { Machine } from "../../streaming/mod.ts";
 import { RecentRequests } from "../replica/recent_requests.ts";
 import { RequestLedger } from "../publish/request_ledger.ts";
-import { FailoverBuffers } from "./failover_buffers.ts";
+import { Failover } from "./failover.ts";
 
 const SETTINGS = { heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 10_000 };
 const encoder = new TextEncoder();
@@ -19,7 +19,7 @@ class Fixture {
   readonly net = new MemoryNet(this.clock);
   readonly client = this.net.connect("client");
   readonly machine = new Machine(SETTINGS);
-  readonly buffers: FailoverBuffers;
+  readonly buffers: Failover;
   readonly #told: string[] = [];
 
   constructor() {
@@ -38,7 +38,7 @@ class Fixture {
     const handlers = { publisher, sessions: { close: note("close") }, subscriptions: {} } as never;
     const { clock, machine } = this;
     const bus = this.net.connect("node");
-    this.buffers = new FailoverBuffers({ bus, clock, handlers, machine, recent: new RecentRequests() });
+    this.buffers = new Failover({ bus, clock, handlers, machine, recent: new RecentRequests() });
     this.buffers.listen(serverInfo("cid", "_STAN.discover", ""));
   }
 
