@@ -3,7 +3,7 @@
  * its content and reply subject. Keys are written to the Raft log: a change of the hash breaks matching during an upgrade.
  */
 import { MessageParts } from "./message_headers.ts";
-import { MARKS, type PackedMessages } from "./operations.ts";
+import { MARKS, type Operation, type PackedMessages } from "./operations.ts";
 
 /** A hash whose two lowest bits are a {@link RequestKind}. */
 export type RequestKey = number;
@@ -90,6 +90,27 @@ export function apiKey(reply: Uint8Array, content: string): RequestKey {
   add(reply, 0, reply.length);
   add(bytes, 0, bytes.length);
   return end(RequestKind.api);
+}
+
+/** The key of a STAN request by its content, which the operation that it causes has too. It is not written to the log. */
+export function contentKey(kind: Operation["kind"], clientId: string, channel = "", inbox = ""): RequestKey {
+  const bytes = encoder.encode(`${kind} ${clientId} ${channel} ${inbox}`);
+  return stanKey(bytes, 0, bytes.length);
+}
+
+/** Returns the {@link contentKey} of the request that caused an operation, or `undefined` if none is buffered. */
+export function operationKey(operation: Operation): RequestKey | undefined {
+  switch (operation.kind) {
+    case "connect":
+      return contentKey(operation.kind, operation.clientId, "", operation.heartbeatInbox);
+    case "disconnect":
+      return contentKey(operation.kind, operation.clientId);
+    case "subscribe":
+    case "unsubscribe":
+      return contentKey(operation.kind, operation.clientId, operation.channel, operation.inbox);
+    default:
+      return undefined;
+  }
 }
 
 function endWithPayload(bytes: Uint8Array, from: number, to: number, hasReply: boolean): RequestKey {

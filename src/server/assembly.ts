@@ -14,7 +14,6 @@ import {
   type Losses,
   MessageReader,
   Outbound,
-  RecentRequests,
   type Recorder,
   Replica,
   type Timers,
@@ -84,9 +83,8 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const subscriptions = new Subscriptions({ ...common, publisher, deliverer, partitions, nuid, ...settings });
   const handlers = { sessions, publisher, subscriptions };
   const router = new Router(bus, handlers);
-  const recent = clustered ? new RecentRequests() : undefined;
   const keptBytes = settings.buffers?.keptPublishes;
-  const buffers = recent && new Failover({ bus, clock, handlers, machine, recent, keptBytes });
+  const buffers = clustered ? new Failover({ bus, clock, handlers, machine, keptBytes }) : undefined;
   const arrivals = new Arrivals();
   const expiry = new Expiry({ ...common, arrivals });
   const commands = {
@@ -152,7 +150,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
   });
-  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, recent, damages, limits, arrivals };
+  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, arrivals };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);
   const replica = new Replica({ ...replicaDeps, health, listener: leaderRole, published });
   return { publisher, deliverer, leaderRole, replica, jetstream, buffers, clusterLimits, reader, refusals, health };

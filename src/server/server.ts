@@ -30,13 +30,12 @@ import type { Deliverer } from "./stan/mod.ts";
 import type { Publisher, RefusalCounts } from "./publish/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
 import type { HealthMonitor } from "./health_monitor.ts";
+import { Windows } from "../protocol/failover_windows.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
 /** The interval of the health checks for problems that no request would reveal. */
 const HEALTH_INTERVAL: Millis = 5_000;
-/** Publishes from this long before a fail-over are acknowledged again after it. */
-const PUBLISH_MEMORY: Millis = 10_000;
 
 export class StreamingServer {
   readonly serverId: string;
@@ -108,7 +107,7 @@ export class StreamingServer {
     const machineSettings = {
       ...settings,
       flagUncertain: clustered,
-      publishMemory: clustered ? PUBLISH_MEMORY : 0,
+      publishMemory: clustered ? Windows.recent : 0,
       debugging: log.debugging,
     };
     this.machine = new Machine(machineSettings, adopt(found.recovered, this.recorder, settings, log));

@@ -4,7 +4,13 @@ import type { DecisionObserver } from "../../ports/journal.ts";
 import { MARKS, messageKind, type Operation, type Publish } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
-import { packedStanKey, packedStreamPublishKey, type RequestKey, streamSeed } from "../../protocol/request_keys.ts";
+import {
+  operationKey,
+  packedStanKey,
+  packedStreamPublishKey,
+  type RequestKey,
+  streamSeed,
+} from "../../protocol/request_keys.ts";
 import { isStreamPublish, type RequestLedger } from "../publish/mod.ts";
 import { RecentReplies } from "./recent_replies.ts";
 
@@ -12,7 +18,7 @@ export class DecisionTracker implements DecisionObserver {
   readonly #ledger: RequestLedger;
   readonly #clock: Clock;
   readonly replies = new RecentReplies();
-  /** The leader counts neither the requests that it receives nor its own decisions. */
+  /** The leader counts neither the publishes that it receives nor its own decisions. */
   isLeading = false;
   /** False while only the preferred successor receives publishes. */
   receivesPublishes = true;
@@ -25,7 +31,10 @@ export class DecisionTracker implements DecisionObserver {
   applied(operations: readonly Operation[], outcomes: readonly Outcome[], isRecovered: boolean): void {
     for (let i = 0; i < operations.length; i++) {
       const operation = operations[i]!;
-      if (operation.kind === "publish") this.#published(operation, outcomes[i]!, isRecovered);
+      const outcome = outcomes[i]!;
+      if (operation.kind === "publish") this.#published(operation, outcome, isRecovered);
+      const key = operationKey(operation);
+      if (key !== undefined && !isRefusal(outcome)) this.#ledger.executed(key, this.#clock.now());
     }
   }
 

@@ -10,16 +10,13 @@ import type { Steps } from "../../protocol/steps.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
-import { doInSlices, type RecentRequests, runInSlices } from "../replica/mod.ts";
-import { ARRIVAL_SKEW, type RequestLedger } from "../publish/mod.ts";
+import { doInSlices, runInSlices } from "../replica/mod.ts";
+import type { RequestLedger } from "../publish/mod.ts";
 import { clientRequests, type RequestHandlers } from "../stan/mod.ts";
 import { DecisionTracker } from "./decision_tracker.ts";
 import { PublishReplay, type TakeLate } from "./publish_replay.ts";
-import { CLIENT_TIMEOUT } from "./recent_replies.ts";
 import { StanReplay } from "./stan_replay.ts";
-
-/** A leader that transferred its leadership has sent the replies to publishes that are older than this. */
-const TRANSFER_REPLY_WINDOW: Millis = 1_000;
+import { Windows } from "../../protocol/failover_windows.ts";
 
 export class Failover {
   readonly #bus: MessageBus;
@@ -46,11 +43,10 @@ export class Failover {
       clock: Clock;
       handlers: RequestHandlers;
       machine: Machine;
-      recent: RecentRequests;
       keptBytes?: number | undefined;
     },
   ) {
-    const { bus, clock, handlers, machine, recent } = deps;
+    const { bus, clock, handlers, machine } = deps;
     const { publisher } = handlers;
     const { ledger } = publisher.replies;
     this.#bus = bus;
@@ -62,7 +58,7 @@ export class Failover {
     this.#decisions = new DecisionTracker(ledger, clock);
     this.#publishes = new PublishReplay({ clock, publisher, machine, ledger, maxBytes: deps.keptBytes });
     const connectionOf = (clientId: string) => machine.state.clients.get(clientId);
-    this.#requests = new StanReplay({ clock, recent, ledger, connectionOf });
+    this.#requests = new StanReplay({ clock, ledger, connectionOf });
   }
 
   /** The journal must report every applied entry to this observer. */
@@ -108,6 +104,7 @@ export class Failover {
   maintain(): void {
     const now = this.#clock.now();
     this.#publishes.maintain();
+    this.#requests.maintain();
     this.#ledger.maintain(now);
     this.#decisions.replies.maintain(now);
   }
@@ -132,7 +129,8 @@ export class Failover {
   lead(unfinished = true): Awaitable<void> {
     this.#leading = this.#decisions.isLeading = true;
     const { total } = this.#decisions.replies;
-    const since = this.#clock.now() - (unfinished ? CLIENT_TIMEOUT : TRANSFER_REPLY_WINDOW);
+    // A leader that transferred its leadership has sent all but its last replies.
+    const since = this.#clock.now() - (unfinished ? Windows.publish : Windows.skew);
     const replied = this.#publishes.release(!this.#hasFollowed);
     this.#requests.release();
     if (total > 0) void this.#repeatStreamReplies(total, since, replied);
@@ -154,9 +152,9 @@ export class Failover {
 
   /** A snapshot has replaced the state. The entries that it covers may have decided buffered requests. */
   replaced(): void {
-    this.#requests.replaced();
+    this.#ledger.missedExecutions(this.#clock.now());
     const time = this.#clock.now() - (this.#hasFollowed ? 0 : this.#ageOfNewestMessage());
-    if (time + ARRIVAL_SKEW > this.#startedAt) this.#ledger.missedDecisions(time);
+    if (time + Windows.skew > this.#startedAt) this.#ledger.missedDecisions(time);
   }
 
   #ageOfNewestMessage(): Millis {

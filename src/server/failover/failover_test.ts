@@ -7,12 +7,15 @@ import { CloseRequest } from "../../protocol/client_messages.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import { Machine } from "../../streaming/mod.ts";
-import { RecentRequests } from "../replica/recent_requests.ts";
 import { RequestLedger } from "../publish/request_ledger.ts";
 import { Failover } from "./failover.ts";
 
 const SETTINGS = { heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 10_000 };
 const encoder = new TextEncoder();
+
+function clientOf({ buffer, payloadStart, payloadEnd }: Inbound): string {
+  return CloseRequest.decode(buffer, payloadStart, payloadEnd).clientId;
+}
 
 class Fixture {
   readonly clock = new VirtualClock();
@@ -23,22 +26,22 @@ class Fixture {
   readonly #told: string[] = [];
 
   constructor() {
-    const note = (what: string) => ({ buffer, payloadStart, payloadEnd }: Inbound) => {
-      this.#told.push(`${what} ${new TextDecoder().decode(buffer.subarray(payloadStart + 2, payloadEnd))}`);
+    const note = (what: string) => (message: Inbound) => {
+      this.#told.push(`${what} ${clientOf(message).trim()}`);
     };
     const replies = { ledger: new RequestLedger() };
     const publisher = {
       replies,
       handle: note("publish"),
       handleLate: note("late publish"),
-      isKnown: ({ buffer, payloadStart }: Inbound) => buffer[payloadStart + 2] === "stored".charCodeAt(0),
+      isKnown: (message: Inbound) => clientOf(message).startsWith("stored"),
       expectAgain() {},
       flush() {},
     };
     const handlers = { publisher, sessions: { close: note("close") }, subscriptions: {} } as never;
     const { clock, machine } = this;
     const bus = this.net.connect("node");
-    this.buffers = new Failover({ bus, clock, handlers, machine, recent: new RecentRequests() });
+    this.buffers = new Failover({ bus, clock, handlers, machine });
     this.buffers.listen(serverInfo("cid", "_STAN.discover", ""));
   }
 
@@ -96,7 +99,8 @@ Deno.test("requests that an installed snapshot may include are not replayed", as
 
 Deno.test("preparing to lead drops only stored publishes, and keeps those that arrive meanwhile", async () => {
   const fixture = new Fixture();
-  const askLater = (name: string) => fixture.clock.advance(200).then(() => fixture.ask(name));
+  // Each of these fills a slab, and only whole slabs are dropped.
+  const askLater = (name: string) => fixture.ask(name.padEnd(70_000));
   for (const name of ["stored", "one", "stored"]) await askLater(name);
   const steps = fixture.buffers.prepareToLead();
   steps.next();

@@ -8,3 +8,4 @@ export type { TakeLate } from "./publish_replay.ts";
 export { repeatAcks } from "./repeated_acks.ts";
 export { repropose } from "./reproposal.ts";
 export { metaStepDown, stepDown } from "./step_down.ts";
+export { RequestBuffer } from "./request_buffer.ts";

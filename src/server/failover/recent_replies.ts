@@ -10,14 +10,13 @@ import type { Stored } from "../../protocol/publish_outcomes.ts";
 import { stanKey } from "../../protocol/request_keys.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
+import { Windows } from "../../protocol/failover_windows.ts";
 
 const SLAB_BYTES = 48 * 1024;
 const SLAB_REPLIES = 1024;
 /** The newest slabs are kept however old they are, to recognise a reply subject that a slow client reuses. */
 const MIN_SLABS = 4;
 const MAX_SLABS = 64;
-/** JetStream clients wait this long for a reply by default. */
-export const CLIENT_TIMEOUT: Millis = 5_000;
 
 export interface StreamReply {
   readonly channel: string;
@@ -104,7 +103,7 @@ export class RecentReplies {
   /** Frees the slabs that no client waits for. */
   maintain(now: Millis): void {
     const slabs = this.#slabs;
-    while (slabs.length > MIN_SLABS && slabs[0]!.times[slabs[0]!.count - 1]! < now - 2 * CLIENT_TIMEOUT) slabs.shift();
+    while (slabs.length > MIN_SLABS && slabs[0]!.times[slabs[0]!.count - 1]! < now - Windows.recent) slabs.shift();
   }
 
   #slabFor(length: number): Slab {

@@ -4,21 +4,16 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
-import { stanKey } from "../../protocol/request_keys.ts";
-import type { Millis } from "../../protocol/units.ts";
-import type { RecentRequests } from "../replica/mod.ts";
-import { ARRIVAL_SKEW, copyOf, type RequestLedger } from "../publish/mod.ts";
+import { type RequestKey, stanKey } from "../../protocol/request_keys.ts";
+import type { RequestLedger } from "../publish/mod.ts";
 import type { ClientRequest } from "../stan/mod.ts";
+import { Windows } from "../../protocol/failover_windows.ts";
+import { RequestBuffer } from "./request_buffer.ts";
 
-/** Older requests are not replayed. Clients wait two seconds, and the reply takes time too. */
-const AGE_MAX: Millis = 1_500;
-const REQUESTS_MAX = 10_000;
 const BYTES_MAX = 8 * 1024 * 1024;
 
 interface Held {
   readonly request: ClientRequest;
-  readonly message: Inbound;
-  readonly at: Millis;
   readonly known: ReturnType<ClientRequest["known"]>;
   /** The client's connection when the request arrived, as far as this node knew. */
   readonly connection: unknown;
@@ -26,41 +21,38 @@ interface Held {
 
 export class StanReplay {
   readonly #clock: Clock;
-  readonly #recent: RecentRequests;
   readonly #ledger: RequestLedger;
   /** Returns a client's current connection, or `undefined`. */
   readonly #connectionOf: (clientId: string) => unknown;
-  #held: Held[] = [];
-  #bytes = 0;
+  readonly #buffer = new RequestBuffer<Held>(Windows.stanRequest, BYTES_MAX);
 
   constructor(
     deps: {
       clock: Clock;
-      recent: RecentRequests;
       ledger: RequestLedger;
       connectionOf(clientId: string): unknown;
     },
   ) {
     this.#clock = deps.clock;
-    this.#recent = deps.recent;
     this.#ledger = deps.ledger;
     this.#connectionOf = deps.connectionOf;
   }
 
   /** Replays the buffered requests in arrival order. */
   release(): void {
-    const held = this.#held.filter(({ message }) => !this.takeRefused(message));
-    this.clear();
+    const held = this.#buffer.take(-Infinity).filter(({ message }) => !this.takeRefused(message));
     // A request whose execution may have been forgotten must not be executed again.
-    const oldest = Math.max(this.#clock.now() - AGE_MAX, this.#recent.since + ARRIVAL_SKEW, this.#ledger.since);
-    const candidates = held.filter((each) => each.at >= oldest && !this.#isOfEarlier(each)).map((each) => {
-      const { request, known } = each;
-      return { ...each, isDone: known !== undefined && this.#isDone(request, known.key) };
+    const oldest = Math.max(this.#clock.now() - Windows.stanRequest, this.#ledger.executionsSince, this.#ledger.since);
+    const candidates = held.filter(({ at, tag }) => at >= oldest && !this.#isOfEarlier(tag)).map(({ tag, message }) => {
+      const { request, known } = tag;
+      // All copies of a connect request share one execution. Each copy of another request counts separately.
+      const isDone = known !== undefined && this.#ledger.wasExecuted(known.key, !request.connects);
+      return { request, known, message, isDone };
     });
     // A request that precedes an executed one from the same client was refused, or was abandoned when the client
     // reconnected. A repeated connect request supersedes the earlier one.
     const done = new Map<string, number>();
-    const asked = new Map<string, number>();
+    const asked = new Map<RequestKey, number>();
     candidates.forEach(({ request, known, isDone }, i) => {
       if (known === undefined) return;
       if (isDone) done.set(known.clientId, i);
@@ -80,45 +72,24 @@ export class StanReplay {
 
   /** Whether the request came from a connection that has since been replaced. It must not affect the new connection. */
   #isOfEarlier({ request, known, connection }: Held): boolean {
-    if (request.connects || connection === undefined) return false;
-    const present = this.#connectionOf(known!.clientId);
+    if (request.connects || connection === undefined || known === undefined) return false;
+    const present = this.#connectionOf(known.clientId);
     return present !== undefined && present !== connection;
-  }
-
-  /** All copies of a connect request share one execution. Each copy of another request counts separately. */
-  #isDone(request: ClientRequest, key: string): boolean {
-    return request.connects ? this.#recent.has(key) : this.#recent.take(key);
-  }
-
-  /** A snapshot has replaced the state, and may include the effects of buffered requests. */
-  replaced(): void {
-    this.#recent.forget(this.#clock.now());
   }
 
   keep(request: ClientRequest, message: Inbound): void {
     // No client waits for a reply.
     if (message.replyEnd === message.replyStart) return;
-    const now = this.#clock.now();
-    const copy = copyOf(message);
-    const known = request.known(copy);
+    const known = request.known(message);
     const connection = known === undefined ? undefined : this.#connectionOf(known.clientId);
-    this.#held.push({ request, message: copy, at: now, known, connection });
-    this.#bytes += copy.buffer.length;
-    let surplus = 0;
-    while (surplus < this.#held.length && this.#isEvictable(surplus, now)) {
-      this.#bytes -= this.#held[surplus++]!.message.buffer.length;
-    }
-    if (surplus > 0) this.#held = this.#held.slice(surplus);
+    this.#buffer.keep(message, { request, known, connection }, this.#clock.now());
   }
 
-  /** Whether the request at position `before` must be evicted once those before it are. */
-  #isEvictable(before: number, now: Millis): boolean {
-    return this.#held[before]!.at < now - AGE_MAX || this.#held.length - before > REQUESTS_MAX ||
-      this.#bytes > BYTES_MAX;
+  maintain(): void {
+    this.#buffer.maintain(this.#clock.now());
   }
 
   clear(): void {
-    this.#held = [];
-    this.#bytes = 0;
+    this.#buffer.clear();
   }
 }

@@ -5,10 +5,11 @@ import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { CloseRequest, ConnectRequest } from "../../protocol/client_messages.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
-import { RecentRequests } from "../replica/recent_requests.ts";
 import { RequestLedger } from "../publish/request_ledger.ts";
 import { clientRequests } from "../stan/router.ts";
 import { StanReplay } from "./stan_replay.ts";
+import { operationKey } from "../../protocol/request_keys.ts";
+import type { Operation } from "../../protocol/operations.ts";
 
 const encoder = new TextEncoder();
 
@@ -16,7 +17,7 @@ class Fixture {
   readonly clock = new VirtualClock();
   readonly client = new MemoryNet(this.clock);
   readonly bus = this.client.connect("client");
-  readonly recent = new RecentRequests();
+  readonly ledger = new RequestLedger();
   readonly told: string[] = [];
   readonly connections = new Map<string, object>();
   readonly buffer: StanReplay;
@@ -42,8 +43,7 @@ class Fixture {
     const connectionOf = (clientId: string) => this.connections.get(clientId);
     this.buffer = new StanReplay({
       clock: this.clock,
-      recent: this.recent,
-      ledger: new RequestLedger(),
+      ledger: this.ledger,
       connectionOf,
     });
     for (const request of clientRequests(handlers, serverInfo("cid", "_STAN.discover", ""))) {
@@ -57,6 +57,10 @@ class Fixture {
     if (reply === "") this.bus.publish(to, payload);
     else this.bus.publishRequest(to, encoder.encode(reply), payload);
     await this.clock.settle();
+  }
+
+  executed(operation: Operation): void {
+    this.ledger.executed(operationKey(operation)!, this.clock.now());
   }
 
   /** Releases the buffer and returns the resulting calls. */
@@ -89,7 +93,7 @@ Deno.test("an executed request only gets its reply again, and a second identical
   const fixture = new Fixture();
   await fixture.ask("close", "a");
   await fixture.ask("close", "a");
-  fixture.recent.record({ kind: "disconnect", clientId: "a" }, fixture.clock.now());
+  fixture.executed({ kind: "disconnect", clientId: "a" });
   assert.deepEqual(fixture.release(), ["closed before a", "close a"]);
 });
 
@@ -101,10 +105,10 @@ Deno.test("a request from before its client reconnected is not executed", async 
   await fixture.ask("discover", "a");
   await fixture.ask("sub", "a");
   await fixture.ask("close", "b");
-  fixture.recent.record({
+  fixture.executed({
     ...{ kind: "connect", clientId: "a", heartbeatInbox: "", connId, protocol: 1 },
     ...{ pingInterval: 5, pingMaxOut: 3, replace: true },
-  }, fixture.clock.now());
+  });
   assert.deepEqual(fixture.release(), ["close b", "connected before a", "subscribe a", "close b"]);
 });
 
@@ -112,7 +116,7 @@ Deno.test("a close that was executed without a reply gets one", async () => {
   const fixture = new Fixture();
   fixture.connections.set("a", {});
   await fixture.ask("close", "a");
-  fixture.recent.record({ kind: "disconnect", clientId: "a" }, fixture.clock.now());
+  fixture.executed({ kind: "disconnect", clientId: "a" });
   fixture.connections.delete("a");
   assert.deepEqual(fixture.release(), ["closed before a"]);
 });
@@ -133,9 +137,8 @@ Deno.test("a request that precedes an executed request of the same client stays 
   await fixture.ask("sub", "b");
   await fixture.ask("unsub", "a");
   await fixture.ask("close", "a");
-  fixture.recent.record(
+  fixture.executed(
     { kind: "unsubscribe", clientId: "a", channel: "", inbox: "", remove: false },
-    fixture.clock.now(),
   );
   assert.deepEqual(fixture.release(), ["subscribe b", "ended before a", "close a"]);
 });
@@ -145,17 +148,17 @@ Deno.test("a repeated connect request is executed once", async () => {
   const connId = new Uint8Array(0);
   for (let i = 0; i < 3; i++) await fixture.ask("discover", "a");
   for (let i = 0; i < 2; i++) await fixture.ask("discover", "b");
-  fixture.recent.record({
+  fixture.executed({
     ...{ kind: "connect", clientId: "b", heartbeatInbox: "", connId, protocol: 1 },
     ...{ pingInterval: 5, pingMaxOut: 3, replace: false },
-  }, fixture.clock.now());
+  });
   assert.deepEqual(fixture.release(), ["connect a", "connected before b", "connected before b"]);
 });
 
 Deno.test("requests that a snapshot may include are not executed", async () => {
   const fixture = new Fixture();
   await fixture.ask("close", "before");
-  fixture.buffer.replaced();
+  fixture.ledger.missedExecutions(fixture.clock.now());
   await fixture.clock.advance(500);
   await fixture.ask("close", "perhaps");
   await fixture.clock.advance(600);

@@ -12,6 +12,6 @@ export { Publisher } from "./publisher.ts";
 export { refusedClose, refusedConnect, refusedSubscribe, refusedUnsubscribe } from "./refusal_lines.ts";
 export type { RefusalCounts, RefusedPublishes } from "./refused_publishes.ts";
 export { ReplyLog } from "./reply_log.ts";
-export { ARRIVAL_SKEW, isStreamPublish, RequestLedger } from "./request_ledger.ts";
+export { isStreamPublish, RequestLedger } from "./request_ledger.ts";
 export type { PlainPublish } from "./publish_batch.ts";
 export { type StreamWrite, StreamWrites } from "./stream_writes.ts";

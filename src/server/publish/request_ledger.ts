@@ -5,27 +5,26 @@
  * The balance of a key is the number of copies received minus the number decided. A positive balance counts undecided
  * requests; a negative one counts decided requests that may still arrive. Identical requests are counted, not identified.
  *
+ * A STAN connect, subscribe, unsubscribe or close leaves no reply subject in the log. Its executions are counted by content.
+ *
  * Invariant: a balance is never too high. Whenever decisions may be missing, the ledger forgets the undecided requests.
  * Their clients time out, but no request is executed twice or after it was refused.
  */
 import { kindOfKey, type RequestKey, RequestKind } from "../../protocol/request_keys.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { KeyCounts } from "./key_counts.ts";
+import { Windows } from "../../protocol/failover_windows.ts";
 
-/** A request is assumed to reach a follower at most this long after the leader, where nothing else proves its fate. */
-export const ARRIVAL_SKEW: Millis = 1_000;
-/** Longer than any fail-over buffer keeps a request. */
-const UNDECIDED_LIFETIME: Millis = 10_000;
-/** A paused or partitioned host may forward a request long after the leader received it. */
-const DECIDED_LIFETIME: Millis = 120_000;
-/** The lifetime of a decision whose key a new request may have too: that request would be dropped as a late copy. */
-const AMBIGUOUS_LIFETIME: Millis = 3_000;
 /** The table then takes 12 MiB. */
 const MAX_KEYS = 250_000;
+const MAX_EXECUTIONS = 100_000;
 
 export class RequestLedger {
   readonly #balances = new KeyCounts();
+  readonly #executions = new KeyCounts();
   #since: Millis = -Infinity;
+  /** A STAN request that arrived before this time may have been executed without a trace here. */
+  executionsSince: Millis = -Infinity;
 
   /** A request that arrived before this time may have been decided without a trace here, and must not be replayed. */
   get since(): Millis {
@@ -66,9 +65,28 @@ export class RequestLedger {
     return true;
   }
 
+  /** Counts an operation that a STAN request has caused. */
+  executed(key: RequestKey, now: Millis): void {
+    if (this.#executions.size >= MAX_EXECUTIONS) return this.missedExecutions(now);
+    this.#executions.set(key, this.#executions.count(key) + 1, now + Windows.recent);
+  }
+
+  /** If `consumes`, the execution matches no further request. */
+  wasExecuted(key: RequestKey, consumes: boolean): boolean {
+    const count = this.#executions.count(key);
+    if (count > 0 && consumes) this.#executions.set(key, count - 1, this.#executions.deadline(key));
+    return count > 0;
+  }
+
+  /** Executions up to `time` may be missing. */
+  missedExecutions(time: Millis): void {
+    this.#executions.clear();
+    this.executionsSince = time + Windows.skew;
+  }
+
   /** Decisions that were made up to `time` may be missing. */
   missedDecisions(time: Millis): void {
-    this.#since = Math.max(this.#since, time + ARRIVAL_SKEW);
+    this.#since = Math.max(this.#since, time + Windows.skew);
     this.#balances.removeWhere((_, balance) => balance > 0);
   }
 
@@ -80,6 +98,7 @@ export class RequestLedger {
   /** Removes expired balances. Called about once per second. */
   maintain(now: Millis): void {
     this.#balances.removeExpired(now);
+    this.#executions.removeExpired(now);
   }
 
   #change(key: RequestKey, step: 1 | -1, now: Millis): number {
@@ -91,16 +110,16 @@ export class RequestLedger {
     }
     const before = balances.count(key);
     const balance = before + step;
-    balances.set(key, balance, balance >= 0 ? now + UNDECIDED_LIFETIME : this.#decidedUntil(key, before < 0, now));
+    balances.set(key, balance, balance >= 0 ? now + Windows.recent : this.#decidedUntil(key, before < 0, now));
     return balance;
   }
 
   #decidedUntil(key: RequestKey, isRepeated: boolean, now: Millis): Millis {
     const kind = kindOfKey(key);
     // A buffered STAN request is matched only at a fail-over, so its refusal must outlive it.
-    if (kind === RequestKind.stan) return now + DECIDED_LIFETIME;
-    if (isRepeated) return Math.min(this.#balances.deadline(key), now + AMBIGUOUS_LIFETIME);
-    return now + (kind === RequestKind.streamPublishWithoutReply ? AMBIGUOUS_LIFETIME : DECIDED_LIFETIME);
+    if (kind === RequestKind.stan) return now + Windows.late;
+    if (isRepeated) return Math.min(this.#balances.deadline(key), now + Windows.ambiguous);
+    return now + (kind === RequestKind.streamPublishWithoutReply ? Windows.ambiguous : Windows.late);
   }
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { RequestKind } from "../../protocol/request_keys.ts";
-import { ARRIVAL_SKEW, RequestLedger } from "./request_ledger.ts";
+import { contentKey, operationKey, RequestKind } from "../../protocol/request_keys.ts";
+import { RequestLedger } from "./request_ledger.ts";
+import { Windows } from "../../protocol/failover_windows.ts";
 
 const WITH_REPLY = 400 + RequestKind.streamPublish;
 const WITHOUT_REPLY = 400 + RequestKind.streamPublishWithoutReply;
@@ -30,9 +31,9 @@ Deno.test("no request counts as undecided while its decision may have been misse
   const ledger = new RequestLedger();
   ledger.received(WITH_REPLY, 0);
   ledger.missedDecisions(10);
-  assert.equal(ledger.received(WITH_REPLY, 9 + ARRIVAL_SKEW), false);
+  assert.equal(ledger.received(WITH_REPLY, 9 + Windows.skew), false);
   assert.equal(ledger.takeUndecided(WITH_REPLY), false);
-  assert.equal(ledger.received(WITH_REPLY, 10 + ARRIVAL_SKEW), true);
+  assert.equal(ledger.received(WITH_REPLY, 10 + Windows.skew), true);
 });
 
 Deno.test("a full ledger forgets its undecided requests along with the decisions", () => {
@@ -40,5 +41,20 @@ Deno.test("a full ledger forgets its undecided requests along with the decisions
   ledger.received(WITHOUT_REPLY, 0);
   for (let i = 0; i < 250_000; i++) ledger.decided(4 * i, 5);
   assert.equal(ledger.takeUndecided(WITHOUT_REPLY), false);
-  assert.equal(ledger.since, 5 + ARRIVAL_SKEW);
+  assert.equal(ledger.since, 5 + Windows.skew);
+});
+
+Deno.test("an execution matches one request with its content, until it expires or the ledger overflows", () => {
+  const ledger = new RequestLedger();
+  const key = operationKey({ kind: "unsubscribe", clientId: "me", channel: "foo", inbox: "in", remove: true })!;
+  const others = [contentKey("subscribe", "me", "foo", "in"), contentKey("unsubscribe", "me", "foo", "other")];
+  for (const now of [0, 1, 2]) ledger.executed(key, now);
+  assert.deepEqual(others.map((other) => ledger.wasExecuted(other, true)), [false, false]);
+  assert.equal(key, contentKey("unsubscribe", "me", "foo", "in"));
+  ledger.maintain(10_000);
+  assert.deepEqual([false, true, true].map((consumes) => ledger.wasExecuted(key, consumes)), [true, true, true]);
+  ledger.maintain(10_002);
+  assert.equal(ledger.wasExecuted(key, false), false);
+  for (let i = 0; i <= 100_000; i++) ledger.executed(contentKey("disconnect", `c${i}`), 20_000);
+  assert.deepEqual([ledger.executionsSince, ledger.wasExecuted(contentKey("disconnect", "c1"), true)], [21_000, false]);
 });

@@ -12,7 +12,6 @@ export { MessageReader } from "./message_reader.ts";
 export { Outbound, type Performers } from "./outbound.ts";
 export { pendingTimes, type TimeOf } from "./pending_times.ts";
 export { type PinnedStream, pinStream, whenUnstaged } from "./pinned_streams.ts";
-export { closeKey, connectKey, RecentRequests, subscribeKey, unsubscribeKey } from "./recent_requests.ts";
 export { Recorder } from "./recorder.ts";
 export { adopt, readStore } from "./recovery.ts";
 export { Replica, type ReplicaListener } from "./replica.ts";

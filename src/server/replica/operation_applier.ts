@@ -28,7 +28,6 @@ import {
 import type { Arrivals } from "./arrivals.ts";
 import { storeLoaded } from "./loaded_messages.ts";
 import type { Outbound, RefusedRecord } from "./outbound.ts";
-import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { measureStreams } from "./stream_sizes.ts";
 import { doInSlices, runInSlices } from "./time_slices.ts";
@@ -43,8 +42,6 @@ export interface ApplierDependencies {
   readonly clock: Clock;
   /** Records the arrival of messages that expire by age. */
   readonly arrivals: Arrivals;
-  /** In a cluster: records the requests that took effect. */
-  readonly recent: RecentRequests | undefined;
   /** Called with the channels that got messages. */
   readonly published: (channels: ReadonlySet<string>) => void;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
@@ -69,7 +66,6 @@ export class OperationApplier {
   readonly #outbound: Outbound;
   readonly #clock: Clock;
   readonly #arrivals: Arrivals;
-  readonly #recent: RecentRequests | undefined;
   readonly #published: (channels: ReadonlySet<string>) => void;
   readonly #unverified: Set<string>;
   /** Set if the store was full for an operation of the current apply. */
@@ -84,7 +80,6 @@ export class OperationApplier {
     this.#outbound = deps.outbound;
     this.#clock = deps.clock;
     this.#arrivals = deps.arrivals;
-    this.#recent = deps.recent;
     this.#published = deps.published;
     this.#unverified = deps.unverified;
   }
@@ -341,7 +336,6 @@ export class OperationApplier {
     for (const operation of run) {
       const outcome = this.#machine.apply(operation, index, now);
       outcomes.push(outcome);
-      if (!isRefusal(outcome)) this.#recent?.record(operation, now);
       if (outcome.kind === "channel deleted" && operation.kind === "delete channel") {
         const reason = operation.byOperator === true ? "operator" : "max_inactivity";
         this.#recorder.removals[reason] += this.#messagesOf(operation.channel);

@@ -24,7 +24,6 @@ import { inheritedSnapshot } from "./inherited_snapshot.ts";
 import { recordsOf } from "./state_records.ts";
 import type { MessageReader } from "./message_reader.ts";
 import type { Outbound } from "./outbound.ts";
-import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { restoreMessages } from "./restore.ts";
 import { StreamCompactor } from "./stream_compactor.ts";
@@ -79,7 +78,6 @@ export class Replica implements ReplicaPort {
       /** Records the cluster's identity in the store. */
       belongTo: (identity: string) => Awaitable<void>;
       /** In a cluster, records the requests that took effect. */
-      recent?: RecentRequests | undefined;
       /** Records the arrival of messages that expire by age. */
       arrivals?: Arrivals;
       /** The corruption that the store found. */
@@ -90,8 +88,7 @@ export class Replica implements ReplicaPort {
       limits?: ResolvedLimits;
     },
   ) {
-    const { machine, recorder, outbound, clock, listener, published, recent, damages = [], arrivals = new Arrivals() } =
-      deps;
+    const { machine, recorder, outbound, clock, listener, published, damages = [], arrivals = new Arrivals() } = deps;
     this.#machine = machine;
     this.#recorder = recorder;
     this.#reader = deps.reader;
@@ -112,7 +109,6 @@ export class Replica implements ReplicaPort {
       outbound,
       clock,
       arrivals,
-      recent,
       published: (channels) => {
         recorder.pins.published();
         this.#compactor.resume();

@@ -8,10 +8,10 @@ import {
 } from "../../protocol/client_messages.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import { pingSubject } from "../../protocol/subjects.ts";
-import { closeKey, connectKey, subscribeKey, unsubscribeKey } from "../replica/mod.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 import { decoded, type Decoder, type Publisher } from "../publish/mod.ts";
+import { contentKey, type RequestKey } from "../../protocol/request_keys.ts";
 
 export interface RequestHandlers {
   readonly sessions: Sessions;
@@ -24,8 +24,8 @@ export interface ClientRequest {
   readonly subject: string;
   /** Whether the request starts a client's session. */
   readonly connects: boolean;
-  /** Returns the request's client and its key in {@link RecentRequests}, or `undefined` if it is malformed. */
-  known(message: Inbound): { readonly clientId: string; readonly key: string } | undefined;
+  /** Returns the request's client and its {@link contentKey}, or `undefined` if it is malformed. */
+  known(message: Inbound): { readonly clientId: string; readonly key: RequestKey } | undefined;
   handle(message: Inbound): void;
   /** Repeats the reply to a request that was already executed. */
   again(message: Inbound): void;
@@ -38,7 +38,10 @@ export function clientRequests(
   const unsubscribe = (subject: string, remove: boolean): ClientRequest => ({
     subject,
     connects: false,
-    known: knownBy(UnsubscribeRequest, ({ clientId, subject, inbox }) => unsubscribeKey(clientId, subject, inbox)),
+    known: knownBy(
+      UnsubscribeRequest,
+      ({ clientId, subject, inbox }) => contentKey("unsubscribe", clientId, subject, inbox),
+    ),
     handle: (message) => subscriptions.unsubscribe(message, remove),
     again: (message) => subscriptions.endedBefore(message),
   });
@@ -46,14 +49,20 @@ export function clientRequests(
     {
       subject: info.discovery,
       connects: true,
-      known: knownBy(ConnectRequest, ({ clientId, heartbeatInbox }) => connectKey(clientId, heartbeatInbox)),
+      known: knownBy(
+        ConnectRequest,
+        ({ clientId, heartbeatInbox }) => contentKey("connect", clientId, "", heartbeatInbox),
+      ),
       handle: (message) => sessions.connect(message),
       again: (message) => sessions.connectedBefore(message),
     },
     {
       subject: info.subscribe,
       connects: false,
-      known: knownBy(SubscriptionRequest, ({ clientId, subject, inbox }) => subscribeKey(clientId, subject, inbox)),
+      known: knownBy(
+        SubscriptionRequest,
+        ({ clientId, subject, inbox }) => contentKey("subscribe", clientId, subject, inbox),
+      ),
       handle: (message) => subscriptions.subscribe(message),
       again: (message) => subscriptions.subscribedBefore(message),
     },
@@ -62,7 +71,7 @@ export function clientRequests(
     {
       subject: info.close,
       connects: false,
-      known: knownBy(CloseRequest, ({ clientId }) => closeKey(clientId)),
+      known: knownBy(CloseRequest, ({ clientId }) => contentKey("disconnect", clientId)),
       handle: (message) => sessions.close(message),
       again: (message) => sessions.closedBefore(message),
     },
@@ -71,7 +80,7 @@ export function clientRequests(
 
 function knownBy<T extends { readonly clientId: string }>(
   declared: Decoder<T>,
-  key: (request: T) => string,
+  key: (request: T) => RequestKey,
 ): ClientRequest["known"] {
   return (message) => {
     const request = decoded(declared, message);

@@ -9,6 +9,7 @@ import { copyBytes } from "../../protocol/bytes.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { PublishKeys } from "./publish_keys.ts";
+import { Windows } from "../../protocol/failover_windows.ts";
 
 const SLAB_BYTES = 256 * 1024;
 const SLAB_MESSAGES = 4096;
@@ -18,11 +19,6 @@ const KEYS_MAX = 1_000_000;
 const SLABS_MAX = 256;
 /** A snapshot includes this many of the newest slabs: 2 MiB. */
 const SNAPSHOT_SLABS = 8;
-/**
- * A paused or partitioned host may still forward old publishes until its routes time out, which takes several NATS
- * pings that are minutes apart.
- */
-const LATE_SPAN: Millis = 10 * 60_000;
 /** The number of slabs that are always kept, and the number of recent ones that are kept at a leader change. */
 const MIN_SLABS = 8, KEPT_SLABS = 64;
 
@@ -107,7 +103,7 @@ export class RecentPublishes {
   /** A leader change is in progress, so the recent publishes may be retried much later. */
   keep(now: Millis): void {
     const recent = this.#slabs.filter((slab) => this.#isRecent(slab, now));
-    for (const slab of recent.slice(-KEPT_SLABS)) slab.keptUntil = now + LATE_SPAN;
+    for (const slab of recent.slice(-KEPT_SLABS)) slab.keptUntil = now + Windows.lateStanPublish;
   }
 
   /** Returns the newest of {@link all} for a snapshot. The result is valid until the next {@link add}. */
@@ -122,8 +118,10 @@ export class RecentPublishes {
   *known(now: Millis): Steps<KnownPublishes> {
     const keys = new PublishKeys();
     this.#openKeys = { keys, until: now + this.#span };
-    for (const slab of this.#slabs.filter(({ newest }) => newest >= now - LATE_SPAN)) yield keys.add(viewOf(slab));
-    return { keys, since: Math.max(this.#forgotten, now - this.#span), until: now + LATE_SPAN };
+    for (const slab of this.#slabs.filter(({ newest }) => newest >= now - Windows.lateStanPublish)) {
+      yield keys.add(viewOf(slab));
+    }
+    return { keys, since: Math.max(this.#forgotten, now - this.#span), until: now + Windows.lateStanPublish };
   }
 
   #extendKeys(messages: PackedMessages, now: Millis): void {

@@ -9,14 +9,13 @@ import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { qualifiedName, STREAMING_ACCOUNT } from "../../../protocol/jetstream/account_channels.ts";
 import type { ReplyLog } from "../../publish/mod.ts";
 import type { ApiOperation, ApiRequest } from "./api.ts";
+import { Windows } from "../../../protocol/failover_windows.ts";
+import { RequestBuffer } from "../../failover/mod.ts";
 
-/** Clients wait five seconds by default, and the reply takes time too. */
-const MAX_AGE: Millis = 4_000;
-/** After this time a follower that knows no leader replies with an error. */
-const NO_LEADER_TIMEOUT: Millis = 3_000;
-/** A write must not be replayed once another follower may have sent that error. */
-const MAX_WRITE_AGE: Millis = 2_500;
 const MAX_REQUESTS = 10_000;
+const BUFFER_BYTES = 8 * 1024 * 1024;
+/** The memory of a parsed request without its text. */
+const REQUEST_BYTES = 512;
 /** How often, and from which age, held pull requests are checked for a subscriber. */
 const PULL_CHECK_INTERVAL: Millis = 30_000;
 /** The reply types of the repeatable operations that change state. */
@@ -45,9 +44,13 @@ export class RequestReplay {
   /** By inbox. A new pull request replaces the earlier one of its inbox. */
   #pulls = new Map<string, HeldPull>();
   #nextPullCheck: Millis = 0;
-  #others: HeldRequest[] = [];
-  /** All recent requests that expect a single reply. */
-  #awaitingReply: HeldRequest[] = [];
+  /** The requests that expect a single reply. A follower looks at them once per second, so they outlive their window. */
+  readonly #buffer = new RequestBuffer<HeldRequest>(Windows.publish, BUFFER_BYTES);
+  /** On a standalone server, the requests that arrived before it had read its streams. */
+  #early: HeldRequest[] = [];
+  /** The requests that arrived up to this time were reported as overdue. */
+  #overdueUpTo: Millis = -Infinity;
+  readonly #refused = new WeakSet<HeldRequest>();
 
   /** `cluster` is absent on a standalone server. */
   constructor(cluster?: Cluster) {
@@ -73,18 +76,13 @@ export class RequestReplay {
   /** Holds a request that no other server received. Only pull requests expire. */
   keepOnly(held: HeldRequest): void {
     const at = held.operation.lasting === undefined ? Infinity : held.at;
-    if (this.#others.length < MAX_REQUESTS) this.#others.push({ ...held, at });
+    if (this.#early.length < MAX_REQUESTS) this.#early.push({ ...held, at });
   }
 
-  /** Holds a repeatable request. Any other request cancels the held requests for its stream, which it may have undone. */
   keep(held: HeldRequest): void {
     const { operation, request, at } = held;
     if (isWrite(operation) && this.#cluster?.replies.ledger.received(this.#keyOf(held), at) === false) return;
-    if (this.#awaitingReply.length < MAX_REQUESTS) this.#awaitingReply.push(held);
-    if (operation.isRepeatable === true) this.#others.push(held);
-    else this.#others = this.#others.filter((other) => other.request.names[0] !== request.names[0]);
-    const expired = this.#others.findIndex((other) => other.at >= at - MAX_AGE);
-    if (expired > 0 || this.#others.length > MAX_REQUESTS) this.#others = this.#others.slice(Math.max(1, expired));
+    this.#buffer.keepParsed(held, at, REQUEST_BYTES + request.text.length);
   }
 
   /** On the leader, returns whether an earlier leader has replied to a request that arrives only now. */
@@ -103,35 +101,36 @@ export class RequestReplay {
     if (!isRefusal) send();
   }
 
-  /** Removes and returns the requests that a leader would have replied to by now. Called about once per second. */
+  /** Returns, once each, the requests that a leader would have replied to by now. Called about once per second. */
   overdue(now: Millis): readonly HeldRequest[] {
-    const isOverdue = ({ at }: HeldRequest) => at <= now - NO_LEADER_TIMEOUT;
-    const overdue = this.#awaitingReply.filter(isOverdue);
-    if (overdue.length > 0) this.#awaitingReply = this.#awaitingReply.filter((held) => !isOverdue(held));
+    const [after, upTo] = [this.#overdueUpTo, this.#overdueUpTo = now - Windows.noLeader];
+    const overdue = this.#buffer.peek(after).map(({ tag }) => tag).filter(({ at }) => at > after && at <= upTo);
+    this.#buffer.maintain(now);
     return overdue;
   }
 
-  /** Forgets requests that have got a reply. */
-  drop(replied: readonly HeldRequest[]): void {
-    const dropped = new Set(replied);
-    this.#others = this.#others.filter((held) => !dropped.has(held));
+  /** These requests have got an error, and are not replayed. */
+  drop(refused: readonly HeldRequest[]): void {
+    for (const held of refused) this.#refused.add(held);
   }
 
   /** Removes and returns the requests to execute, in arrival order. */
   take(now: Millis): { readonly others: readonly HeldRequest[]; readonly pulls: readonly HeldPull[] } {
     const pulls = [...this.#pulls.values()];
-    const shared = sharedReplySubjects(this.#cluster === undefined ? [] : this.#others);
-    const others = this.#others.toReversed().filter((held) => this.#mayReplay(held, shared, now)).reverse();
+    const repeatable = repeatableOf(this.#buffer.take(-Infinity).map(({ tag }) => tag))
+      .filter((held) => !this.#refused.has(held));
+    const shared = sharedReplySubjects(this.#cluster === undefined ? [] : repeatable);
+    const others = [...this.#early, ...repeatable].reverse().filter((held) => this.#mayReplay(held, shared, now));
     this.clear();
-    return { others, pulls };
+    return { others: others.reverse(), pulls };
   }
 
   #mayReplay(held: HeldRequest, shared: ReadonlySet<string>, now: Millis): boolean {
     if (this.#cluster === undefined || !isWrite(held.operation)) {
       // A read may have got its reply already, and a second reply on a shared subject would pass for another request's.
-      return held.at >= now - MAX_AGE && !shared.has(latin1(held.request.reply));
+      return held.at >= now - Windows.request && !shared.has(latin1(held.request.reply));
     }
-    return held.at >= now - MAX_WRITE_AGE && this.#cluster.replies.ledger.takeUndecided(this.#keyOf(held));
+    return held.at >= now - Windows.write && this.#cluster.replies.ledger.takeUndecided(this.#keyOf(held));
   }
 
   #keyOf({ operation, request }: Omit<HeldRequest, "at">): RequestKey {
@@ -141,9 +140,18 @@ export class RequestReplay {
 
   clear(): void {
     this.#pulls = new Map();
-    this.#others = [];
-    this.#awaitingReply = [];
+    this.#early = [];
+    this.#buffer.clear();
   }
+}
+
+/** A request that is not repeatable cancels the earlier requests for its stream, which it may have undone. */
+function repeatableOf(requests: readonly HeldRequest[]): HeldRequest[] {
+  const changed = new Set<string | undefined>();
+  return requests.toReversed().filter(({ operation, request: { names: [stream] } }) => {
+    if (operation.isRepeatable !== true) changed.add(stream);
+    return !changed.has(stream);
+  }).reverse();
 }
 
 function sharedReplySubjects(requests: readonly HeldRequest[]): ReadonlySet<string> {

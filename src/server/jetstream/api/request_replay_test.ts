@@ -67,3 +67,17 @@ Deno.test("a held pull request is forgotten once it is old and its inbox has no 
   requests.forgetAbandonedPulls(40_000, ([inbox]) => inbox === 2);
   assert.deepEqual(times(requests.take(40_000).pulls), [2_000, 20_000]);
 });
+
+Deno.test("a request that is not repeatable cancels the earlier requests for its stream", () => {
+  const requests = new RequestReplay();
+  for (
+    const [operation, stream, at] of [[repeatable, "A", 1], [repeatable, "B", 2], [once, "A", 3], [
+      repeatable,
+      "A",
+      4,
+    ]] as const
+  ) {
+    requests.keep({ operation, at, request: { names: [stream], text: "", reply: new Uint8Array(0) } });
+  }
+  assert.deepEqual(times(requests.take(5).others), [2, 4]);
+});

@@ -3,7 +3,7 @@ import { AtTurnEnd } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
-import { runAtOnce, type Steps } from "../../../protocol/steps.ts";
+import { findInSteps, runAtOnce, type Steps } from "../../../protocol/steps.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Channel, Consumer } from "../../../streaming/mod.ts";
 import { ByteTable, type CommitDependencies, replyTo } from "../../publish/mod.ts";
@@ -14,14 +14,16 @@ import { AckSubscriptions } from "./ack_subscriptions.ts";
 import type { Advisories } from "../advisories.ts";
 import type { ConsumerServices, ServicesDependencies } from "./consumer_services.ts";
 import { CumulativeAcks } from "./cumulative_acks.ts";
-import { HeldAcks } from "./held_acks.ts";
 import { sendNoResponders } from "../statuses.ts";
+import { Windows } from "../../../protocol/failover_windows.ts";
+import { RequestBuffer } from "../../failover/mod.ts";
 
 const decoder = new TextDecoder();
 const NONE = new Uint8Array(0);
 const PLAIN_ACK = new TextEncoder().encode("+ACK");
 /** The number of consumers that are looked up by bytes, without decoding their names. */
 const TABLE_ENTRIES = 65_536;
+const BUFFER_BYTES = 16 * 1024 * 1024;
 
 export interface AckDependencies extends Omit<ServicesDependencies, "abandoned" | "pinChanged">, CommitDependencies {
   readonly services: ConsumerServices;
@@ -37,7 +39,7 @@ export class Acks {
   readonly #confirmation: AtTurnEnd;
   #subscriptions: AckSubscriptions | undefined;
   #isLeading = false;
-  readonly #held = new HeldAcks();
+  readonly #held = new RequestBuffer<void>(Windows.request, BUFFER_BYTES);
   readonly #sampler = new AckSampler();
   readonly #cumulative: CumulativeAcks;
 
@@ -53,7 +55,7 @@ export class Acks {
     const { bus, machine, clock, domain } = this.#deps;
     this.#subscriptions ??= new AckSubscriptions(bus, machine.state, domain, (message) => {
       if (this.#isLeading) this.#handle(message);
-      else this.#held.keep(message, clock.now());
+      else this.#held.keep(message, undefined, clock.now());
     });
   }
 
@@ -65,8 +67,9 @@ export class Acks {
   }
 
   /** Replays the buffered acks, which the previous leader may not have reported. The machine must be leading. */
-  replayBuffered(): Steps {
-    return this.#held.release(this.#deps.clock.now(), (message, at) => this.#replay(message, at));
+  *replayBuffered(): Steps {
+    const acks = this.#held.take(this.#deps.clock.now() - Windows.request);
+    yield* findInSteps(acks, ({ message, at }) => this.#replay(message, at));
   }
 
   /** Called when this server stops leading. */
