@@ -34,10 +34,10 @@ import { type CapacityDependencies, refusalToGrow } from "./limits/stream_capaci
 import { StreamBackups } from "./backup/stream_backups.ts";
 import { StreamLoader } from "./load/stream_loader.ts";
 import { Scheduler } from "./proposers/scheduler.ts";
-import { rebuildStreams } from "./stream_recovery.ts";
+import { rebuildStreams } from "../recovery/stream_indexes.ts";
 import { AckProposer } from "./consume/ack_proposer.ts";
 import { Mirrors } from "./mirror/mirrors.ts";
-import { keepSummary } from "./stream_summaries.ts";
+import { keepSummary } from "../recovery/stream_summaries.ts";
 import { streamOperations } from "./api/streams.ts";
 import type { UncapturedDependencies } from "./publish/uncaptured_publishes.ts";
 

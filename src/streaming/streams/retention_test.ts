@@ -11,7 +11,7 @@ import { sizeOf } from "./retention.ts";
 import { Machine } from "../machine.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { readPublishConditions, readStreamConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
-import { recoverState } from "../recovery.ts";
+import { recoverState } from "../recovery/recovery.ts";
 import { readSummary, type StreamSummary, summaryOf } from "./stream_summary.ts";
 import { asStream } from "../core/mod.ts";
 

@@ -5,7 +5,7 @@ import { isRefusal } from "../../../protocol/outcomes.ts";
 import { commit } from "../../publish/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { contentsOf } from "../read/contents.ts";
-import { counterAfterDeletion } from "../counter_recovery.ts";
+import { counterAfterDeletion } from "../../recovery/counters.ts";
 import { getDirectly } from "../read/direct_gets.ts";
 import { FollowerGets } from "../read/follower_gets.ts";
 import { apiTime, readStored, type StoredCopy } from "../read/stored_copy.ts";

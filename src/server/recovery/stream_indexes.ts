@@ -19,9 +19,9 @@ import {
   sizeOf,
   type StreamChannel,
 } from "../../streaming/mod.ts";
-import { loadCounters } from "./counter_recovery.ts";
+import { loadCounters } from "./counters.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
-import type { StreamDependencies } from "./api/streams.ts";
+import type { StreamDependencies } from "../jetstream/api/streams.ts";
 
 /** Other work runs after this many bytes were read. */
 const BYTES_AT_ONCE = 1024 * 1024;

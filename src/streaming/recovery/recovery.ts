@@ -1,9 +1,16 @@
 /** Rebuilds clients, channels and subscriptions from a store at startup, and lists the repairs that the store needs. */
-import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
-import { DEFAULT_LIMITS, type ResolvedLimits } from "../protocol/limits.ts";
-import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
-import type { Nanos, Sequence } from "../protocol/units.ts";
-import { addChannel, channelLimits, newChannel, restoreDeleted, restoreOrigins, restoreStream } from "./streams/mod.ts";
+import { STREAM_KEY } from "../../protocol/jetstream/mod.ts";
+import { DEFAULT_LIMITS, type ResolvedLimits } from "../../protocol/limits.ts";
+import type { ClientInfo, SubscriptionState } from "../../protocol/stored_records.ts";
+import type { Nanos, Sequence } from "../../protocol/units.ts";
+import {
+  addChannel,
+  channelLimits,
+  newChannel,
+  restoreDeleted,
+  restoreOrigins,
+  restoreStream,
+} from "../streams/mod.ts";
 import {
   type Channel,
   consumerKey,
@@ -20,11 +27,11 @@ import {
   type Stream,
   type Subscription,
   subscriptionOf,
-} from "./core/mod.ts";
-import { addClient, copiedBy, COPY_PREFIX, newClient, newGroup } from "./stan/mod.ts";
-import { newConsumerSub, restoreConsumer } from "./consumers/mod.ts";
-import { attachRestored } from "./snapshot/mod.ts";
-import { consumersWithAcks, restoreAcks, restoreExhausted } from "./retention/mod.ts";
+} from "../core/mod.ts";
+import { addClient, copiedBy, COPY_PREFIX, newClient, newGroup } from "../stan/mod.ts";
+import { newConsumerSub, restoreConsumer } from "../consumers/mod.ts";
+import { attachRestored } from "../snapshot/mod.ts";
+import { consumersWithAcks, restoreAcks, restoreExhausted } from "../retention/mod.ts";
 
 /** A channel as its store holds it. */
 export interface StoredChannel {

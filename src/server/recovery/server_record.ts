@@ -6,8 +6,8 @@ import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import { emptyState, recoverState, type State } from "../../streaming/mod.ts";
-import { recoveredWithCompression } from "./compressed_log.ts";
-import type { Recorder } from "./recorder.ts";
+import { recoveredWithCompression } from "../replica/compressed_log.ts";
+import type { Recorder } from "../replica/recorder.ts";
 
 export interface RecoverySettings {
   readonly clusterId: string;

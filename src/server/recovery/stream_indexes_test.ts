@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { StoreFailed } from "../../ports/store.ts";
 import { readStreamConfig } from "../../protocol/jetstream/mod.ts";
 import { Machine, recoverState } from "../../streaming/mod.ts";
-import { rebuildStreams } from "./stream_recovery.ts";
+import { rebuildStreams } from "./stream_indexes.ts";
 
 Deno.test("an unreadable stream does not keep the others from being rebuilt", async () => {
   const stored = ["a", "b"].map((name) => {

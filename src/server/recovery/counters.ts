@@ -5,8 +5,8 @@ import { MessageParts } from "../../protocol/message_headers.ts";
 import type { DeleteMessage } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { counterBefore, restoreCounter, type StreamChannel } from "../../streaming/mod.ts";
-import { type MessageStores, readStored } from "./read/stored_copy.ts";
-import type { StreamDependencies } from "./api/streams.ts";
+import { type MessageStores, readStored } from "../jetstream/read/stored_copy.ts";
+import type { StreamDependencies } from "../jetstream/api/streams.ts";
 
 const BYTES_AT_ONCE = 1024 * 1024;
 /** Reading this many other messages costs less than starting a new read. */

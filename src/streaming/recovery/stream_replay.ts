@@ -1,8 +1,8 @@
 /**
  * Rebuilds the index of a stream from a standalone server's store: see `checkpoints.ts` for why the result is exact.
  */
-import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
-import type { Millis, Sequence } from "../protocol/units.ts";
+import { STREAM_KEY } from "../../protocol/jetstream/mod.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
   applyScheduleRecords,
   type Channel,
@@ -16,8 +16,8 @@ import {
   type Stream,
   type StreamChannel,
   type StreamLimits,
-} from "./core/mod.ts";
-import { resumeConsumers } from "./consumers/mod.ts";
+} from "../core/mod.ts";
+import { resumeConsumers } from "../consumers/mod.ts";
 import {
   addSchedule,
   type Arrival,
@@ -30,10 +30,10 @@ import {
   take,
   trim,
   upgradeStream,
-} from "./streams/mod.ts";
-import type { SubjectIndex } from "./contents/mod.ts";
-import { followRetention, legacyAcks, storeAcks, storeExhausted } from "./retention/mod.ts";
-import { copyKey, retainOriginal } from "./stan/mod.ts";
+} from "../streams/mod.ts";
+import type { SubjectIndex } from "../contents/mod.ts";
+import { followRetention, legacyAcks, storeAcks, storeExhausted } from "../retention/mod.ts";
+import { copyKey, retainOriginal } from "../stan/mod.ts";
 
 export class Replay {
   /** The stream was written by a release without checkpoints: retention is replayed for all of its messages. */
