@@ -33,7 +33,12 @@ const serverLayers = [
   ["monitoring"],
 ].map(([folder, ...lower]) => ({
   place: `src/server/${folder}/`,
-  mayImport: [...belowServer, ...natsFormats, ...lower.map((name) => `src/server/${name}/mod.ts`)],
+  mayImport: [
+    ...belowServer,
+    ...natsFormats,
+    ...lower.map((name) => `src/server/${name}/mod.ts`),
+    ...folder === "jetstream" ? ["src/server/recovery/"] : [],
+  ],
   remedy: "folders of the server import lower ones only, through their mod.ts; see scripts/check_layers.ts",
 }));
 
@@ -73,6 +78,11 @@ const layers: readonly Layer[] = [
     place: "src/interop/migrate/",
     mayImport: [...natsFormats, "src/config/language/", "src/ports/", "src/protocol/"],
     remedy: "pass what it needs as an argument, or have src/commands connect the two",
+  },
+  {
+    place: "src/server/recovery/",
+    mayImport: [...belowServer, "src/server/replica/mod.ts", "src/server/server_dependencies.ts"],
+    remedy: "recovery runs before requests are served, and uses only the replica",
   },
   ...serverLayers,
   { place: "src/server/", mayImport: belowServer, remedy: throughPorts },

@@ -3,7 +3,6 @@
  */
 import type { Journal } from "../ports/journal.ts";
 import type { LimitedLog } from "../ports/limited_log.ts";
-import { type RecoveredState, StoreFailed } from "../ports/store.ts";
 import type { Histogram } from "../protocol/histogram.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
@@ -11,18 +10,7 @@ import type { Awaitable, Millis, Nanos } from "../protocol/units.ts";
 import { type Leader, Machine } from "../streaming/mod.ts";
 import { assemble } from "./assembly.ts";
 import { type ClusterLimits, type Failover, metaStepDown } from "./failover/mod.ts";
-import {
-  adopt,
-  finishCopies,
-  Losses,
-  type MessageReader,
-  readStore,
-  Recorder,
-  type Removals,
-  removeTornBatches,
-  type Replica,
-  Timers,
-} from "./replica/mod.ts";
+import { Losses, type MessageReader, Recorder, type Removals, type Replica, Timers } from "./replica/mod.ts";
 import { beforeFirstPublish, isBeyondCluster } from "./first_publish.ts";
 import type { JetStream } from "./jetstream/mod.ts";
 import type { LeaderRole } from "./leader_role.ts";
@@ -31,6 +19,7 @@ import type { Publisher, RefusalCounts } from "./publish/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
 import type { HealthMonitor } from "./health_monitor.ts";
 import { Windows } from "../protocol/failover_windows.ts";
+import { initialState, recordAccount, recoverStore, type StoreRecovery } from "./recovery/mod.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
@@ -65,33 +54,12 @@ export class StreamingServer {
    */
   static async open(deps: ServerDependencies, serverId: string, startTime: Nanos): Promise<StreamingServer> {
     const nuid = new Nuid(deps.random);
-    deps.log.notice("Recovering the state...");
-    const { recovered: found, info } = await readStore(deps.store, deps.settings, deps.log);
-    const account = await deps.claimStore?.(found) ?? info.account ?? "";
-    const recovered = found && await finishCopies(found);
-    const journal = await deps.journal(recovered, nuid);
-    if (recovered !== undefined && !deps.settings.clustered) await removeTornBatches(recovered, deps.log);
-    // A cluster's node keeps its id while it runs standalone, because it may rejoin.
-    const nodeId = journal.nodeId === "" ? info.nodeId : journal.nodeId;
-    const mode = deps.settings.clustered && info.mode !== "apart" ? "clustered" : info.mode;
-    const complete = { ...info, nodeId, mode, account, ...deps.importRecord?.() };
-    const before = recovered?.info;
-    if (before?.nodeId !== nodeId || before.subClose === "" || before.mode !== mode) {
-      await deps.store.init(complete);
-    } else if ((before.account ?? "") !== account) await recordAccount(deps, complete);
-    return new StreamingServer(deps, { serverId, startTime, nuid, info: complete, journal, recovered });
+    return new StreamingServer(deps, { serverId, startTime, nuid, ...await recoverStore(deps, nuid) });
   }
 
   private constructor(
     deps: ServerDependencies,
-    found: {
-      serverId: string;
-      startTime: Nanos;
-      nuid: Nuid;
-      info: ServerInfo;
-      journal: Journal;
-      recovered: RecoveredState | undefined;
-    },
+    found: StoreRecovery & { serverId: string; startTime: Nanos; nuid: Nuid },
   ) {
     const { store, bus, clock, log, settings } = deps;
     const { journal } = found;
@@ -110,7 +78,7 @@ export class StreamingServer {
       publishMemory: clustered ? Windows.recent : 0,
       debugging: log.debugging,
     };
-    this.machine = new Machine(machineSettings, adopt(found.recovered, this.recorder, settings, log));
+    this.machine = new Machine(machineSettings, initialState(found.recovered, this.recorder, settings, log));
     const { machine, recorder } = this;
     this.#losses = new Losses(recorder.channels, found.recovered?.losses);
     for (const text of this.#losses.texts) log.error(text);
@@ -284,15 +252,5 @@ export class StreamingServer {
       }
       if (this.#stopped === undefined) this.#maintainLater();
     });
-  }
-}
-
-/** A full disk must not stop a server that could otherwise start and be purged. The next start tries again. */
-async function recordAccount({ store, log }: ServerDependencies, info: ServerInfo): Promise<void> {
-  try {
-    await store.init(info);
-  } catch (error) {
-    if (!(error instanceof StoreFailed) || error.code !== "full") throw error;
-    log.warn(`Unable to record that the store belongs to account ${JSON.stringify(info.account)}: ${error.message}`);
   }
 }

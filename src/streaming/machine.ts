@@ -85,7 +85,7 @@ import {
 } from "./snapshot/mod.ts";
 import { applyOperation } from "./apply.ts";
 import { needsPreparation, prepare } from "./preparation.ts";
-import { Replay } from "./recovery/stream_replay.ts";
+import { Replay } from "./recovery/mod.ts";
 import { type FinishedMessages, retentionOperations } from "./retention/mod.ts";
 
 export type { MachineSettings } from "./core/mod.ts";

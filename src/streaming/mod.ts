@@ -138,10 +138,9 @@ export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
 export { isBackedUp, messageIds, streamState } from "./stream_state.ts";
 export { withPresumedAcks } from "./retention/mod.ts";
-export type { Replay } from "./recovery/stream_replay.ts";
 export { DIGEST_SCHEME } from "./digest.ts";
 export * from "./machine.ts";
-export * from "./recovery/recovery.ts";
+export * from "./recovery/mod.ts";
 export {
   type ChannelSnapshot,
   decodeSnapshot,

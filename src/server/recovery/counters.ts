@@ -1,12 +1,9 @@
-/** Reads counters from the store: after a standalone server's start, and for the deletion of a counter's last message. */
-import { Pauses } from "../../ports/clock.ts";
+/** Reads the counters of a stream from their last messages. */
+import { type Clock, Pauses } from "../../ports/clock.ts";
 import { type Counter, readCounter, readPublishConditions } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
-import type { DeleteMessage } from "../../protocol/operations.ts";
-import type { Sequence } from "../../protocol/units.ts";
-import { counterBefore, restoreCounter, type StreamChannel } from "../../streaming/mod.ts";
-import { type MessageStores, readStored } from "../jetstream/read/stored_copy.ts";
-import type { StreamDependencies } from "../jetstream/api/streams.ts";
+import { restoreCounter, type StreamChannel } from "../../streaming/mod.ts";
+import type { MessageReader } from "../replica/mod.ts";
 
 const BYTES_AT_ONCE = 1024 * 1024;
 /** Reading this many other messages costs less than starting a new read. */
@@ -14,7 +11,7 @@ const SKIPPED_MAX = 64;
 
 /** Loads the counter of every subject. The stream's index must be complete. Rejects with StoreFailed. */
 export async function loadCounters(
-  { reader, clock }: StreamDependencies,
+  { reader, clock }: { readonly reader: MessageReader; readonly clock: Clock },
   { name, stream }: StreamChannel,
 ): Promise<void> {
   if (stream.config.allow_msg_counter !== true) return;
@@ -34,18 +31,6 @@ export async function loadCounters(
   }
 }
 
-/** Returns what the deletion of a message must carry, so that every node knows the counter's value afterwards. */
-export async function counterAfterDeletion(
-  stores: MessageStores,
-  channel: StreamChannel,
-  deleted: Sequence,
-): Promise<Pick<DeleteMessage, "counter">> {
-  const sequence = counterBefore(channel.stream, deleted);
-  if (sequence === 0) return {};
-  const message = await readStored(stores, channel, sequence);
-  return { counter: JSON.stringify([sequence, message && counterIn(message.headers, message.data)]) };
-}
-
-function counterIn(headers: Uint8Array, data: Uint8Array): Counter | undefined {
+export function counterIn(headers: Uint8Array, data: Uint8Array): Counter | undefined {
   return readCounter(data, readPublishConditions(headers, 0, headers.length)?.counterSources);
 }

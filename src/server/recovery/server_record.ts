@@ -1,13 +1,10 @@
-/** Recovers the store's state and checks it against the configuration. */
+/** Has the store recover its files, and checks the server's record against the configuration. */
 import type { Log } from "../../ports/log.ts";
 import { type RecoveredState, type Store, StoreFailed } from "../../ports/store.ts";
 import { StartFailed } from "../../protocol/errors.ts";
-import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
-import { emptyState, recoverState, type State } from "../../streaming/mod.ts";
-import { recoveredWithCompression } from "../replica/compressed_log.ts";
-import type { Recorder } from "../replica/recorder.ts";
+import { recoveredWithCompression } from "../replica/mod.ts";
 
 export interface RecoverySettings {
   readonly clusterId: string;
@@ -72,34 +69,4 @@ async function recover(store: Store, fresh: ServerInfo, log: Log): Promise<Recov
     await store.init(fresh);
     return await store.recover();
   }
-}
-
-/**
- * Adopts the recovered channel stores and returns the machine's initial state. A cluster's node uses only the messages,
- * because the rest is in the replicated log.
- */
-export function adopt(
-  recovered: RecoveredState | undefined,
-  recorder: Recorder,
-  settings: { readonly clustered: boolean; readonly limits: ResolvedLimits },
-  log: Log,
-): State {
-  const channels = [...recovered?.channels.values() ?? []];
-  for (const channel of channels) recorder.adopt(channel.store);
-  if (settings.clustered) return emptyState();
-  const { state, repairs, warnings } = recoverState(
-    recovered?.clients ?? [],
-    channels.map(({ store, subscriptions, highestSubscriptionId, notes: metadata = new Map() }) => {
-      const { last, lastTimestamp } = store.messages;
-      return { name: store.name, last, lastTimestamp, subscriptions, highestSubscriptionId, notes: metadata };
-    }),
-    settings.limits,
-  );
-  for (const warning of warnings) log.warn(warning);
-  for (const repair of repairs) recorder.repair(repair);
-  for (const { store: { name, messages } } of channels) {
-    const { last } = state.channels.get(name)!;
-    if (last > messages.last) recorder.advance(name, last + 1);
-  }
-  return state;
 }

@@ -2,7 +2,7 @@
  * Rebuilds from a standalone server's store what a cluster has in its snapshots: the index of each indexed stream, and the
  * message ids within each stream's duplicate window.
  */
-import { Pauses } from "../../ports/clock.ts";
+import { type Clock, Pauses } from "../../ports/clock.ts";
 import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
 import { deduplicatesSources, readPublishConditions, sourceKey } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
@@ -21,10 +21,19 @@ import {
 } from "../../streaming/mod.ts";
 import { loadCounters } from "./counters.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
-import type { StreamDependencies } from "../jetstream/api/streams.ts";
+import type { MessageReader, Outbound, Recorder } from "../replica/mod.ts";
 
 /** Other work runs after this many bytes were read. */
 const BYTES_AT_ONCE = 1024 * 1024;
+
+interface StreamDependencies {
+  /** The view of one account. */
+  readonly machine: Machine;
+  readonly recorder: Recorder;
+  readonly reader: MessageReader;
+  readonly outbound: Outbound;
+  readonly clock: Clock;
+}
 
 /** `failed` is called for each stream that cannot be read. The other streams are not affected. */
 export async function rebuildStreams(

@@ -4,8 +4,8 @@
  * Knows the streaming machine, the store and the journal by their contracts.
  * Must not know requests: what clients sent reaches it as operations.
  */
-export { finishCopies } from "../recovery/announced_copies.ts";
 export { Arrivals } from "./arrivals.ts";
+export { recoveredWithCompression } from "./compressed_log.ts";
 export { Expiry } from "./expiry.ts";
 export { Losses } from "./losses.ts";
 export { MessageReader } from "./message_reader.ts";
@@ -13,11 +13,9 @@ export { Outbound, type Performers } from "./outbound.ts";
 export { pendingTimes, type TimeOf } from "./pending_times.ts";
 export { type PinnedStream, pinStream, whenUnstaged } from "./pinned_streams.ts";
 export { Recorder } from "./recorder.ts";
-export { adopt, readStore } from "../recovery/server_record.ts";
 export { Replica, type ReplicaListener } from "./replica.ts";
 export { noRemovals, type Removals } from "./removals.ts";
 export { fieldsUnder, packStored, splitStored } from "./stored_message.ts";
 export { doInSlices, runInSlices } from "./time_slices.ts";
 export { Timers } from "./timers.ts";
-export { removeTornBatches } from "../recovery/torn_batches.ts";
 export { isFatal, PAUSED_DELIVERY_RETRY } from "./write_policy.ts";

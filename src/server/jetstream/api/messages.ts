@@ -5,13 +5,15 @@ import { isRefusal } from "../../../protocol/outcomes.ts";
 import { commit } from "../../publish/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { contentsOf } from "../read/contents.ts";
-import { counterAfterDeletion } from "../../recovery/counters.ts";
 import { getDirectly } from "../read/direct_gets.ts";
 import { FollowerGets } from "../read/follower_gets.ts";
-import { apiTime, readStored, type StoredCopy } from "../read/stored_copy.ts";
+import { apiTime, type MessageStores, readStored, type StoredCopy } from "../read/stored_copy.ts";
 import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
 import { findMessage, isContradictory, readGetRequest, selectsNothing } from "../read/wanted_message.ts";
-import type { StreamChannel } from "../../../streaming/mod.ts";
+import { counterBefore, type StreamChannel } from "../../../streaming/mod.ts";
+import type { DeleteMessage } from "../../../protocol/operations.ts";
+import { counterIn } from "../../recovery/counters.ts";
+import type { Sequence } from "../../../protocol/units.ts";
 
 export function messageOperations(deps: StreamDependencies): ApiOperations {
   const followerGets = new FollowerGets(deps);
@@ -72,4 +74,16 @@ async function remove(deps: StreamDependencies, channel: StreamChannel, request:
     return outcome.text === COUNTER_CHANGED ? messageNotDeleted(outcome.text) : sequenceNotFound(sequence);
   }
   return { success: true };
+}
+
+/** Returns what the deletion of a message must carry, so that every node knows the counter's value afterwards. */
+async function counterAfterDeletion(
+  stores: MessageStores,
+  channel: StreamChannel,
+  deleted: Sequence,
+): Promise<Pick<DeleteMessage, "counter">> {
+  const sequence = counterBefore(channel.stream, deleted);
+  if (sequence === 0) return {};
+  const message = await readStored(stores, channel, sequence);
+  return { counter: JSON.stringify([sequence, message && counterIn(message.headers, message.data)]) };
 }
