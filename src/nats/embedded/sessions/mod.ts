@@ -1,10 +1,11 @@
 /**
- * Connections that speak the NATS protocol: reading, pings and closing.
+ * Connections: `Transport` reads, writes and closes one, and `Session` speaks the NATS protocol on it.
  * Knows bytes, time and framing. A new kind of session is a subclass of `Session` that lists its verbs and handles
  * each.
  * Must not know what a line means, or who the peer is.
  */
 export { CLIENT_BUFFERS, PEER_BUFFERS } from "./read_buffer.ts";
 export { CloseQueue } from "./close_queue.ts";
-export { Session, type SessionHost } from "./session.ts";
+export { Session } from "./session.ts";
 export { watchWriteDeadlines } from "./write_deadlines.ts";
+export { type SessionHost, Transport } from "./transport.ts";

@@ -1,0 +1,282 @@
+/**
+ * One connection, whatever protocol it speaks: reads its input within a budget, buffers its output, slows it down for
+ * lagging consumers, counts its traffic, and closes it.
+ */
+import { type Clock, ReadBudget, yieldToInput } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+import { type Connection, NetworkFailed } from "../../../ports/network.ts";
+import type { Millis, Nanos } from "../../../protocol/units.ts";
+import type { Limits } from "../embedded_nats_options.ts";
+import { caughtUp, type Consumer, drain, Outbox, readyInTime, type Slabs, type Turn } from "../output/mod.ts";
+import type { CloseQueue } from "./close_queue.ts";
+import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
+
+/** These take a few milliseconds. */
+const CHANGES_PER_TURN = 500;
+
+/**
+ * How long input is read and discarded after an error. Closing with unread input would reset the connection and lose
+ * the error.
+ */
+const LINGER_TIME: Millis = 100;
+
+/** What every session needs from its server. */
+export interface SessionHost {
+  readonly limits: Limits;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly turn: Turn;
+  readonly slabs: Slabs;
+  readonly closes: CloseQueue;
+  /** Returns a random delay of at most `upTo`, for the first ping. */
+  spread(upTo: Millis): Millis;
+}
+
+export abstract class Transport<Host extends SessionHost = SessionHost> implements Consumer {
+  readonly id: number;
+  readonly server: Host;
+  readonly connection: Connection;
+  readonly outbox: Outbox;
+  /** Wall time. */
+  readonly started: Nanos;
+  /** Resolves once the connection is closed. */
+  readonly ended: Promise<void>;
+  /** Set by `slowDown`: a lagging consumer of this session's messages. */
+  congested: Consumer | undefined = undefined;
+  /** Set by a recipient that cannot take more messages. The session is not read until it resolves. */
+  heldBack: Promise<void> | undefined = undefined;
+  stuckWrite = 0;
+  /** Counts the reads from the connection. */
+  protected reads = 0;
+  readonly #buffers: BufferSizes;
+  #end: () => void = () => {};
+  #closed = false;
+  #inMessages = 0;
+  #inBytes = 0;
+  #outMessages = 0;
+  #outBytes = 0;
+  /** What the next line must wait for. */
+  #waitFor: Promise<void> | undefined;
+  /** Whether the peer has published or changed its interest since the last read. Pings and pongs are not activity. */
+  #spoke = false;
+  /** The changes of interest in the current read. */
+  #changes = 0;
+
+  constructor(id: number, connection: Connection, server: Host, buffers: BufferSizes) {
+    const { clock, slabs } = server;
+    this.id = id;
+    this.connection = connection;
+    this.server = server;
+    this.started = clock.wall();
+    this.#buffers = buffers;
+    this.ended = new Promise((resolve) => this.#end = resolve);
+    this.outbox = new Outbox(connection, slabs, clock, {
+      writeFailed: (error) => {
+        this.logFailure("Write Error", `Error flushing: ${(error as Error).message}`);
+        this.close("Write Error");
+      },
+    });
+  }
+
+  /** Handles the complete frames in `bytes[from, to)` while {@link isReady}, and returns the offset of the rest. */
+  protected abstract parse(bytes: Uint8Array, from: number, to: number): number;
+
+  /** Called with the first byte before {@link parse}. Returns `false` if that has closed the session. */
+  protected abstract admits(byte: number): boolean;
+
+  /** Called after {@link parse}, when the turn's messages are routed. */
+  protected abstract parsed(): void;
+
+  /** The length of the incomplete frame at which {@link parse} has stopped, as far as it is known. */
+  protected abstract get frameLength(): number;
+
+  /** Whether the peer is still sending a message that is too large. */
+  protected abstract get isOverrun(): boolean;
+
+  /** Called after a read in which the peer has published or changed its interest. */
+  protected abstract wasActive(at: Millis): void;
+
+  /** Cancels the protocol's timers. */
+  protected abstract stopTimers(): void;
+
+  /** Drops the references to the read buffer, because cached matches may keep the session reachable. */
+  protected abstract release(): void;
+
+  /** Called once when the session closes. Its counters no longer change. */
+  protected abstract left(reason: string): void;
+
+  /** Returns the session's name in log lines. */
+  abstract toString(): string;
+
+  /** The time from which the write deadline counts; 0 while no write is in flight. */
+  get stalledSince(): Millis {
+    return this.outbox.writingSince;
+  }
+
+  get closed(): boolean {
+    return this.#closed;
+  }
+
+  /** Whether the next frame may be handled. */
+  get isReady(): boolean {
+    return !this.#closed && this.#waitFor === undefined;
+  }
+
+  get inMessages(): number {
+    return this.#inMessages;
+  }
+
+  get inBytes(): number {
+    return this.#inBytes;
+  }
+
+  get outMessages(): number {
+    return this.#outMessages;
+  }
+
+  get outBytes(): number {
+    return this.#outBytes;
+  }
+
+  /** Serves the connection until it closes. */
+  protected async serve(): Promise<void> {
+    try {
+      await this.#read();
+    } catch (error) {
+      if (!(error instanceof NetworkFailed)) throw error;
+      if (error.code === "EPROTO") return this.closeForViolation(error.message);
+      const reason = error.code === "ECONNRESET" || error.code === "EPIPE" ? "Client Closed" : "Read Error";
+      this.server.closes.add(() => this.close(reason));
+    }
+  }
+
+  /** Defers the next frame until `done` resolves. */
+  protected waitFor(done: Promise<void>): void {
+    this.#waitFor = done;
+  }
+
+  protected get isWaiting(): boolean {
+    return this.#waitFor !== undefined;
+  }
+
+  /** Records a change of interest. A peer may send hundreds of thousands, so other connections get turns between. */
+  protected acted(): void {
+    this.#spoke = true;
+    if (++this.#changes % CHANGES_PER_TURN === 0) this.waitFor(yieldToInput(this.server.clock));
+  }
+
+  /** Counts a message from the peer. */
+  protected published(bytes: number): void {
+    this.#spoke = true;
+    this.#inMessages++;
+    this.#inBytes += bytes;
+  }
+
+  /** Counts a message that was queued for the peer. */
+  protected received(bytes: number): void {
+    this.outbox.hasMessages = true;
+    this.#outMessages++;
+    this.#outBytes += bytes;
+  }
+
+  /** Queues bytes; they go out at the end of the batch. */
+  write(bytes: Uint8Array): void {
+    if (this.#closed) return;
+    this.outbox.write(bytes);
+    this.server.turn.mark(this.outbox);
+  }
+
+  /** Closes the session for a protocol error. The cause is logged, but not sent. */
+  protected closeForViolation(fault: string, reason = "Protocol Violation"): void {
+    if (this.#closed) return;
+    this.server.log.error(`${this} - ${fault}`);
+    this.close(reason, true);
+  }
+
+  protected logFailure(_reason: string, logged: string): void {
+    this.server.log.error(`${this} - ${logged}`);
+  }
+
+  /** Closes the session. With `flush`, pending output is written first. Idempotent. */
+  close(reason: string, flush = false): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.stopTimers();
+    this.left(reason);
+    if (flush && this.outbox.pending > 0) this.#part();
+    else this.#disconnect();
+  }
+
+  #part(): void {
+    const disconnect = () => this.#disconnect();
+    drain(this.outbox, this.server.clock, this.isOverrun ? () => this.#linger() : disconnect, disconnect);
+  }
+
+  /** Discards the rest of an oversized message. */
+  #linger(): void {
+    this.server.clock.wakeAt(this.server.clock.now() + LINGER_TIME, () => this.#disconnect());
+    const rest = new Uint8Array(64 * 1024);
+    const drop = async () => {
+      while (await this.connection.read(rest) > 0);
+    };
+    // The connection is being closed anyway.
+    drop().catch(() => {});
+  }
+
+  #disconnect(): void {
+    this.outbox.close();
+    void Promise.resolve(this.connection.close()).then(this.#end);
+    // A message in the read buffer may be in the middle of its delivery.
+    this.server.clock.soon(() => this.release());
+  }
+
+  async #read(): Promise<void> {
+    const { clock } = this.server;
+    const buffer = new ReadBuffer(this.#buffers);
+    const budget = new ReadBudget(clock);
+    while (!this.#closed) {
+      const count = await this.connection.read(buffer.free);
+      if (this.#closed) return;
+      if (count === 0) return this.server.closes.add(() => this.close("Client Closed"));
+      const begun = clock.now();
+      this.reads++;
+      buffer.filled += count;
+      let used = this.#push(buffer, 0, buffer.isFull);
+      while (this.#waitFor !== undefined) {
+        await this.#waitFor;
+        this.#waitFor = undefined;
+        if (this.#closed) return;
+        used = this.#push(buffer, used);
+      }
+      if (this.#spoke) this.wasActive(begun);
+      this.#spoke = false;
+      this.#changes = 0;
+      buffer.consume(used, count, this.frameLength);
+      if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
+      if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
+      if (budget.spend(count, begun)) await budget.pause();
+    }
+  }
+
+  /** `isCutOff` means that the buffer was full. */
+  #push({ bytes, filled }: ReadBuffer, from: number, isCutOff = false): number {
+    const { turn } = this.server;
+    if (from < filled && !this.admits(bytes[from]!)) return filled;
+    turn.begin(this);
+    const used = this.parse(bytes, from, filled);
+    turn.end(isCutOff);
+    this.parsed();
+    return used;
+  }
+
+  /** Slows this session down to the pace of a lagging consumer, unless that is stuck. */
+  #waitForConsumer(consumer: Consumer): Promise<void> {
+    this.congested = undefined;
+    return caughtUp(consumer, this.server.clock, this.server.limits.maxPending);
+  }
+
+  #waitForCapacity(ready: Promise<void>): Promise<void> {
+    this.heldBack = undefined;
+    return readyInTime(ready, this.server.clock);
+  }
+}
