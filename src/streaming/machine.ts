@@ -153,8 +153,8 @@ export class Machine {
   }
 
   /** Does the slow part of an operation in advance. Each step may have effects. The operation must be applied next. */
-  prepare(operation: Operation, now: Millis): Steps {
-    return prepare(this.#changing, operation, now);
+  prepare(operation: Operation): Steps {
+    return prepare(this.#changing.unreplicated, operation);
   }
 
   /**

@@ -12,7 +12,7 @@ import {
   isIndexed,
   type SeenChannel,
 } from "../../streaming/mod.ts";
-import { type AdminHandlers, listInSlices, type Result } from "./handlers.ts";
+import type { AdminHandlers, Result } from "./handlers.ts";
 import { commit } from "../publish/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
@@ -29,7 +29,11 @@ export function channelCommands(deps: AdminDependencies): AdminHandlers {
       const channels = [...state.channels.values()].filter(({ name }) => request.mayAccess(name)).sort((a, b) =>
         a.name < b.name ? -1 : 1
       );
-      return listInSlices(deps.clock, "channels", channels, (channel) => viewOf(deps, channel));
+      return Promise.resolve({
+        kind: "list",
+        name: "channels",
+        items: channels.map((channel) => viewOf(deps, channel)),
+      });
     },
     "channel.info": async (request) => {
       const channel = findChannel(deps, request);

@@ -14,7 +14,7 @@ import {
   type Subscription,
   subscriptionRemoval,
 } from "../../streaming/mod.ts";
-import { type AdminHandlers, listInSlices, type Result } from "./handlers.ts";
+import type { AdminHandlers, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
 import { commit } from "../publish/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
@@ -81,7 +81,11 @@ function isNamed({ id, durableName, group }: Subscription, name: string): boolea
 }
 
 function listOf(deps: AdminDependencies, subscriptions: readonly Subscription[]): Promise<Result> {
-  return listInSlices(deps.clock, "subscriptions", subscriptions, (each) => viewOf(deps, each));
+  return Promise.resolve({
+    kind: "list",
+    name: "subscriptions",
+    items: subscriptions.map((each) => viewOf(deps, each)),
+  });
 }
 
 function viewOf({ recorder, clock }: AdminDependencies, subscription: Subscription): SubscriptionView {

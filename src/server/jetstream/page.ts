@@ -5,7 +5,6 @@ import { type AccountLimits, ALL_TIERS } from "../../protocol/jetstream/account_
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import { reservedBytes, type StreamChannel } from "../../streaming/mod.ts";
-import { runInSlices } from "../replica/mod.ts";
 import { usageOf } from "./limits/account_quota.ts";
 import type { ConsumerDependencies } from "./api/consumer_commits.ts";
 import { consumersOf } from "./api/consumers.ts";
@@ -172,7 +171,7 @@ async function streamDetails(
       // Exporters add up `num_pending` over all servers, so only the leader reports it.
       consumerDetails.push(outbound.leading ? info : { ...info, num_pending: 0 });
     }
-    const origins = await runInSlices(mirrors.shownInSteps(channel.name), clock);
+    const origins = mirrors.shown(channel.name);
     details.push({
       name: config.name,
       created: apiTime(created),

@@ -153,8 +153,7 @@ export class OperationApplier {
 
   #prepare(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
     if (!this.#machine.needsPreparation(run[0]!)) return this.#applyRest(run, index, outcomes);
-    const steps = this.#machine.prepare(run[0]!, this.#clock.now());
-    const prepared = doInSlices(() => this.#performAfter(steps.next().done !== true), this.#clock);
+    const prepared = runInSlices(this.#machine.prepare(run[0]!), this.#clock);
     if (isLater(prepared)) return prepared.then(() => this.#applyRest(run, index, outcomes));
     return this.#applyRest(run, index, outcomes);
   }
@@ -375,13 +374,12 @@ export class OperationApplier {
     if (waiting !== undefined) return Promise.all(waiting).then(() => undefined);
   }
 
-  readonly #doDeferredStep = (): boolean => this.#performAfter(this.#machine.doDeferredStep());
-
-  /** Performs the effects of a step, and passes on whether more steps follow. */
-  #performAfter(hasMore: boolean): boolean {
+  /** Returns whether more steps follow. */
+  readonly #doDeferredStep = (): boolean => {
+    const hasMore = this.#machine.doDeferredStep();
     this.#outbound.perform(this.#machine.takeEffects());
     return hasMore;
-  }
+  };
 
   /** Reads the sizes of the messages that the streams in these channels began with. No publish may be applied meanwhile. */
   measure(channels: Iterable<string>): Awaitable<void> {

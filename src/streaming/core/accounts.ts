@@ -1,6 +1,5 @@
 /** The streams of each account. Names and subjects are unique only within an account. */
 import { qualifiedName, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
-import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { AccountStreams, State, Stream, StreamChannel } from "./state.ts";
 
@@ -37,21 +36,16 @@ export function registerStream(state: State, channel: StreamChannel, added?: Sub
   own.subjects.absorb(added ?? SubjectMap.of(subjects, name));
 }
 
-export function* unregisterSubjects(state: State, { account }: Stream, subjects: readonly string[]): Steps {
+export function unregisterSubjects(state: State, { account }: Stream, subjects: readonly string[]): void {
   const registered = streamsOf(state, account).subjects;
-  yield* findInSteps(subjects, (subject) => void registered.delete(subject));
+  for (const subject of subjects) registered.delete(subject);
 }
 
-/** `subjects`: those that are still registered. */
-export function unregisterStream(
-  state: State,
-  channel: StreamChannel,
-  subjects = channel.stream.config.subjects,
-): void {
-  const { account, config: { name } } = channel.stream;
+export function unregisterStream(state: State, channel: StreamChannel): void {
+  const { account, config: { name, subjects } } = channel.stream;
   const own = state.accounts.get(account)!;
   state.streams.delete(qualifiedName(account, name));
   own.streams.delete(name);
-  runAtOnce(unregisterSubjects(state, channel.stream, subjects));
+  unregisterSubjects(state, channel.stream, subjects);
   if (own.streams.size === 0 && account !== STREAMING_ACCOUNT) state.accounts.delete(account);
 }

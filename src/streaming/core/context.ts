@@ -5,7 +5,6 @@ import type { Refusal } from "../../protocol/outcomes.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { SubjectIndex } from "../contents/mod.ts";
 import type { Effect } from "./effects.ts";
 import type { Rollup, StagedPublish } from "./staged_publish.ts";
 import { RecentPublishes } from "./recent_publishes.ts";
@@ -71,14 +70,10 @@ export class Context {
   readonly unreleased = new Set<StreamChannel>();
   /** The consumers of streams that have just got an index, until {@link selectInAdvance} has seen them. */
   readonly unselected: Consumer[] = [];
-  /** The indexes that were built in advance for these operations. */
-  readonly builtIndexes = new WeakMap<Operation, SubjectIndex>();
   /** What these operations will do to a stream, as determined in advance. */
   readonly streamChanges = new WeakMap<Operation, StreamChange | Refusal>();
   /** Why these operations cannot add their consumer to a work queue, or `undefined`, as determined in advance. */
   readonly queueConflicts = new WeakMap<Operation, ApiError | undefined>();
-  /** The deletions of streams whose subjects were unregistered in advance. */
-  readonly withoutSubjects = new WeakSet<Operation>();
   #effects: Effect[] = [];
   /** The last effect, if it is one whose list of sequences may still grow. */
   #run:

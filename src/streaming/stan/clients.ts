@@ -59,7 +59,7 @@ export function disconnect(context: Context, operation: Disconnect, now: Millis)
 }
 
 /** Returns the registered client that the operation closes or replaces. */
-export function clientRemovedBy(state: State, operation: Connect | Disconnect): Client | undefined {
+function clientRemovedBy(state: State, operation: Connect | Disconnect): Client | undefined {
   const client = state.clients.get(operation.clientId);
   if (operation.kind === "connect") return operation.replace ? client : undefined;
   const { heartbeatInbox = "" } = operation;

@@ -26,17 +26,7 @@ export {
   type SubscribeContext,
 } from "./admission.ts";
 export { type Backlog, backlogOf, type Durable, durablesOf, missedBy, namesOf } from "./backlog.ts";
-export {
-  addClient,
-  armHeartbeat,
-  clientRemovedBy,
-  connect,
-  disconnect,
-  heartbeat,
-  heartbeatDue,
-  newClient,
-  pinged,
-} from "./clients.ts";
+export { addClient, armHeartbeat, connect, disconnect, heartbeat, heartbeatDue, newClient, pinged } from "./clients.ts";
 export {
   acknowledgeOriginal,
   copiedBy,

@@ -15,7 +15,6 @@ import {
 } from "../../protocol/operations.ts";
 import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { foldCase } from "../../protocol/subjects.ts";
-import type { Steps } from "../../protocol/steps.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import {
@@ -28,7 +27,6 @@ import {
   type StreamChannel,
   timestampsOf,
   unregisterStream,
-  unregisterSubjects,
 } from "../core/mod.ts";
 import { limit, sizeOf, trim, trimTo } from "./retention.ts";
 import { recordOrigins } from "./mirror_positions.ts";
@@ -219,22 +217,12 @@ export function deleteChannel(context: Context, operation: DeleteChannel, now: M
   state.channelsByFold.delete(foldCase(channel.name));
   if (channel.stream !== undefined) {
     countUsage(state, channel.stream, 0);
-    unregisterStream(state, channel, context.withoutSubjects.has(operation) ? [] : undefined);
+    unregisterStream(state, channel);
     for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer deleted", consumer });
     context.emit({ kind: "stream changed", channel: channel.name });
   }
   context.log("notice", `Channel "${channel.name}" has been deleted`);
   return { kind: "channel deleted" };
-}
-
-/** Unregisters the subjects of a stream that {@link deleteChannel} will delete, in steps. */
-export function* prepareDeleteChannel(context: Context, operation: DeleteChannel): Steps {
-  const channel = context.state.channels.get(operation.channel);
-  if (channel?.stream === undefined || channel.incarnation !== operation.incarnation || isInUse(channel, operation)) {
-    return;
-  }
-  yield* unregisterSubjects(context.state, channel.stream, channel.stream.config.subjects);
-  context.withoutSubjects.add(operation);
 }
 
 function isInUse(channel: Channel, operation: DeleteChannel): boolean {

@@ -1,13 +1,10 @@
 /** Turns a channel-backed stream into an indexed one, when an update needs that. */
 import { channelOf, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { SetStream } from "../../protocol/operations.ts";
-import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import { SubjectIndex } from "../contents/mod.ts";
 import type { Channel, Context, StreamChannel } from "../core/mod.ts";
 import { Feature, supports } from "../../protocol/features.ts";
-
-const MESSAGES_PER_STEP = 2_048;
 
 /** Whether an update turns a channel-backed stream into an indexed one. */
 export function needsIndex({ name, stream }: Channel, config: StreamConfig, version: number): boolean {
@@ -18,7 +15,7 @@ export function needsIndex({ name, stream }: Channel, config: StreamConfig, vers
 }
 
 /** Nodes of a cluster take the first sequence and the sizes from the operation, because their own may differ. */
-export function* buildIndex(context: Context, channel: StreamChannel, operation: SetStream): Steps<SubjectIndex> {
+function buildIndex(context: Context, channel: StreamChannel, operation: SetStream): SubjectIndex {
   const { first = 0, size = 0, sizes = [] } = operation;
   const { name, last } = channel;
   const { contents, deletions, created } = channel.stream;
@@ -28,7 +25,6 @@ export function* buildIndex(context: Context, channel: StreamChannel, operation:
   const isStandalone = context.settings.clustered === false;
   const from = isStandalone ? contents.first || last + 1 : Math.max(1, first || channel.expiredBefore);
   for (let each = from; each <= last; each++) {
-    if (each % MESSAGES_PER_STEP === 0) yield;
     if (deletions.has(each)) continue;
     index.add(each, subject, isStandalone ? contents.sizeAt(each) : sizes[each - first] || size);
   }
@@ -36,8 +32,7 @@ export function* buildIndex(context: Context, channel: StreamChannel, operation:
 }
 
 export function addIndex(context: Context, channel: StreamChannel, operation: SetStream): void {
-  const index = context.builtIndexes.get(operation) ?? runAtOnce(buildIndex(context, channel, operation));
-  context.builtIndexes.delete(operation);
+  const index = buildIndex(context, channel, operation);
   channel.stream = { ...channel.stream, index, contents: index };
   for (const consumer of channel.consumers.values()) {
     context.unselected.push(consumer);

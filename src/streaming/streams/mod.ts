@@ -13,7 +13,6 @@ export {
   keepChannel,
   newChannel,
   planChannel,
-  prepareDeleteChannel,
   publish,
   refusalToCreate,
   setLimits,

@@ -32,7 +32,7 @@ import {
   unregisterSubjects,
   withStream,
 } from "../core/mod.ts";
-import { addIndex, buildIndex, needsIndex, seedOf } from "./index_building.ts";
+import { addIndex, needsIndex, seedOf } from "./index_building.ts";
 import { limit, trim } from "./retention.ts";
 import { enableSchedules } from "./schedules.ts";
 import { Feature, OPERATIONS_VERSION, supports } from "../../protocol/features.ts";
@@ -48,7 +48,7 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   const channel = isNew ? withStream(known, createStream(known, config, operation.created, version)) : known;
   if (!isNew) {
     if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
-    runAtOnce(unregisterSubjects(state, channel.stream, change.removedSubjects));
+    unregisterSubjects(state, channel.stream, change.removedSubjects);
     // The bytes are counted again after the operation, under the new configuration.
     countUsage(state, channel.stream, 0);
     channel.stream.config = config;
@@ -64,19 +64,10 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   return { kind: "done" };
 }
 
-/** Checks the subjects, builds the index and unregisters the removed subjects for {@link setStream}, in steps. */
+/** Checks the subjects for {@link setStream}, in steps. */
 export function* prepareSetStream(context: Context, operation: SetStream): Steps {
   const channel = context.state.channels.get(operation.channel);
-  if (channel === undefined) return;
-  const change = yield* changeOf(context, channel, operation);
-  context.streamChanges.set(operation, "kind" in change ? change : { ...change, removedSubjects: [] });
-  if ("kind" in change) return;
-  if (channel.stream !== undefined && needsIndex(channel, change.config, change.version)) {
-    context.builtIndexes.set(operation, yield* buildIndex(context, channel, operation));
-  }
-  if (channel.stream !== undefined) yield* unregisterSubjects(context.state, channel.stream, change.removedSubjects);
-  // Recording a long configuration takes a turn of its own.
-  yield;
+  if (channel !== undefined) context.streamChanges.set(operation, yield* changeOf(context, channel, operation));
 }
 
 function* changeOf(
@@ -92,12 +83,8 @@ function* changeOf(
   const captured = refusalToSet(state, channel, config, version) ?? (yield* checkSubjects(state, config, channel.name));
   if (!(captured instanceof SubjectMap)) return captured;
   if (stream === undefined) return { config, version, addedSubjects: captured, removedSubjects: [] };
-  const removedSubjects: string[] = [];
   // A subject that stays is registered already.
-  yield* findInSteps(
-    new Set(stream.config.subjects),
-    (each) => void (captured.delete(each) || removedSubjects.push(each)),
-  );
+  const removedSubjects = [...new Set(stream.config.subjects)].filter((each) => !captured.delete(each));
   return { config, version, addedSubjects: captured, removedSubjects };
 }
 

@@ -1,5 +1,4 @@
 /** The requests that create or update a consumer. */
-import { yieldAfter } from "../../../ports/clock.ts";
 import { readConsumerRequest, workQueueProblem } from "../../../protocol/jetstream/consumer_request.ts";
 import {
   type ApiError,
@@ -33,9 +32,6 @@ import { apiTime, readStored } from "../read/stored_copy.ts";
 import { onStream } from "./streams.ts";
 import { refusalOfQueue, withDisjointFilters } from "./work_queue_consumers.ts";
 import { Feature } from "../../../protocol/features.ts";
-
-/** With more filters, metadata or backoff values, other work runs between the stages of a request. */
-const LONG_LIST = 500;
 
 interface Asked {
   /** The name in the request's subject; empty if it has none. */
@@ -148,7 +144,6 @@ async function createOrReset(
 async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
   const { name } = asked;
   const filters = filtersOf(asked.config);
-  if (hasLongList(asked.config)) await yieldAfter(deps.clock, Infinity);
   if (filters.length > 0) await prepareCount(deps, channel, new SubjectPatterns(filters), 0);
   if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
@@ -193,9 +188,6 @@ async function setConsumer(
   const unfit = (present === undefined ? refusalOfQueue(channel, config) : undefined) ??
     refusalOfReplicatedConsumer(deps, channel, config);
   if (unfit !== undefined) return unfit;
-  // The checks, the commit and the reply each take a turn of their own.
-  const isLong = hasLongList(config);
-  if (isLong) await yieldAfter(deps.clock, Infinity);
   const shared = sharedGroups(channel).get(name)?.group.name;
   const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);
   const start = present === undefined ? await startOf(deps, channel, config) : undefined;
@@ -204,15 +196,7 @@ async function setConsumer(
   const refusal = await (present === undefined ? deps.services.whileCreating(channel, name, propose) : propose());
   if (refusal !== undefined) return refusal;
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
-  if (isLong) {
-    await yieldAfter(deps.clock, Infinity);
-    if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
-  }
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
-}
-
-function hasLongList({ filter_subjects: filters = [], metadata = {}, backoff = [] }: ConsumerConfig): boolean {
-  return filters.length + Object.keys(metadata).length + backoff.length > LONG_LIST;
 }

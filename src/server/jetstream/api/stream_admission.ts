@@ -37,8 +37,6 @@ export interface AdmissionDependencies {
 /** How long a request waits for the nodes of a new cluster to become voters. Clients wait 5 s by default. */
 const VOTERS_TIMEOUT: Millis = 3_000;
 const VOTERS_POLL_INTERVAL: Millis = 50;
-/** With more subjects, sources, metadata or tags, other work runs between the validation and the commit. */
-const LONG_LIST = 500;
 /** A scan of subjects reads the clock after this many. */
 const CLOCK_INTERVAL = 256;
 
@@ -60,7 +58,6 @@ export async function admitStream(
   };
   const unlimited = await read(Infinity);
   if (isApiError(unlimited)) return unlimited;
-  if (hasLongList(unlimited)) await pauses.pause();
   const isDefaultWindow = !new JsonFields(given).whole("duplicate_window");
   const requested = withinWindowLimit(deps.serverLimits ?? {}, unlimited, isDefaultWindow);
   if (isApiError(requested)) return requested;
@@ -94,10 +91,6 @@ export async function admitStream(
   const { mirror } = config;
   const origin = mirror === undefined || mirror.external !== undefined ? undefined : configOf(mirror.name);
   return origin === undefined ? config : { ...config, mirror_direct: origin.allow_direct };
-}
-
-export function hasLongList({ subjects, sources = [], metadata = {}, placement }: StreamConfig): boolean {
-  return subjects.length + sources.length + Object.keys(metadata).length + (placement?.tags?.length ?? 0) > LONG_LIST;
 }
 
 function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConfig): ApiError | undefined {

@@ -1,8 +1,7 @@
 /** Builds the stream info of the JetStream API. */
-import { type Clock, Pauses } from "../../../ports/clock.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { ClusterPage } from "../../../ports/journal.ts";
 import { shownStreamConfig } from "../../../protocol/jetstream/mod.ts";
-import { subjectFilter } from "../../../protocol/subject_filter.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import type { Channel, StreamChannel } from "../../../streaming/mod.ts";
 import { contentsOf } from "../read/contents.ts";
@@ -25,7 +24,6 @@ export interface InfoDetails {
 const SUBJECTS_MAX = 100_000;
 /** The bytes that a subject's entry takes in addition to its name. */
 const COUNT_SIZE = 15;
-const SUBJECTS_PER_SLICE = 4_000;
 
 export async function streamInfo(
   stores: MessageStores & ClusterFacts & { readonly clock: Clock },
@@ -40,7 +38,7 @@ export async function streamInfo(
   const [last, lastAt] = [channel.last, lastTime(channel)];
   const deleted = gone > 0 && details.deleted === true ? channel.stream.contents.gaps(first, last, DELETED_MAX) : [];
   const oldest = count === 0 ? undefined : await readStored(stores, channel, first, last);
-  const list = details.subjects === undefined ? undefined : await listSubjects(stores.clock, channel, details);
+  const list = details.subjects === undefined ? undefined : listSubjects(channel, details);
   return {
     ...list?.paging,
     config: {
@@ -68,10 +66,9 @@ export async function streamInfo(
   };
 }
 
-/** Returns one page of the matching subjects with their message counts. A long list is read while the stream changes. */
-async function listSubjects(clock: Clock, { stream }: StreamChannel, details: InfoDetails) {
+/** Returns one page of the matching subjects with their message counts. */
+function listSubjects({ stream }: StreamChannel, details: InfoDetails) {
   const { subjects: pattern, offset = 0, budget = Infinity } = details;
-  const pauses = new Pauses(clock);
   const entries: [string, number][] = [];
   const limitFor = (length: number) => Math.max(1, Math.min(SUBJECTS_MAX, Math.floor(budget / (length + COUNT_SIZE))));
   let [total, limit] = [0, limitFor(1)];
@@ -79,17 +76,12 @@ async function listSubjects(clock: Clock, { stream }: StreamChannel, details: In
     // Clients expect the same limit on every page, so it depends on all names.
     limit = Math.min(limit, limitFor(subject.nameLength));
     if (total >= offset && entries.length < limit) entries.push([subject.name, subject.count]);
-    if (++total % SUBJECTS_PER_SLICE === 0) await pauses.pause();
+    total++;
   }
   // A list that fits into one page shows nats-server's page size.
   const shown = total === 0 ? 0 : total <= limit ? SUBJECTS_MAX : limit;
-  // If all subjects matched at the start, the index does not check those that were added during a pause.
-  const isWanted = subjectFilter(pattern ?? ">");
   const counts: Record<string, number> = Object.create(null);
-  for (const [i, [name, count]] of entries.slice(0, limit).entries()) {
-    if (isWanted(name)) counts[name] = count;
-    if ((i + 1) % SUBJECTS_PER_SLICE === 0) await pauses.pause();
-  }
+  for (const [name, count] of entries.slice(0, limit)) counts[name] = count;
   return { paging: { total, offset, limit: shown }, counts };
 }
 

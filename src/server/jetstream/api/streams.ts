@@ -37,7 +37,7 @@ import { KeyedQueue } from "../keyed_queue.ts";
 import { pageOf } from "./lists.ts";
 import { apiTime, type MessageStores } from "../read/stored_copy.ts";
 import { formsCycle, localMirrors, type Mirrors } from "../mirror/mirrors.ts";
-import { admitStream, hasLongList } from "./stream_admission.ts";
+import { admitStream } from "./stream_admission.ts";
 import { type CapacityDependencies, refusalToReserve } from "../limits/stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
 import { streamInfo } from "./stream_info.ts";
@@ -170,10 +170,7 @@ async function infoOf(
   const { journal, domain, mirrors, machine, clusterName, clock } = deps;
   const cluster = journal.describe?.();
   const info = await streamInfo(deps, channel, cluster, details);
-  const pauses = new Pauses(clock);
-  const origins = await runInSlices(mirrors.shownInSteps(channel.name), clock);
-  // Encoding a long list takes a turn of its own.
-  if (pauses.isDue) await pauses.pause();
+  const origins = mirrors.shown(channel.name);
   const copies = cluster && (knownMirrors ?? localMirrors(machine.state)).get(channel.stream.config.name);
   const alternates = [channel, ...copies ?? []];
   return {
@@ -211,8 +208,8 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
   }
   if (formsCycle(state, config)) return invalidStream("detected cycle");
   const place = allSupport(deps.journal, Feature.indexedLiterals) ? channelNameFor(state, config) : channelOf(config);
-  // This check avoids creating a channel in vain. The operation repeats it, so a long list is checked only there.
-  const checked = hasLongList(config) ? undefined : runInSlices(refusalToCapture(state, config, place), deps.clock);
+  // This check avoids creating a channel in vain. The operation repeats it.
+  const checked = runInSlices(refusalToCapture(state, config, place), deps.clock);
   const overlapping = isLater(checked) ? await checked : checked;
   if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
   const channel = state.channels.get(place);
@@ -292,7 +289,6 @@ async function proposeStream(
   if (unavailable !== undefined) return unavailable;
   const { first_seq: first = 1 } = config;
   const created = deps.clock.wall();
-  const pauses = new Pauses(deps.clock);
   const setting: Operation = {
     kind: "set stream",
     channel,
@@ -305,7 +301,6 @@ async function proposeStream(
     deps,
     isNew ? [{ kind: "create channel", channel, last: first - 1 }, setting] : [setting],
   );
-  if (hasLongList(config)) await pauses.pause();
   const refusal = outcomes.find(isRefusal);
   return refusal === undefined ? undefined : errorOf(refusal, invalidStream);
 }

@@ -13,7 +13,6 @@ import { AckSubjectReader } from "./ack_subject.ts";
 import { AckSubscriptions } from "./ack_subscriptions.ts";
 import type { Advisories } from "../advisories.ts";
 import type { ConsumerServices, ServicesDependencies } from "./consumer_services.ts";
-import { CumulativeAcks } from "./cumulative_acks.ts";
 import { sendNoResponders } from "../statuses.ts";
 import { Windows } from "../../../protocol/failover_windows.ts";
 import { RequestBuffer } from "../../failover/mod.ts";
@@ -41,12 +40,10 @@ export class Acks {
   #isLeading = false;
   readonly #held = new RequestBuffer<void>(Windows.request, BUFFER_BYTES);
   readonly #sampler = new AckSampler();
-  readonly #cumulative: CumulativeAcks;
 
   constructor(deps: AckDependencies) {
     this.#deps = deps;
     this.#subject = new AckSubjectReader(deps.domain);
-    this.#cumulative = new CumulativeAcks(deps);
     this.#confirmation = new AtTurnEnd(deps.clock, () => this.#confirm());
   }
 
@@ -77,7 +74,6 @@ export class Acks {
     this.#isLeading = false;
     this.#consumers.clear();
     this.#unconfirmed.clear();
-    this.#cumulative.cancel();
     this.#confirmation.cancel();
   }
 
@@ -174,7 +170,7 @@ export class Acks {
       if (delayNanos !== undefined) advisories.ackSample(consumer, { sequence, deliveries, number, delayNanos });
     }
     if (consumer.config.ack_policy === "explicit") machine.acknowledge(consumer.sub, sequence);
-    else this.#cumulative.acknowledge(consumer, sequence, number);
+    else machine.acknowledgeUpTo(consumer, sequence, number);
   }
 
   /** Replies once the acks are durable: in a cluster, on a quorum. */
@@ -186,8 +182,6 @@ export class Acks {
   }
 
   async #confirmOn(channel: Channel, replies: readonly Uint8Array[]): Promise<void> {
-    const applied = this.#cumulative.whenApplied(channel);
-    if (applied !== undefined && !await applied) return;
     try {
       if (!await this.#deps.ackProposer.commitAcks(channel)) return;
     } catch (error) {

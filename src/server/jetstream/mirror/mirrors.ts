@@ -1,7 +1,7 @@
 /** Runs the mirrors and sources of all streams while this server leads. */
 import type { Cancel } from "../../../ports/clock.ts";
 import { sourceKey, type StreamConfig, type StreamSource } from "../../../protocol/jetstream/mod.ts";
-import { findInSteps, runAtOnce, StepBudget, type Steps } from "../../../protocol/steps.ts";
+import { StepBudget, type Steps } from "../../../protocol/steps.ts";
 import type { Machine, Stream, StreamChannel } from "../../../streaming/mod.ts";
 import { doInSlices } from "../../replica/mod.ts";
 import { hasCycle, originsOf } from "./mirror_cycles.ts";
@@ -98,10 +98,6 @@ export class Mirrors {
 
   /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
   shown(channel: string): object {
-    return runAtOnce(this.shownInSteps(channel));
-  }
-
-  *shownInSteps(channel: string): Steps<object> {
     const { mirror, sources } = this.#streamOf(channel)?.config ?? {};
     const writers = this.#copies.get(channel)?.writers;
     const show = (origin: StreamSource) => {
@@ -109,10 +105,7 @@ export class Mirrors {
       return { ...shown, ...writers?.get(sourceKey(origin))?.status() ?? { lag: 0, active: -1 } };
     };
     if (mirror !== undefined) return { mirror: show(mirror) };
-    if (sources === undefined) return {};
-    const states: object[] = [];
-    yield* findInSteps(sources, (origin) => void states.push(show(origin)));
-    return { sources: states };
+    return sources === undefined ? {} : { sources: sources.map(show) };
   }
 
   #streamOf(channel: string): Stream | undefined {
