@@ -235,7 +235,10 @@ export async function mutate(mutant: Mutant): Promise<MutatedCores> {
   const folder = await Deno.makeTempDir({ prefix: "raft_mutant_" });
   for await (const { name } of Deno.readDir(SOURCES)) {
     if (!name.endsWith(".ts") || name.endsWith("_test.ts")) continue;
-    let text = await Deno.readTextFile(new URL(name, SOURCES));
+    let text = (await Deno.readTextFile(new URL(name, SOURCES))).replaceAll(
+      `"../../`,
+      `"${new URL("../../", SOURCES)}`,
+    );
     for (const { file, find, replace } of mutant.changes) {
       if (file !== name) continue;
       if (text.split(find).length !== 2) throw new Error(`${file} does not have this once: ${find}`);
