@@ -1,6 +1,6 @@
 /**
- * Who may do what: every API subject and every field that names a subject, on the server, across a route and across a
- * leaf, in the streaming account A and in the account B.
+ * Who may do what: every API subject and every field that names a subject, on the server, across a route, across a
+ * leaf and through an import, in the streaming account A and in the account B.
  */
 import assert from "node:assert/strict";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
@@ -24,21 +24,35 @@ const RESERVED = [ADMIN, "_STAN.raft.test-cluster.who", "$SYS.REQ.SERVER.PING"];
 interface Path {
   readonly name: string;
   readonly api: string;
+  /** Whether the users are in another account, which imports the API and the subjects of the streams. */
+  readonly isImported?: boolean;
   login(user: string): Promise<NatsConnection>;
 }
 
+/** The API's prefix in the accounts `viaA` and `viaB`, which import it. */
+const IMPORTED_API = "imported.API";
+
 /** The users of an account are `<account>.<role>`. */
+function usersOf(account: string, api: string): string {
+  const user = (role: string, publish: string) =>
+    `{ user: "${account}.${role}", password: p, permissions: { publish: ${publish} } }`;
+  const users = OPERATIONS.flatMap(([subject], i) => [
+    user(`allowed${i}`, `["${api}.${subject}"]`),
+    user(`denied${i}`, `{ deny: ["${api}.${subject}"] }`),
+  ]);
+  const app = user("app", `["${api}.>", "$JS.ACK.>", "app.>", "_STAN.discover.>", "_STAN.sub.>"]`);
+  return `users: [ { user: "${account}.owner", password: p }, ${app}, ${users.join(", ")} ]`;
+}
+
 function accounts(api: string, more = ""): string {
-  const entries = ["A", "B"].map((account) => {
-    const user = (role: string, publish: string) =>
-      `{ user: "${account}.${role}", password: p, permissions: { publish: ${publish} } }`;
-    const users = OPERATIONS.flatMap(([subject], i) => [
-      user(`allowed${i}`, `["${api}.${subject}"]`),
-      user(`denied${i}`, `{ deny: ["${api}.${subject}"] }`),
-    ]);
-    const app = user("app", `["${api}.>", "$JS.ACK.>", "app.>", "_STAN.discover.>", "_STAN.sub.>"]`);
-    return `${account}: { ${more} users: [ { user: "${account}.owner", password: p }, ${app}, ${users.join(", ")} ] }`;
-  });
+  const entries = ["A", "B"].map((account) => `
+    ${account}: { ${more} ${usersOf(account, api)}
+      exports: [{ service: "$JS.API.>", response: stream }, { service: "app.>" }]
+    }
+    via${account}: { ${usersOf(`via${account}`, IMPORTED_API)}, imports: [
+      { service: { account: ${account}, subject: "$JS.API.>" }, to: "${IMPORTED_API}.>" }
+      { service: { account: ${account}, subject: "app.>" } }
+    ] }`);
   return `accounts {\n${entries.join("\n")}\nC: { users: [ { user: C.owner, password: p } ] }\n}\n`;
 }
 
@@ -71,8 +85,11 @@ async function startPaths(fixture: Scenario): Promise<readonly Path[]> {
       return connection;
     },
   });
+  const local = pathOf("on the server", url, "$JS.API");
+  const asImporter = (user: string) => local.login(user.replace(/^[AB]\./, "via$&"));
   return [
-    pathOf("on the server", url, "$JS.API"),
+    local,
+    { name: "through an import", api: IMPORTED_API, isImported: true, login: asImporter },
     pathOf("across a route", routed, "$JS.API"),
     pathOf("across a leaf connection", leafed, "$JS.hub.API"),
   ];
@@ -161,12 +178,14 @@ function sendersOf(app: NatsConnection, api: string): Record<string, (target: st
  * The last target of each field is an ordinary subject: its message shows that the attempts were effective and are
  * over.
  */
-async function checkFields(owner: NatsConnection, { name, api, login }: Path): Promise<void> {
+async function checkFields(owner: NatsConnection, { name, api, isImported, login }: Path): Promise<void> {
   const received: string[] = [];
   const listen = (target: string) =>
     [target, `${target}.>`].map((subject) => owner.subscribe(subject, { callback: () => void received.push(target) }));
   const spies = RESERVED.flatMap(listen);
   for (const [field, send] of Object.entries(sendersOf(await login("A.app"), api))) {
+    // Replies return to the importing account, which has no STAN.
+    if (isImported === true && /^the |STAN/.test(field)) continue;
     const ordinary = `ordinary.${crypto.randomUUID()}`;
     spies.push(...listen(ordinary));
     for (const target of [...RESERVED, ordinary]) {
