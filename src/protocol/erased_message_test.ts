@@ -6,7 +6,7 @@ import { eraseContent } from "./erased_message.ts";
 Deno.test("an erased message keeps its sequence and length, and decodes as empty", () => {
   const message = fc.record({
     sequence: fc.nat(),
-    subject: fc.stringMatching(/^[a-z.]{1,20}$/),
+    subject: fc.stringMatching(/^[a-zü東.]{1,20}$/),
     reply: fc.constantFrom("", "inbox"),
     data: fc.oneof(
       fc.uint8Array({ maxLength: 300 }),

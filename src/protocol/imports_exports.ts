@@ -1,5 +1,5 @@
 /** Imports and exports between NATS accounts. */
-import { byteTextOf } from "./byte_text.ts";
+import { type ByteText, byteTextOf } from "./byte_text.ts";
 import { BadTransform, intersection, inverse, numbered, patternOf, SubjectTransform } from "./subject_transform.ts";
 import { covers, hasWildcard, overlap } from "./subjects.ts";
 import type { Millis } from "./units.ts";
@@ -55,14 +55,14 @@ export function exportFor(
   return ofKind.find((one) => one.subject === subject) ?? ofKind.find((one) => covers(one.subject, subject));
 }
 
-/** The translation between an import's local and remote subjects. Its strings have one character per byte. */
+/** The translation between an import's local and remote subjects. */
 export interface ImportNames {
   /** The pattern of the local subjects. */
-  readonly here: string;
+  readonly here: ByteText;
   /** Translates a remote subject to the local one. */
-  readonly inwards: (subject: string) => string;
+  readonly inwards: (subject: ByteText) => ByteText;
   /** Translates a local subject or pattern to the remote one. */
-  readonly outwards: (subject: string) => string;
+  readonly outwards: (subject: ByteText) => ByteText;
 }
 
 /** Throws BadTransform if the translation is not reversible. */
@@ -72,17 +72,17 @@ export function namesOf(one: AccountImport): ImportNames {
   const destination = numbered(to);
   const here = patternOf(destination);
   if (!hasWildcard(subject)) return { here, inwards: () => to, outwards: () => subject };
-  const inwards = new SubjectTransform<string>(subject, destination);
+  const inwards = new SubjectTransform(subject, destination);
   const outwards = inverse(subject, destination);
   return { here, inwards: (text) => inwards.apply(text), outwards: (text) => outwards.apply(text) };
 }
 
-function same(subject: string): string {
+function same(subject: ByteText): ByteText {
   return subject;
 }
 
 /** Returns the remote pattern for a local subscription, or `undefined` if the two do not overlap. */
-export function wantedThere({ here, outwards }: ImportNames, subscribed: string): string | undefined {
+export function wantedThere({ here, outwards }: ImportNames, subscribed: ByteText): ByteText | undefined {
   const both = intersection(here, subscribed);
   return both === undefined ? undefined : outwards(both);
 }

@@ -1,8 +1,9 @@
+import { bytesOf } from "../../tests/support/raw_nats_client.ts";
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { rounds } from "../../tests/support/series.ts";
 import { joined } from "./bytes.ts";
-import { latin1Bytes, textOf } from "../nats/wire/frames.ts";
+import { textOf } from "../nats/wire/frames.ts";
 import { decodeBlock } from "./s2_block.ts";
 import { chunkSize, CorruptStream, decodeChunk, encodeChunks } from "./s2_stream.ts";
 
@@ -38,7 +39,7 @@ Deno.test("S2: repeated offsets of every length form are decoded", () => {
 });
 
 Deno.test("S2: a changed byte is reported as corruption, never as other data or another error", () => {
-  const bytes = latin1Bytes('LMSG orders 24\r\n{"item":"book","n":1234}\r\n'.repeat(20));
+  const bytes = bytesOf('LMSG orders 24\r\n{"item":"book","n":1234}\r\n'.repeat(20));
   const stream = encodeChunks(bytes, true);
   assert.ok(stream.length < bytes.length / 5);
   for (let at = 4; at < stream.length; at++) {

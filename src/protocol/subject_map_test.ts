@@ -4,7 +4,7 @@ import { runAtOnce } from "./steps.ts";
 import { type SubjectEntry, SubjectMap } from "./subject_map.ts";
 import { covers, overlap } from "./subjects.ts";
 
-const pattern = fc.tuple(fc.array(fc.constantFrom("a", "b", "*"), { maxLength: 3 }), fc.constantFrom("a", "*", ">"))
+const pattern = fc.tuple(fc.array(fc.constantFrom("a", "東", "*"), { maxLength: 3 }), fc.constantFrom("a", "*", ">"))
   .map(([head, last]) => [...head, last].join("."));
 
 Deno.test("a subject map finds exactly the patterns that pairwise comparison finds", () => {

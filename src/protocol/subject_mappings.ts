@@ -1,5 +1,5 @@
 /** Subject mappings, which redirect published messages. They are given as text, and applied to a subject's bytes. */
-import { byteTextOf } from "./byte_text.ts";
+import { type ByteText, byteTextOf, NO_BYTES } from "./byte_text.ts";
 import { BadTransform, numbered, SubjectTransform } from "./subject_transform.ts";
 import { hasWildcard, matches } from "./subjects.ts";
 
@@ -43,11 +43,11 @@ export function mappingFault({ subject, destinations }: SubjectMapping): string 
 /** A destination, which is chosen if the random draw from 0 to 99 is less than `below`. */
 interface Choice {
   readonly below: number;
-  readonly transform: SubjectTransform;
+  readonly transform: SubjectTransform<ByteText>;
 }
 
 interface Rule {
-  readonly subject: string;
+  readonly subject: ByteText;
   readonly choices: ReadonlyMap<string, readonly Choice[]>;
 }
 
@@ -68,14 +68,14 @@ export class SubjectMappings {
     this.#random = random;
   }
 
-  /** Returns the mapped subject on a server of `cluster`, or an empty string if the weights drop the message. Both subjects have one character per byte. */
-  apply(subject: string, cluster: string): string {
+  /** Returns the mapped subject on a server of `cluster`, or an empty string if the weights drop the message. */
+  apply(subject: ByteText, cluster: string): ByteText {
     const rule = this.#rules.find((one) => one.subject === subject) ??
       this.#rules.find((one) => matches(one.subject, subject));
     if (rule === undefined) return subject;
     const choices = rule.choices.get(cluster) ?? rule.choices.get("")!;
     const draw = choices[0]?.below === FULL_WEIGHT ? 0 : this.#random(FULL_WEIGHT);
-    return choices.find(({ below }) => draw < below)?.transform.apply(subject) ?? "";
+    return choices.find(({ below }) => draw < below)?.transform.apply(subject) ?? NO_BYTES;
   }
 }
 
@@ -83,7 +83,11 @@ export class SubjectMappings {
  * The remaining weight keeps the original subject. If that subject is itself a destination, the remainder is dropped on
  * purpose.
  */
-function choicesOf(subject: string, all: readonly MappingDestination[], cluster: string): Choice[] {
+function choicesOf(
+  subject: ByteText,
+  all: readonly (MappingDestination & { subject: ByteText })[],
+  cluster: string,
+): Choice[] {
   let below = 0;
   const choices = all.filter((one) => one.cluster === cluster).map(({ subject: to, weight }) => {
     below += weight;

@@ -2,6 +2,7 @@
  * Subject transforms, such as `orders.*` to `shop.$1`. Strings hold one character per byte, like subjects on the wire.
  * The functions in a destination are those of NATS 2.9.
  */
+import type { ByteText, PlainText } from "./byte_text.ts";
 import { hasWildcard } from "./subjects.ts";
 
 /** One token of a destination: a literal, or a function of the source's tokens. */
@@ -76,12 +77,16 @@ export class SubjectTransform<Text extends string = string> {
 }
 
 /** Numbers the wildcards of a pattern: `orders.*.*` becomes `orders.$1.$2`. */
+export function numbered(pattern: ByteText): ByteText;
+export function numbered(pattern: string): string;
 export function numbered(pattern: string): string {
   let wildcards = 0;
   return pattern.split(".").map((token) => token === "*" ? `$${++wildcards}` : token).join(".");
 }
 
 /** The reverse of {@link numbered}: returns a destination's pattern, in which each `$n` becomes `*`. */
+export function patternOf(destination: ByteText): ByteText;
+export function patternOf(destination: string): string;
 export function patternOf(destination: string): string {
   return destination.split(".").map((token) => placeholder(token) === undefined ? token : "*").join(".");
 }
@@ -97,7 +102,7 @@ export function rangeOf(destination: string): string {
  * Returns the transform from the destination's {@link patternOf} back to the source. Throws BadTransform if a function
  * makes it irreversible.
  */
-export function inverse(source: string, destination: string): SubjectTransform {
+export function inverse(source: ByteText, destination: ByteText): SubjectTransform<ByteText> {
   const places = destination.split(".").map(placeholder).filter((number) => number !== undefined);
   let wildcards = 0;
   const back = source.split(".").map((token) => {
@@ -106,10 +111,12 @@ export function inverse(source: string, destination: string): SubjectTransform {
     if (place < 0) throw new BadTransform(`${BAD}: not using all of the token wildcard(s)`);
     return `$${place + 1}`;
   });
-  return new SubjectTransform(patternOf(destination), back.join("."));
+  return new SubjectTransform(patternOf(destination), back.join(".") as ByteText);
 }
 
 /** Returns the pattern of the subjects that match both patterns, or `undefined` if there are none. */
+export function intersection(a: ByteText, b: ByteText): ByteText | undefined;
+export function intersection(a: PlainText, b: PlainText): string | undefined;
 export function intersection(a: string, b: string): string | undefined {
   const left = a.split(".");
   const right = b.split(".");

@@ -1,3 +1,4 @@
+import { byteTextOf } from "./byte_text.ts";
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { BadTransform, intersection, inverse, numbered, SubjectTransform } from "./subject_transform.ts";
@@ -47,10 +48,10 @@ Deno.test("an invalid destination is refused with the reason", () => {
   }
 });
 
-const token = fc.constantFrom("a", "b", "*");
+const token = fc.constantFrom("a", "東", "*");
 const pattern = fc.tuple(fc.array(token, { minLength: 1, maxLength: 3 }), fc.boolean())
   .map(([tokens, rest]) => (rest ? [...tokens, ">"] : tokens).join("."));
-const subject = fc.array(fc.constantFrom("a", "b", "c"), { minLength: 1, maxLength: 5 }).map((tokens) =>
+const subject = fc.array(fc.constantFrom("a", "東", "c"), { minLength: 1, maxLength: 5 }).map((tokens) =>
   tokens.join(".")
 );
 
@@ -75,7 +76,8 @@ Deno.test("the inverse transform restores the subject", () => {
   fc.assert(
     fc.property(reordered, subject, ([source, destination], text) => {
       fc.pre(matches(source!, text));
-      assert.equal(inverse(source!, destination!).apply(new SubjectTransform(source!, destination!).apply(text)), text);
+      const [from, to, bytes] = [byteTextOf(source!), byteTextOf(destination!), byteTextOf(text)];
+      assert.equal(inverse(from, to).apply(new SubjectTransform(from, to).apply(bytes)), bytes);
     }),
     { seed: 1 },
   );

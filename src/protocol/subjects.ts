@@ -1,4 +1,5 @@
 /** The NATS subjects of a streaming cluster, and which names a channel may have. */
+import type { ByteText, PlainText } from "./byte_text.ts";
 import type { ServerInfo } from "./stored_records.ts";
 
 /** The subjects that a new server of this cluster id would use; an existing store's record takes precedence. */
@@ -72,6 +73,8 @@ export function hasWildcard(pattern: string): boolean {
 }
 
 /** Whether a published subject, taken literally, matches a pattern. */
+export function matches(pattern: PlainText, subject: PlainText): boolean;
+export function matches(pattern: ByteText, subject: ByteText): boolean;
 export function matches(pattern: string, subject: string): boolean {
   if (pattern === subject) return true;
   const wanted = pattern.split(".");
@@ -84,6 +87,8 @@ export function matches(pattern: string, subject: string): boolean {
 }
 
 /** Whether everything that `narrow` matches is matched by `wide` too. */
+export function covers(wide: PlainText, narrow: PlainText): boolean;
+export function covers(wide: ByteText, narrow: ByteText): boolean;
 export function covers(wide: string, narrow: string): boolean {
   // A purge calls this for every consumer, so the patterns are not split.
   let inner = 0;
@@ -114,6 +119,8 @@ function tokenEnd(pattern: string, at: number): number {
 }
 
 /** Whether some subject matches both patterns. */
+export function overlap(a: PlainText, b: PlainText): boolean;
+export function overlap(a: ByteText, b: ByteText): boolean;
 export function overlap(a: string, b: string): boolean {
   // A search compares one pattern, which may be long, with all subjects, so the patterns are not split.
   for (let left = 0, right = 0;;) {

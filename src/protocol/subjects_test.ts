@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { covers, matches, overlap } from "./subjects.ts";
 
 Deno.test("a pattern covers another exactly if it matches all subjects of the other", () => {
-  const token = fc.constantFrom("a", "ab", "*", "*a");
+  const token = fc.constantFrom("a", "aü", "*", "*a");
   const pattern = fc.tuple(fc.array(token, { maxLength: 2 }), fc.oneof(token, fc.constant(">")))
     .map(([head, last]) => [...head, last].join("."));
   const subjects = ["a", "ab", "*a", "z"];

@@ -3,13 +3,14 @@
  *
  *     deno run -A tests/bench/subject_tree_bench.ts
  */
+import { utf8 } from "../../src/nats/wire/frames.ts";
 import { Interest } from "../../src/nats/embedded/subjects/interest.ts";
 import { SubjectCache } from "../../src/nats/embedded/subjects/subject_cache.ts";
 import { SubjectTree } from "../../src/nats/embedded/subjects/subject_tree.ts";
 
 class Options extends Interest {
   constructor(subject: string) {
-    super(subject, undefined, false);
+    super(utf8(subject), undefined, false);
   }
 }
 
@@ -35,7 +36,7 @@ for (const unrelated of [10, 10_000, 1_000_000]) {
   for (let i = 0; i < unrelated; i++) tree.insert(new Options(`_INBOX.${i}.${i % 7}`));
   const each = (Deno.memoryUsage().heapUsed - heap) / unrelated;
   const bytes = new TextEncoder().encode("_STAN.pub.cluster.foo");
-  const subjects = Array.from({ length: 1_000 }, (_, i) => `_STAN.pub.cluster.foo${i}`);
+  const subjects = Array.from({ length: 1_000 }, (_, i) => utf8(`_STAN.pub.cluster.foo${i}`));
   const cached = cost(() => cache.find(bytes, 0, bytes.length));
   const walk = cost((i) => tree.match(subjects[i % 1_000]!));
   const churn = cost((i) => {

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../support/memory_files.ts";
 import { MemoryNetwork } from "../support/memory_network.ts";
-import { quietConnect } from "../support/raw_nats_client.ts";
+import { bytesOf, quietConnect } from "../support/raw_nats_client.ts";
 import { RecordingLog } from "../support/recording_log.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { VirtualClock } from "../support/virtual_clock.ts";
 import { effectiveOptions, parseCommandLine } from "../../src/config/mod.ts";
-import { latin1Bytes, textOf } from "../../src/nats/wire/frames.ts";
+import { textOf } from "../../src/nats/wire/frames.ts";
 import { builtIns } from "../../src/compose/built_ins.ts";
 import {
   Ack,
@@ -64,7 +64,7 @@ async function withClient(args: readonly string[], test: (client: Client) => Pro
     async say(text) {
       await clock.settle();
       writes.length = 0;
-      await connection.write(latin1Bytes(text));
+      await connection.write(bytesOf(text));
       await clock.settle();
       response = writes.find((write) => write.includes("MSG answer ")) ?? response;
       return writes.map((write) =>
@@ -74,7 +74,7 @@ async function withClient(args: readonly string[], test: (client: Client) => Pro
     respond() {
       const [line, size] = /MSG answer 1 (\d+)\r\n/.exec(response)!;
       const start = response.indexOf(line) + line.length;
-      return latin1Bytes(response.slice(start, start + Number(size)));
+      return bytesOf(response.slice(start, start + Number(size)));
     },
   });
   connection.close();

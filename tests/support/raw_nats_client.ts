@@ -1,4 +1,5 @@
 /** A byte-level NATS client for protocol tests: it sends its input verbatim and records what it receives. */
+import type { ByteText } from "../../src/protocol/byte_text.ts";
 import type { Connection } from "../../src/ports/network.ts";
 import { latin1Bytes, textOf } from "../../src/nats/wire/frames.ts";
 import { excerpt } from "./assertions.ts";
@@ -9,7 +10,7 @@ const encoder = new TextEncoder();
 
 /** Encodes a text with one byte per character. */
 export function bytesOf(text: string): Uint8Array<ArrayBuffer> {
-  return latin1Bytes(text);
+  return latin1Bytes(text as ByteText);
 }
 
 /** The transport: a Deno socket, or one of this project's connections with the same interface. */

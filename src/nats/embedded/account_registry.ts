@@ -1,4 +1,5 @@
 /** The accounts of one server, by name. An account is created on first use and is never removed. */
+import { utf8 } from "../wire/frames.ts";
 import { Account, GLOBAL_ACCOUNT, type LocalInterestListener } from "./delivery/mod.ts";
 
 export class AccountRegistry {
@@ -26,7 +27,7 @@ export class AccountRegistry {
       account = new Account(name, (...change) => this.onInterestChange(...change));
       account.connectionsChanged = (changed) => this.onConnectionsChange(changed);
       const domain = this.#domain() ?? "";
-      if (domain !== "") account.domainPrefix = `$JS.${domain}.API.`;
+      if (domain !== "") account.domainPrefix = utf8(`$JS.${domain}.API.`);
       this.#accounts.set(name, account);
     }
     return account;

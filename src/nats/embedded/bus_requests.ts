@@ -4,7 +4,6 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { BusReply, BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { latin1Bytes } from "../wire/frames.ts";
 
 const encoder = new TextEncoder();
 
@@ -16,6 +15,7 @@ export class BusRequests {
   readonly #bus: RequestingBus;
   readonly #clock: Clock;
   readonly #inbox: string;
+  readonly #inboxSize: number;
   readonly #waiting = new Map<string, (response: BusReply) => void>();
   #subscription: BusSubscription | undefined;
   #lastToken = 0;
@@ -25,6 +25,7 @@ export class BusRequests {
     this.#bus = bus;
     this.#clock = clock;
     this.#inbox = `${inbox}.`;
+    this.#inboxSize = encoder.encode(this.#inbox).length;
   }
 
   /** As {@link MessageBus.request}. */
@@ -40,7 +41,7 @@ export class BusRequests {
         resolve(response);
       };
       this.#waiting.set(token, settle);
-      const reply = latin1Bytes(this.#inbox + token);
+      const reply = encoder.encode(this.#inbox + token);
       if (!this.#bus.sendRequest(encoder.encode(subject), reply, payload)) settle({ kind: "no responders" });
     });
   }
@@ -51,7 +52,7 @@ export class BusRequests {
   }
 
   #replied(message: Inbound): void {
-    const from = message.subjectStart + this.#inbox.length;
+    const from = message.subjectStart + this.#inboxSize;
     let token = "";
     for (let i = from; i < message.subjectEnd; i++) token += String.fromCharCode(message.buffer[i]!);
     const settle = this.#waiting.get(token);

@@ -1,10 +1,11 @@
 /** A subscription of an in-process bus. */
+import type { ByteText } from "../../protocol/byte_text.ts";
 import type { Handler } from "../../ports/message_bus.ts";
 import { NatsSubscription, type Target } from "./subjects/mod.ts";
 
 export class BusSubscription extends NatsSubscription {
   readonly handler: Handler;
-  constructor(bus: Target, subject: string, sid: string, handler: Handler) {
+  constructor(bus: Target, subject: ByteText, sid: ByteText, handler: Handler) {
     super(bus, subject, undefined, sid);
     this.handler = handler;
   }

@@ -2,6 +2,7 @@
  * The message bus into the embedded server. It uses the subject tree and the clients' output directly, without a
  * socket. Messages between two buses are delivered at the end of the turn, so that no handler runs inside another.
  */
+import { byteText } from "../../protocol/byte_text.ts";
 import { copyBytes, sameBytes } from "../../protocol/bytes.ts";
 import { type Account, RecentSubject } from "./delivery/mod.ts";
 import type { BusHost, BusPlacement, Suspension } from "./bus_host.ts";
@@ -139,7 +140,7 @@ export class InProcessBus implements MessageBus, Target {
     // The subject may come from stored data, so throwing would end the server at every start.
     if (!isValid) this.#host.violations.error(() => `Cannot subscribe to ${JSON.stringify(subject)}: invalid subject`);
     if (!this.#open || !isValid) return { unsubscribe() {} };
-    const subscription = new BusSubscription(this, bytes, String(++this.#lastSid), handler);
+    const subscription = new BusSubscription(this, bytes, byteText`${++this.#lastSid}`, handler);
     this.#subscriptions.add(subscription);
     this.#register(subscription);
     return {

@@ -1,4 +1,5 @@
 /** A published message as offsets into buffers. The publisher fills it, and the recipients read it. */
+import { type ByteText, NO_BYTES } from "../../protocol/byte_text.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
 import { textOf } from "../wire/frames.ts";
 
@@ -39,7 +40,7 @@ export class Message {
   /** Bytes of the header block; 0 without one. */
   headerSize = 0;
   /** The leaf cluster that the message comes from, or empty. */
-  leafCluster = "";
+  leafCluster = NO_BYTES;
   /** The session or bus that published the message; `undefined` if it came from a route. */
   origin: object | undefined = undefined;
   /** Whether it is a request or reply from another account. */
@@ -60,7 +61,7 @@ export class Message {
     return this.payloadEnd - this.payloadStart;
   }
   /** The subject with one character per byte, for the rare paths that need a string. */
-  get subjectText(): string {
+  get subjectText(): ByteText {
     return textOf(this.buffer, this.subjectStart, this.subjectEnd);
   }
   /** Whether recipients see another subject than the destination, as with a consumer's deliveries. */
@@ -70,11 +71,11 @@ export class Message {
       !sameBytes(buffer, shownStart, shownEnd, buffer, this.subjectStart, this.subjectEnd);
   }
   /** As {@link subjectText}, for the subject that recipients see of a message that {@link isRenamed}. */
-  get shownText(): string {
+  get shownText(): ByteText {
     return textOf(this.buffer, this.shownStart, this.shownEnd);
   }
   /** As {@link subjectText}; empty without a reply subject. */
-  get replyText(): string {
+  get replyText(): ByteText {
     return textOf(this.buffer, this.replyStart, this.replyEnd);
   }
 }

@@ -1,4 +1,5 @@
 /** Copies of a message under another subject, for imports and mappings. */
+import { sliceBytes } from "../../protocol/byte_text.ts";
 import { copyBytes } from "../../protocol/bytes.ts";
 import { latin1Bytes } from "../wire/frames.ts";
 import type { Account } from "./delivery/mod.ts";
@@ -52,7 +53,7 @@ export function mapped(message: Message, { map, domainPrefix }: Pick<Account, "m
   if (map === undefined && (domainPrefix === "" || message.buffer[message.subjectStart] !== DOLLAR)) return message;
   const subject = message.subjectText;
   const ours = subject.startsWith(domainPrefix) && BUCKETS.test(subject.slice(domainPrefix.length))
-    ? subject.slice(domainPrefix.length)
+    ? sliceBytes(subject, domainPrefix.length)
     : subject;
   const to = map?.(ours) ?? ours;
   return to === subject ? message : readdressed(message, latin1Bytes(to));

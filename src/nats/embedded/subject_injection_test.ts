@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { withEmbedded } from "../../../tests/support/embedded_nats.ts";
 import { hubOptions, leafPort } from "../../../tests/support/leaves.ts";
-import { quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
+import { bytesOf, quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
 import { mappingFault } from "../../protocol/subject_mappings.ts";
-import { latin1Bytes, utf8 } from "../wire/frames.ts";
+import { utf8 } from "../wire/frames.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "./mod.ts";
 
 /** Runs `test` with a client and with a leaf connection that has subscribed to everything. */
@@ -55,9 +55,9 @@ Deno.test("no trace report is sent to a destination with whitespace", async () =
 Deno.test("the in-process bus refuses whitespace in every subject that it is given", async () => {
   await withLeaf({}, async (_client, leaf, server) => {
     const bus = server.openBus("test");
-    const [ok, none] = [latin1Bytes("ok"), new Uint8Array(0)];
+    const [ok, none] = [bytesOf("ok"), new Uint8Array(0)];
     for (const text of ["a b", "a\tb", "a\r", "a\r\nLS+ b"]) {
-      const bad = latin1Bytes(text);
+      const bad = bytesOf(text);
       bus.subscribe(text, () => assert.fail("nothing has this subject"));
       assert.equal(bus.publish(bad, none), false);
       assert.equal(bus.publishRequest(ok, bad, none), false);

@@ -1,10 +1,11 @@
-/** Builds a message from the server itself. Strings have one character per byte. */
+/** Builds a message from the server itself. */
+import { type ByteText, byteText } from "../../protocol/byte_text.ts";
 import { latin1Bytes } from "../wire/frames.ts";
 import { Message } from "./message.ts";
 
-export function textMessage(subject: string, text: string): Message {
+export function textMessage(subject: ByteText, text: ByteText): Message {
   const message = new Message();
-  message.buffer = latin1Bytes(subject + text.length);
+  message.buffer = latin1Bytes(byteText`${subject}${text.length}`);
   message.subjectEnd =
     message.replyStart =
     message.replyEnd =

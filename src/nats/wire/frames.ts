@@ -1,14 +1,15 @@
 /** The frames that a server writes to clients and routes. */
 
+import { bytesOf, type ByteText, byteText, type PlainText } from "../../protocol/byte_text.ts";
 import { Buffer } from "node:buffer";
 
 const encoder = new TextEncoder();
 const latin1Slice = (Buffer.prototype as unknown as {
-  latin1Slice(this: Uint8Array, start: number, end: number): string;
+  latin1Slice(this: Uint8Array, start: number, end: number): ByteText;
 }).latin1Slice;
 
 /** Returns `buffer[start, end)` with one character per byte. It is the fastest way to a string that serves as a key. */
-export function textOf(buffer: Uint8Array, start: number, end: number): string {
+export function textOf(buffer: Uint8Array, start: number, end: number): ByteText {
   return latin1Slice.call(buffer, start, end);
 }
 
@@ -20,18 +21,14 @@ export const OK = encoder.encode("+OK\r\n");
 export const NO_RESPONDERS = encoder.encode("NATS/1.0 503\r\n\r\n");
 
 /** Encodes a string that has one character per byte. */
-export function latin1Bytes(text: string): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(text.length);
-  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
-  return bytes;
-}
+export const latin1Bytes: (text: ByteText) => Uint8Array<ArrayBuffer> = bytesOf;
 
 /**
  * Returns `-ERR '<text>'`, where `text` has one character per byte. Use only the Go server's texts: clients compare
  * them, and nats.go does not reconnect after an unknown one.
  */
 export function errorFrame(text: string): Uint8Array<ArrayBuffer> {
-  return latin1Bytes(`-ERR '${text}'\r\n`);
+  return latin1Bytes(byteText`-ERR '${text as ByteText}'\r\n`);
 }
 
 /** An INFO line; the JSON is followed by one blank, as clients expect. */
@@ -43,25 +40,25 @@ export function infoFrame(info: object): Uint8Array<ArrayBuffer> {
  * The beginning of every message to one literal subscription: `HMSG <subject> <sid> `. A message without headers starts
  * at its second byte.
  */
-export function messagePrefix(subject: string, sid: string): Uint8Array<ArrayBuffer> {
-  return latin1Bytes(`HMSG ${subject} ${sid} `);
+export function messagePrefix(subject: ByteText, sid: ByteText): Uint8Array<ArrayBuffer> {
+  return latin1Bytes(byteText`HMSG ${subject} ${sid} `);
 }
 
 /** Returns the UTF-8 encoding as a string with one character per byte. */
-export function utf8(text: string): string {
+export function utf8(text: PlainText): ByteText {
   const bytes = encoder.encode(text);
   return textOf(bytes, 0, bytes.length);
 }
 
 /** Decodes a string with one character per byte as UTF-8, for the log. */
-export function readable(text: string): string {
+export function readable(text: ByteText): string {
   return new TextDecoder().decode(latin1Bytes(text));
 }
 
 /**
  * Quotes a string with Go's escapes, as permission errors show subjects. Input and output have one character per byte.
  */
-export function quoted(text: string): string {
+export function quoted(text: ByteText): ByteText {
   let out = '"';
   for (const character of readable(text)) out += escaped(character);
   return utf8(out + '"');

@@ -1,5 +1,15 @@
 import assert from "node:assert/strict";
-import { errorFrame, hashOf, infoFrame, latin1Bytes, messagePrefix, quoted, textOf, writeNumber } from "./frames.ts";
+import {
+  errorFrame,
+  hashOf,
+  infoFrame,
+  latin1Bytes,
+  messagePrefix,
+  quoted,
+  textOf,
+  utf8,
+  writeNumber,
+} from "./frames.ts";
 import fc from "fast-check";
 
 const text = (bytes: Uint8Array) => textOf(bytes, 0, bytes.length);
@@ -21,7 +31,7 @@ Deno.test("quoted() escapes as Go's %q does, and leaves readable characters alon
 Deno.test("commands have the bytes that clients expect", () => {
   assert.equal(text(errorFrame("Stale Connection")), "-ERR 'Stale Connection'\r\n");
   assert.equal(text(infoFrame({ a: 1 })), 'INFO {"a":1} \r\n');
-  assert.equal(text(messagePrefix("foo.bar", "7")), "HMSG foo.bar 7 ");
+  assert.equal(text(messagePrefix(utf8("foo.bar"), utf8("7"))), "HMSG foo.bar 7 ");
 });
 
 Deno.test("numbers are written in decimal at any offset", () => {
@@ -37,5 +47,5 @@ Deno.test("numbers are written in decimal at any offset", () => {
 });
 
 Deno.test("the hash of bytes is FNV-1a", () => {
-  assert.equal(hashOf(latin1Bytes("foobar"), 0, 6), 0xbf9cf968);
+  assert.equal(hashOf(latin1Bytes(utf8("foobar")), 0, 6), 0xbf9cf968);
 });

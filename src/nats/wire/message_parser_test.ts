@@ -150,7 +150,7 @@ Deno.test("MessageParser reports the size of a partial message, and limits the l
   assert.equal(parser.needed, 0);
 });
 
-const token = fc.stringMatching(/^[!-~]{1,12}$/);
+const token = fc.stringMatching(/^[!-~\x80-\xff]{1,12}$/);
 const payload = fc.oneof(
   fc.string({ unit: "binary-ascii", maxLength: 40 }),
   fc.constantFrom("", "\r\n", "MSG a s1 0\r\n\r\n"),

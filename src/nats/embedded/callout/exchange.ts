@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import type { Jwt } from "../../../protocol/nats_jwt.ts";
 import { encodePublicKey } from "../../../protocol/nkeys.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import { latin1Bytes, textOf } from "../../wire/frames.ts";
+import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
 import { ImportSubscription, setHeaders } from "../imports/mod.ts";
 import type { Message } from "../message.ts";
@@ -115,10 +115,10 @@ export class CalloutExchange {
    */
   #send(account: Account, body: Uint8Array, xkey: string | undefined, wait: Millis): Promise<Uint8Array | undefined> {
     const { clock, delivery } = this.#host;
-    const inbox = CALLOUT_INBOX + Buffer.from(this.#randomBytes(16)).toString("hex");
+    const inbox = utf8(CALLOUT_INBOX + Buffer.from(this.#randomBytes(16)).toString("hex"));
     const plain = textMessage(CALLOUT_SUBJECT, textOf(body, 0, body.length));
     const request = readdressed(plain, latin1Bytes(CALLOUT_SUBJECT), latin1Bytes(inbox));
-    if (xkey !== undefined) setHeaders(request, ["NATS/1.0", `Nats-Server-Xkey: ${xkey}`]);
+    if (xkey !== undefined) setHeaders(request, ["NATS/1.0", `Nats-Server-Xkey: ${xkey}`].map(utf8));
     return new Promise((resolve) => {
       const end = (response?: Uint8Array): void => {
         cancel();
@@ -131,7 +131,7 @@ export class CalloutExchange {
         return true;
       };
       // Stream imports do not serve such a subscription, so no other account can respond through one.
-      const subscription = new ImportSubscription({ deliver }, inbox, undefined, "");
+      const subscription = new ImportSubscription({ deliver }, inbox, undefined);
       const cancel = clock.wakeAt(clock.now() + wait, () => end());
       this.#waits.add(end);
       account.add(subscription);

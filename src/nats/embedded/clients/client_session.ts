@@ -2,6 +2,7 @@
  * Executes a client's commands. Each takes full effect, including the queueing of messages to routes, before the next
  * is read. A client's `flush` relies on this when it waits for a PONG.
  */
+import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { isReservedDestination } from "../../../protocol/reserved_subjects.ts";
@@ -26,9 +27,9 @@ import { TracedDelivery, type TracedEnd, traceRequestOf } from "./message_trace.
 /** Clients may not use reply subjects with these prefixes. */
 const RESERVED_REPLIES = ["_R_.", "$JS.ACK.", "_GR_."];
 
-const NO_JETSTREAM = JSON.stringify({
+const NO_JETSTREAM = utf8(JSON.stringify({
   error: { code: 503, err_code: 10039, description: "JetStream not enabled for account" },
-});
+}));
 
 const nothing = new Uint8Array(0);
 
@@ -144,8 +145,8 @@ export class ClientSession extends Client {
     const sid = token(parser, withQueue ? 2 : 1);
     const using = queue === undefined ? "" : ` using queue ${quoted(queue)}`;
     if (queue === "_sys_" || this.permissions?.maySubscribe(subject, queue) === false) {
-      const group = queue === undefined ? "" : `, Queue: ${quoted(queue)}`;
-      this.#violated("Subscription", () => `Subject ${quoted(subject)}${group}, SID ${sid}`);
+      const group = queue === undefined ? NO_BYTES : byteText`, Queue: ${quoted(queue)}`;
+      this.#violated("Subscription", () => byteText`Subject ${quoted(subject)}${group}, SID ${sid}`);
       return this.sendError(`Permissions Violation for Subscription to ${quoted(subject)}${using}`);
     }
     const { maxSubscriptions } = this.limits;
@@ -282,7 +283,7 @@ export class ClientSession extends Client {
     const reserved = buffer[subjectStart] === 95 && buffer[subjectStart + 1] === 71 &&
       message.subjectText.startsWith("_GR_.");
     if (reserved || this.permissions?.mayPublish(message, this.account.domainPrefix) === false) {
-      this.#violated("Publish", () => `Subject ${quoted(message.subjectText)}`);
+      this.#violated("Publish", () => byteText`Subject ${quoted(message.subjectText)}`);
       this.sendError(`Permissions Violation for Publish to ${quoted(message.subjectText)}`);
       return false;
     }
@@ -291,7 +292,7 @@ export class ClientSession extends Client {
       const second = buffer[replyStart + 1];
       const suspicious = first === 36 || (first === 95 && (second === 82 || second === 71));
       if (suspicious && RESERVED_REPLIES.some((prefix) => message.replyText.startsWith(prefix))) {
-        this.#violated("Publish", () => `Reply ${quoted(message.replyText)}`);
+        this.#violated("Publish", () => byteText`Reply ${quoted(message.replyText)}`);
         this.sendError(`Permissions Violation for Publish with Reply of ${quoted(message.replyText)}`);
         return false;
       }
@@ -300,11 +301,12 @@ export class ClientSession extends Client {
   }
 
   /** Logs a permission violation. */
-  #violated(what: "Publish" | "Subscription", details: () => string): void {
+  #violated(what: "Publish" | "Subscription", details: () => ByteText): void {
     this.server.violations.error(() => {
       const { user, request } = this;
       const who = user !== "" && user === request.nkey ? "Nkey" : "User";
-      return readable(`${this} - ${what} Violation - ${who} ${quoted(user === "" ? "N/A" : user)}, ${details()}`);
+      const name = quoted(utf8(user === "" ? "N/A" : user));
+      return `${this} - ${what} Violation - ${who} ${readable(byteText`${name}, ${details()}`)}`;
     });
   }
 
@@ -315,7 +317,7 @@ export class ClientSession extends Client {
     if (own === undefined) return;
     // Without JetStream the server reports version 2.9, whose status does not name the subject.
     const status = this.server.options.jetstream === true
-      ? latin1Bytes(`NATS/1.0 503\r\nNats-Subject: ${message.subjectText}\r\n\r\n`)
+      ? latin1Bytes(byteText`NATS/1.0 503\r\nNats-Subject: ${message.subjectText}\r\n\r\n`)
       : NO_RESPONDERS;
     if (this.closeIfSlow(noRespondersSize(own, message, status))) return;
     writeNoResponders(this.outbox, own, message, status);
@@ -335,7 +337,7 @@ function publishable(subject: string): boolean {
   return validLiteral(subject) && !/(^|\.)[*>](\.|$)/.test(subject);
 }
 
-function token(parser: FrameParser, index: number): string {
+function token(parser: FrameParser, index: number): ByteText {
   return textOf(parser.buffer, parser.tokens[2 * index]!, parser.tokens[2 * index + 1]!);
 }
 

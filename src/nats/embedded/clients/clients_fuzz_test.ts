@@ -27,7 +27,18 @@ const connectKeys = [
   "new_account",
   "tls_required",
 ];
-const subject = fc.constantFrom("fuzz", "fuzz.a", "calm.x", "a..b", ">", "*", "\0", "\xff", "_R_.x", "x".repeat(4_000));
+const subject = fc.constantFrom(
+  "fuzz",
+  "fuzz.\xc3\xbc",
+  "calm.x",
+  "a..b",
+  ">",
+  "*",
+  "\0",
+  "\xff",
+  "_R_.x",
+  "x".repeat(4_000),
+);
 const pair = fc.tuple(subject, subject).map((words) => words.join(" "));
 const odd = fc.tuple(subject, subject, subject, subject).map((words) => words.join(" "));
 const sid = fc.constantFrom("1", "2", "999999999999", "-1", "a b", "");

@@ -2,6 +2,7 @@
  * Message tracing, as in nats-server 2.11: headers name a subject for the report, and may suppress the delivery of the
  * message itself. Strings have one character per byte.
  */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import { textOf, utf8 } from "../../wire/frames.ts";
 import { type Account, Delivery, type Interested, type ServerLink } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
@@ -20,7 +21,7 @@ const UNTRACED = {
 /** The trace that a publisher requests. */
 export interface TraceRequest {
   /** The subject for the report; empty for none. */
-  readonly destination: string;
+  readonly destination: ByteText;
   /** Whether the delivery is suppressed. */
   readonly isOnly: boolean;
   readonly headers: Readonly<Record<string, readonly string[]>>;
@@ -44,7 +45,7 @@ export function traceRequestOf({ payload, payloadStart, headerSize }: Message): 
     const name = line.slice(0, colon);
     headers.set(name, [...headers.get(name) ?? [], value]);
   }
-  const destination = headers.get("Nats-Trace-Dest")?.[0] ?? "";
+  const destination = (headers.get("Nats-Trace-Dest")?.[0] ?? "") as ByteText;
   const isOnly = /^(1|true|on)$/i.test(headers.get("Nats-Trace-Only")?.[0] ?? "");
   if (destination === "" && !isOnly) return undefined;
   return { destination, isOnly, headers: Object.fromEntries(headers) };
@@ -84,7 +85,7 @@ export class TracedDelivery extends Delivery {
     if (!validSubject(order.destination)) return { delivered };
     const request = JSON.stringify({ header: order.headers, msgsize: message.size });
     const text = `{"server":${utf8(server)},"request":${request},"events":${JSON.stringify(this.#events)}}`;
-    return { delivered, report: textMessage(order.destination, text) };
+    return { delivered, report: textMessage(order.destination, text as ByteText) };
   }
 
   protected override hand(subscription: NatsSubscription, message: Message): boolean {

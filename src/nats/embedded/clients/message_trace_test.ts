@@ -1,3 +1,4 @@
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import assert from "node:assert/strict";
 import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
 import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
@@ -19,7 +20,7 @@ async function repliesTo(options: Partial<EmbeddedNatsOptions>, ...frames: strin
     const client = await RawNatsClient.connect(server.address.port);
     const user = { name: "Ä", headers: true, user: "u", pass: "p" };
     const subscriptions = "SUB foo 1\r\nSUB foo group 2\r\nSUB traces 3\r\nSUB no 4\r\n";
-    response = readable(await client.ask(utf8(`${quietConnect(user)}${subscriptions}${frames.join("")}`)));
+    response = readable(await client.ask(utf8(`${quietConnect(user)}${subscriptions}${frames.join("")}`)) as ByteText);
     await client.close();
   });
   return response;

@@ -1,4 +1,5 @@
 /** An account: a separate subject space with its subscriptions. */
+import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import type { AccountOptions, Limits } from "../embedded_nats_options.ts";
 import { type Clock, yieldToInput } from "../../../ports/clock.ts";
 import type { Nanos } from "../../../protocol/units.ts";
@@ -21,12 +22,12 @@ const REMOVALS_PER_TURN = 1_000;
 /** The limits that may differ from client to client. */
 export type ClientLimits = Pick<Limits, "maxPayload" | "maxControlLine" | "maxSubscriptions">;
 
-/** The interest of this server, including that of its leaf nodes. Strings have one character per byte. */
+/** The interest of this server, including that of its leaf nodes. */
 export interface OwnInterest {
-  readonly subject: string;
-  readonly queue: string | undefined;
+  readonly subject: ByteText;
+  readonly queue: ByteText | undefined;
   /** The leaf cluster that has the interest; empty for this server and for leaf nodes outside a cluster. */
-  readonly leafCluster: string;
+  readonly leafCluster: ByteText;
   /** The number of subscribers from that origin. */
   readonly count: number;
   /** The number of subscribers from all origins. */
@@ -41,7 +42,7 @@ export type LocalInterestListener = (account: Account, interest: OwnInterest) =>
 
 /** Receives every change of interest in a subject, local or remote. */
 export interface PlaceWatcher {
-  changed(subject: string, queue: string | undefined, place: Place): void;
+  changed(subject: ByteText, queue: ByteText | undefined, place: Place): void;
   /** The account's {@link Account.mappedSubjects} have changed. */
   mappingsChanged?(account: Account): void;
 }
@@ -70,11 +71,11 @@ export class Account {
   /** The account's options, and when they were set. */
   said: { readonly options: AccountOptions; readonly since: Nanos } | undefined = undefined;
   /** Returns the mapped subject; `undefined` if the account has no mappings. */
-  map: ((subject: string) => string) | undefined = undefined;
-  /** The subjects that the mappings apply to, one character per byte. */
-  mappedSubjects: ReadonlySet<string> = new Set();
+  map: ((subject: ByteText) => ByteText) | undefined = undefined;
+  /** The subjects that the mappings apply to. */
+  mappedSubjects: ReadonlySet<ByteText> = new Set();
   /** `$JS.<domain>.API.`; empty if the server has no JetStream domain. */
-  domainPrefix = "";
+  domainPrefix = NO_BYTES;
   /** Maintains the account's stream imports; `undefined` if it has none. */
   streams: InterestListener | undefined = undefined;
   /** The number of imported services, by local subject. Several accounts may serve one subject. */
@@ -154,7 +155,7 @@ export class Account {
   }
 
   /** Returns the interest in a subject that routes must announce. */
-  ownInterest(place: Place, subject: string, queue: string | undefined, leafCluster = ""): OwnInterest {
+  ownInterest(place: Place, subject: ByteText, queue: ByteText | undefined, leafCluster = NO_BYTES): OwnInterest {
     const hidden = queue === undefined ? this.#services.get(subject) ?? 0 : 0;
     const count = ownListenersAt(place, leafCluster) - (leafCluster === "" ? hidden : 0);
     return { subject, queue, leafCluster, count, total: listenersAt(place, MEMBER) - hidden };
@@ -218,7 +219,7 @@ export class Account {
   /**
    * Routes announce a plain subscription only when the count has become `plainNews`: 1 for the first, 0 for the last.
    */
-  #tell(interest: Interest, place: Place, plainNews: number, leafCluster = ""): void {
+  #tell(interest: Interest, place: Place, plainNews: number, leafCluster = NO_BYTES): void {
     this.#tellWatchers(interest, place);
     const { subject, queue } = interest;
     const own = this.ownInterest(place, subject, queue, leafCluster);

@@ -1,4 +1,5 @@
 /** Connections to other servers, and the rules for forwarding between them. */
+import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import type { Message } from "../message.ts";
 import type { Place, RemoteInterest } from "../subjects/mod.ts";
 
@@ -9,7 +10,7 @@ export type Relation = "member" | "leaf" | "hub";
 export interface Origin {
   readonly relation: Relation;
   /** The leaf cluster that the message was published in, or empty. That cluster's members already have the message. */
-  leafCluster: string;
+  leafCluster: ByteText;
 }
 
 /** A connection to another server, as delivery sees it. */
@@ -26,7 +27,7 @@ export interface ServerLink extends Origin {
 }
 
 /** The origin of a message that was published on another server of the cluster. */
-export const MEMBER: Origin = { relation: "member", leafCluster: "" };
+export const MEMBER: Origin = { relation: "member", leafCluster: NO_BYTES };
 
 /**
  * Whether a message is forwarded to an interested server. Messages from and to leaf nodes are forwarded. All other
@@ -39,7 +40,7 @@ export function passes(from: Origin, to: RemoteInterest<ServerLink>): boolean {
 }
 
 /** Counts the subscribers in one leaf cluster. An empty name means this server and leaf nodes outside a cluster. */
-export function ownListenersAt({ locals, remotes }: Place, leafCluster: string): number {
+export function ownListenersAt({ locals, remotes }: Place, leafCluster: ByteText): number {
   let count = leafCluster === "" ? locals.length : 0;
   for (const remote of remotes as RemoteInterest<ServerLink>[]) {
     if (remote.route.relation === "leaf" && remote.leafCluster === leafCluster) count += remote.weight;
@@ -48,7 +49,7 @@ export function ownListenersAt({ locals, remotes }: Place, leafCluster: string):
 }
 
 /** Returns the names of the leaf clusters that have interest. */
-export function leafClustersAt({ remotes }: Place): ReadonlySet<string> {
+export function leafClustersAt({ remotes }: Place): ReadonlySet<ByteText> {
   const named = (remotes as RemoteInterest<ServerLink>[]).filter(({ route, leafCluster }) =>
     route.relation === "leaf" && leafCluster !== ""
   );

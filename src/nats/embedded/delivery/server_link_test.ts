@@ -1,3 +1,5 @@
+import type { ByteText } from "../../../protocol/byte_text.ts";
+import { utf8 } from "../../wire/frames.ts";
 import assert from "node:assert/strict";
 import { RemoteInterest } from "../subjects/mod.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
@@ -11,7 +13,11 @@ class Link implements ServerLink {
   /** The received messages, each with its queue groups. */
   readonly got: string[] = [];
 
-  constructor(readonly relation: Relation, readonly leafCluster = "") {}
+  readonly leafCluster: ByteText;
+
+  constructor(readonly relation: Relation, leafCluster = "") {
+    this.leafCluster = utf8(leafCluster);
+  }
 
   permits(): boolean {
     return true;
@@ -29,7 +35,7 @@ class Link implements ServerLink {
 
 function options(link: Link, queue?: string, weight = 1) {
   const far = { isFar: link.relation !== "member", leafCluster: link.leafCluster };
-  return new RemoteInterest<ServerLink>(link, "x", queue, weight, far);
+  return new RemoteInterest<ServerLink>(link, utf8("x"), queue === undefined ? undefined : utf8(queue), weight, far);
 }
 
 function fixture() {

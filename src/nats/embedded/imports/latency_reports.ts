@@ -82,7 +82,7 @@ export class LatencyReports {
       system: service === undefined ? 0 : Math.max(0, took - service - far),
       total: took + near,
     };
-    const message = textMessage(this.#rules.subject, utf8(JSON.stringify(report)));
+    const message = textMessage(utf8(this.#rules.subject), utf8(JSON.stringify(report)));
     const { name, cache } = this.#account;
     delivery.fromClient(name, cache.find(message.buffer, 0, message.subjectEnd), message);
   }

@@ -2,11 +2,12 @@
  * Latency tracking across servers. The server that the service is connected to reports who replied, and how long it
  * took.
  */
+import { type ByteText, byteText, NO_BYTES, splitBytes } from "../../../protocol/byte_text.ts";
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import { type Millis, nanosFromMillis } from "../../../protocol/units.ts";
-import { utf8 } from "../../wire/frames.ts";
+import { readable, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import type { NatsSubscription, Target } from "../subjects/mod.ts";
@@ -22,16 +23,16 @@ const TIMEOUT: Millis = 1_000;
 /** The service's server takes the second measurement, and the requester's server the first. */
 const SECOND = 2;
 
-function subjectOf(server: string): string {
-  return `$SYS.LATENCY.M${SECOND}.${server}`;
+function subjectOf(server: ByteText): ByteText {
+  return byteText`$SYS.LATENCY.M${SECOND}.${server}`;
 }
 
 export interface MeasuringHost {
   readonly clock: Clock;
   readonly serverId: string;
   requesterOf(origin: object, isShared: boolean): object | undefined;
-  /** Publishes in the system account. Strings have one character per byte. */
-  tellSystem(subject: string, text: string): void;
+  /** Publishes in the system account. */
+  tellSystem(subject: ByteText, text: ByteText): void;
 }
 
 /** The measurement from the service's server. */
@@ -63,7 +64,7 @@ export class RemoteLatency implements Target {
 
   /** The subject on which measurements arrive. */
   get subject(): string {
-    return subjectOf(this.#name);
+    return readable(subjectOf(utf8(this.#name)));
   }
 
   get #name(): string {
@@ -79,7 +80,7 @@ export class RemoteLatency implements Target {
       this.#forget(oldest);
     }
     // The subscription only observes, so its interest is not announced.
-    const place = new ImportSubscription(this, reply, undefined, "");
+    const place = new ImportSubscription(this, reply, undefined);
     account.tree.insert(place);
     this.#expected.set(reply, { account, place, since: now });
   }
@@ -100,7 +101,7 @@ export class RemoteLatency implements Target {
       ...{ service: Math.max(0, total - rtt), system: 0, total },
     };
     const text = JSON.stringify({ account: expected.account.name, req_id: reply, m2 });
-    this.#host.tellSystem(subjectOf(reply.split(".").at(-2)!), utf8(text));
+    this.#host.tellSystem(subjectOf(splitBytes(reply, ".").at(-2) ?? NO_BYTES), utf8(text));
     return false;
   }
 

@@ -1,9 +1,10 @@
 /** Routes replies from the account that exports a service back to the account that sent the request. */
+import { type ByteText } from "../../../protocol/byte_text.ts";
 import type { AccountExport } from "../../../protocol/imports_exports.ts";
 import { fastBatchTokens } from "../../../protocol/jetstream/batches.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import { latin1Bytes } from "../../wire/frames.ts";
+import { latin1Bytes, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
@@ -21,7 +22,7 @@ type ReplyRules = Pick<AccountExport, "manyReplies" | "threshold" | "latency">;
 
 interface Waiting {
   /** The requester's reply subject. */
-  readonly reply: string;
+  readonly reply: ByteText;
   readonly until: Millis;
   readonly measured: Measured | undefined;
 }
@@ -57,7 +58,7 @@ export class ReplyRouter implements Target {
   /** Returns the reply subject to use in the service's account. */
   open(request: Message, requester?: object): Uint8Array {
     if (this.#subscription === undefined) {
-      this.#subscription = new ImportSubscription(this, `${this.#prefix}>`, undefined, "");
+      this.#subscription = new ImportSubscription(this, utf8(`${this.#prefix}>`), undefined);
       this.#asked.add(this.#subscription);
     }
     const now = this.#host.clock.now();
@@ -66,8 +67,9 @@ export class ReplyRouter implements Target {
     const { random } = this.#host;
     const name = `${this.#prefix}${random.below(2 ** 32).toString(36)}${random.below(2 ** 32).toString(36)}`;
     const measured = this.#reports?.begin(request, requester);
-    const subject = name +
-      (fastBatchTokens(request.replyText) ?? (measured === undefined ? "" : this.#host.measures.mark));
+    const suffix = fastBatchTokens(request.replyText) ?? (measured === undefined ? "" : this.#host.measures.mark);
+    // The name and the mark are ASCII, and a batch's tokens are part of the reply subject.
+    const subject = (name + suffix) as ByteText;
     this.#waiting.set(subject, { reply: request.replyText, until: now + this.#threshold, measured });
     if (measured !== undefined) this.#reportExpiredLater();
     return latin1Bytes(subject);

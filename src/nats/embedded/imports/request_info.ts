@@ -1,4 +1,5 @@
 /** The header that describes the requester to a service in another account. Only a server may set it. */
+import { type ByteText, byteText, joinBytes, splitBytes } from "../../../protocol/byte_text.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
@@ -19,26 +20,26 @@ export function withoutRequestInfo(message: Message): Message {
 
 /** Replaces the header. The message must not be shared. */
 export function setRequestInfo(message: Message, requester: object): void {
-  setHeaders(message, [...otherLines(headerText(message)), `${NAME}: ${utf8(JSON.stringify(requester))}`]);
+  setHeaders(message, [...otherLines(headerText(message)), utf8(`${NAME}: ${JSON.stringify(requester)}`)]);
 }
 
-function headerText({ payload, payloadStart, headerSize }: Message): string {
+function headerText({ payload, payloadStart, headerSize }: Message): ByteText {
   return textOf(payload, payloadStart, payloadStart + headerSize);
 }
 
 /** Empty lines are dropped, because they would end the block early. */
-function otherLines(block: string): string[] {
-  const lines = block.split(LINE_END).filter((line) => line !== "" && !CLAIM.test(line));
-  return lines[0]?.startsWith("NATS/") === true ? lines : ["NATS/1.0", ...lines];
+function otherLines(block: ByteText): ByteText[] {
+  const lines = splitBytes(block, LINE_END).filter((line) => line !== "" && !CLAIM.test(line));
+  return lines[0]?.startsWith("NATS/") === true ? lines : [byteText`NATS/1.0`, ...lines];
 }
 
 /** Replaces the header block. The message must not be shared. */
-export function setHeaders(message: Message, lines: readonly string[]): void {
+export function setHeaders(message: Message, lines: readonly ByteText[]): void {
   const { buffer, payload, payloadStart, payloadEnd, headerSize } = message;
-  const header = latin1Bytes(`${lines.join("\r\n")}\r\n\r\n`);
+  const header = latin1Bytes(byteText`${joinBytes(lines, byteText`\r\n`)}\r\n\r\n`);
   const body = payload.subarray(payloadStart + headerSize, payloadEnd);
   const size = header.length + body.length;
-  const sizes = latin1Bytes(`${header.length}${size}`);
+  const sizes = latin1Bytes(byteText`${header.length}${size}`);
   message.buffer = new Uint8Array(buffer.length + sizes.length);
   message.buffer.set(buffer);
   message.buffer.set(sizes, buffer.length);

@@ -1,4 +1,5 @@
 /** A service import: forwards requests to the exporting account, and replies back. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import { type AccountExport, type AccountImport, namesOf } from "../../../protocol/imports_exports.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -30,7 +31,7 @@ export class ServiceImport implements Target {
   readonly #importer: Account;
   readonly #isShared: boolean;
   readonly #exporter: Account;
-  readonly #outwards: (subject: string) => string;
+  readonly #outwards: (subject: ByteText) => ByteText;
   readonly #replies: ReplyRouter;
   readonly #subscription: NatsSubscription;
   /** Set during a delivery, to break cycles of imports. */
@@ -49,7 +50,7 @@ export class ServiceImport implements Target {
     this.#exporter = exporter;
     this.#outwards = outwards;
     this.#replies = new ReplyRouter(host, exporter, importer, relied);
-    this.#subscription = new ImportSubscription(this, here, undefined, "");
+    this.#subscription = new ImportSubscription(this, here, undefined);
     importer.addService(this.#subscription);
   }
 

@@ -1,4 +1,5 @@
 /** Stream imports: each matching interest gets a shadow subscription in the exporting account. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import { type AccountImport, type ImportNames, namesOf, wantedThere } from "../../../protocol/imports_exports.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { Account, InterestListener, ServerLink } from "../delivery/mod.ts";
@@ -22,8 +23,8 @@ interface Stream extends ImportNames {
 class ShadowSubscription extends ImportSubscription {
   readonly exporter: Account;
 
-  constructor(target: Target, subject: string, { queue }: Interest, exporter: Account) {
-    super(target, subject, queue, "");
+  constructor(target: Target, subject: ByteText, { queue }: Interest, exporter: Account) {
+    super(target, subject, queue);
     this.exporter = exporter;
   }
 }
@@ -31,7 +32,7 @@ class ShadowSubscription extends ImportSubscription {
 /** Delivers an imported message to the interest that a shadow stands for. */
 class Importer implements Target {
   readonly #give: (message: Message) => boolean;
-  readonly #inwards: (subject: string) => string;
+  readonly #inwards: (subject: ByteText) => ByteText;
 
   constructor(give: (message: Message) => boolean, { inwards }: Stream) {
     this.#give = give;

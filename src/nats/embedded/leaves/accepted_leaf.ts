@@ -126,7 +126,7 @@ export class AcceptedLeaf extends Leaf {
     if (hasWhitespace(cluster)) return "cluster name cannot contain spaces";
     const { minVersion } = this.#port;
     if (minVersion !== undefined && isOlderVersion(version, minVersion)) {
-      return `connection rejected since minimum version required is ${quoted(minVersion)}`;
+      return `connection rejected since minimum version required is ${quoted(utf8(minVersion))}`;
     }
     const isSame = cluster !== "" && cluster === this.server.cluster.name;
     return isSame ? "remote leafnode has same cluster name" : undefined;
@@ -181,7 +181,7 @@ export class AcceptedLeaf extends Leaf {
     this.join({
       account,
       relation: connect.isHub ? "hub" : "leaf",
-      cluster: connect.cluster,
+      cluster: utf8(connect.cluster),
       headers: this.server.headers && connect.headers,
       maxPayload: Infinity,
       userLimits: limits,

@@ -1,4 +1,5 @@
 /** A leaf connection that this server has dialed. It authenticates, and learns its permissions. */
+import { NO_BYTES } from "../../../protocol/byte_text.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import type { Account } from "../delivery/mod.ts";
@@ -83,7 +84,7 @@ export class DialedLeaf extends Leaf {
     this.join({
       account,
       relation: isHub ? "leaf" : "hub",
-      cluster: "",
+      cluster: NO_BYTES,
       headers: headers && this.server.headers,
       maxPayload,
       incoming: new SubjectFilter(subscribe, denyImports, { deny: own }),

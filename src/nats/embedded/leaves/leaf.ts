@@ -1,8 +1,9 @@
 /** A connection between a hub and a leaf node, on either side: the exchange of interest and messages. */
+import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { yieldToInput } from "../../../ports/clock.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import { latin1Bytes, PING, PONG, quoted, readable, textOf } from "../../wire/frames.ts";
+import { latin1Bytes, PING, PONG, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
 import { Failure, type FrameLimits, type FrameParser } from "../../wire/parser.ts";
 import { leafVerbs, Verb } from "../../wire/verbs.ts";
@@ -36,14 +37,14 @@ const MUCH = 65_536;
 const QUICK_WRITE: Millis = 50;
 /** An estimate of the bytes that a message takes beyond its payload. */
 const LINE_SIZE = 64;
-const VERBS: MessageVerbs = { plain: latin1Bytes("LMSG "), withHeader: latin1Bytes("HMSG ") };
+const VERBS: MessageVerbs = { plain: latin1Bytes(byteText`LMSG `), withHeader: latin1Bytes(byteText`HMSG `) };
 const NO_FILTER = new SubjectFilter();
 const ALL_RIGHTS = new LeafRights();
 
 /** What a leaf connection needs from the collection of all. */
 export interface LeafRegistry {
   /** Returns the account's loop detection subject. */
-  markOf(account: Account): string;
+  markOf(account: Account): ByteText;
   /** Called when the connection has joined its account. */
   joined(leaf: Leaf): void;
   /** Called once, whether it had joined or not. */
@@ -55,7 +56,7 @@ export interface LeafSettings {
   readonly account: Account;
   readonly relation: "leaf" | "hub";
   /** The leaf node's cluster; empty if it has none. */
-  readonly cluster: string;
+  readonly cluster: ByteText;
   readonly headers: boolean;
   /** The peer's maximum payload, in bytes. */
   readonly maxPayload: number;
@@ -68,7 +69,7 @@ export interface LeafSettings {
 
 export abstract class Leaf extends Session<LeafHost> implements ServerLink, LeafView {
   relation: Relation = "leaf";
-  leafCluster = "";
+  leafCluster = NO_BYTES;
   /** The peer's server name; empty until it is known. */
   remoteName = "";
   protected readonly board: LeafRegistry;
@@ -174,7 +175,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.#outgoing = outgoing;
     this.#rights = settings.rights ?? ALL_RIGHTS;
     this.relation = relation;
-    this.leafCluster = this.#message.leafCluster = relation === "leaf" ? cluster : "";
+    this.leafCluster = this.#message.leafCluster = relation === "leaf" ? cluster : NO_BYTES;
     // A leaf node accepts every message that its hub has accepted.
     const serverLimit = relation === "hub" ? Infinity : this.server.limits.maxPayload;
     const maxPayload = Math.min(serverLimit, settings.userLimits?.maxPayload ?? Infinity);
@@ -195,7 +196,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   }
 
   /** Whether messages for a subject or pattern may come from the peer. */
-  mayWant(subject: string): boolean {
+  mayWant(subject: ByteText): boolean {
     return subject.startsWith("$LDS.") || this.#incoming.admitsSome(subject);
   }
 
@@ -203,7 +204,9 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (!this.#outgoing.admits(message)) return false;
     if (this.#rights.mayReceive(message)) return true;
     // A mirror or source beyond the connection stops at this message, so the log must give the reason.
-    this.server.violations.error(() => `${this} - Subscription Violation - Subject ${quoted(message.shownText)}`);
+    this.server.violations.error(() =>
+      `${this} - Subscription Violation - Subject ${readable(quoted(message.shownText))}`
+    );
     return false;
   }
 
@@ -212,8 +215,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (this.closed || !this.permits(message)) return false;
     if (message.size > maxPayload) {
       this.server.violations.error(() =>
-        `${this} - A message of ${message.size} bytes on ${quoted(message.subjectText)} is left out: ` +
-        `${quoted(this.remoteName)} takes ${maxPayload} at most`
+        `${this} - A message of ${message.size} bytes on ${readable(quoted(message.subjectText))} is left out: ` +
+        `${JSON.stringify(this.remoteName)} takes ${maxPayload} at most`
       );
       return false;
     }
@@ -300,8 +303,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.server.delivery.fromServer(this, account.name, interested, sent, message.queues);
   }
 
-  #violated(subject: string): void {
-    this.server.violations.error(() => `${this} - Publish Violation - Subject ${quoted(subject)}`);
+  #violated(subject: ByteText): void {
+    this.server.violations.error(() => `${this} - Publish Violation - Subject ${readable(quoted(subject))}`);
   }
 
   /** Whether the peer may send this message. */
@@ -336,7 +339,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   /** This server's own interest has come back, so messages would circulate for ever. */
   protected foundLoop(account: Account): void {
     this.fail(
-      `Loop detected for leafnode account=${quoted(account.name)}. Delaying attempt to reconnect for 30s`,
+      `Loop detected for leafnode account=${quoted(utf8(account.name))}. Delaying attempt to reconnect for 30s`,
       "Protocol Violation",
     );
   }
@@ -371,6 +374,6 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   }
 }
 
-function token(parser: FrameParser, index: number): string {
+function token(parser: FrameParser, index: number): ByteText {
   return textOf(parser.buffer, parser.tokens[2 * index]!, parser.tokens[2 * index + 1]!);
 }

@@ -223,7 +223,24 @@ Deno.test("a leaf port without users of its own requires the credentials of a cl
 });
 
 const word = fc.oneof(
-  fc.constantFrom("foo", "foo.*", ">", "a..b", "q", "|", "+", "0", "2", "12", "999999999", "-1", "$LDS.x", "\0"),
+  fc.constantFrom(
+    "foo",
+    "foo.*",
+    "\xc3\xbc",
+    "\xff",
+    ">",
+    "a..b",
+    "q",
+    "|",
+    "+",
+    "0",
+    "2",
+    "12",
+    "999999999",
+    "-1",
+    "$LDS.x",
+    "\0",
+  ),
   fc.string({ unit: "binary-ascii", maxLength: 8 }),
 );
 const verb = fc.constantFrom("LS+", "LS-", "LMSG", "HMSG", "INFO", "CONNECT", "PING", "PONG", "+OK", "-ERR", "SUB", "");

@@ -1,4 +1,6 @@
 /** All leaf connections of this server, accepted and dialed. */
+import { utf8 } from "../../wire/frames.ts";
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Address, Connection, Listener } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
@@ -37,7 +39,7 @@ export class Leaves implements LeafTable, LeafRegistry {
   readonly #port: LeafPort | undefined;
   /** The connections that have joined an account. */
   readonly #leaves = new Set<Leaf>();
-  readonly #marks = new WeakMap<Account, string>();
+  readonly #marks = new WeakMap<Account, ByteText>();
   readonly #endWatch: Cancel;
   #hubs: RemoteHub[] = [];
   #clusterName: string | undefined;
@@ -156,9 +158,9 @@ export class Leaves implements LeafTable, LeafRegistry {
     await Promise.all([accepting, ...this.#hubs.map((hub) => hub.stop()), ...leaves.map(({ ended }) => ended)]);
   }
 
-  markOf(account: Account): string {
+  markOf(account: Account): ByteText {
     let mark = this.#marks.get(account);
-    if (mark === undefined) this.#marks.set(account, mark = `$LDS.${this.#host.uniqueId()}`);
+    if (mark === undefined) this.#marks.set(account, mark = utf8(`$LDS.${this.#host.uniqueId()}`));
     return mark;
   }
 

@@ -1,11 +1,11 @@
 /** A leaf connection on a line of 50 kbit/s with deep buffers, in virtual time. */
+import { bytesOf } from "../../../../tests/support/raw_nats_client.ts";
 import assert from "node:assert/strict";
 import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
 import type { Connection, Network } from "../../../ports/network.ts";
-import { latin1Bytes } from "../../wire/frames.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
 import { type LeafNodeOptions, type NatsServer, startNatsServer } from "../mod.ts";
 
@@ -14,7 +14,7 @@ const LATENCY = 50;
 const PACKET = 1_400;
 /** What socket buffers and proxies hold, in milliseconds of the line: longer than two ping intervals. */
 const BUFFERED = 80_000;
-const SUBJECT = latin1Bytes("data");
+const SUBJECT = bytesOf("data");
 
 class SlowLine {
   readonly clock = new VirtualClock();
@@ -90,7 +90,7 @@ for (const [mode, count, size] of [["off", 1_000, 1_000], ["s2_auto", 1, 1_000_0
 }
 
 Deno.test("by default a slow line is compressed in both directions", async () => {
-  const text = latin1Bytes('{"item":"book","price":12,"shop":"north"}'.repeat(25));
+  const text = bytesOf('{"item":"book","price":12,"shop":"north"}'.repeat(25));
   const { hub, leaf, finished, line } = await upload({ mode: "s2_auto" }, Array(1_000).fill(text));
   // Uncompressed, the upload would take 166 s.
   await finished(20_000);

@@ -1,4 +1,6 @@
-/** The subjects that may cross a leaf connection in one direction. Strings have one character per byte. */
+/** The subjects that may cross a leaf connection in one direction. */
+import { readable } from "../../wire/frames.ts";
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import { hasWildcard, matches, overlap } from "../../../protocol/subjects.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
 import type { SubjectRules } from "../embedded_nats_options.ts";
@@ -30,15 +32,15 @@ export function ownSubjects({ name }: Pick<ClusterView, "name">): readonly strin
  * Returns the denied JetStream requests in the form that a leaf node sends them in, with this server's domain. Denying all
  * of `$JS.API.>` is the usual way to separate two domains, so that entry does not extend to the domain.
  */
-export function deniedInDomain(rules: SubjectRules | undefined, domainPrefix: string): readonly string[] {
+export function deniedInDomain(rules: SubjectRules | undefined, domainPrefix: ByteText): readonly string[] {
   const requests = (rules?.deny ?? []).filter((entry) =>
     entry.startsWith(JETSTREAM_API) && entry !== `${JETSTREAM_API}>`
   );
-  return domainPrefix === "" ? [] : requests.map((entry) => domainPrefix + entry.slice(JETSTREAM_API.length));
+  return domainPrefix === "" ? [] : requests.map((entry) => readable(domainPrefix) + entry.slice(JETSTREAM_API.length));
 }
 
 export class SubjectFilter {
-  readonly #allow: readonly string[];
+  readonly #allow: readonly ByteText[];
   readonly #deny: DenyList;
   /**
    * True if there is no allow list and every denied entry begins with `$` or `_S`, so most subjects need no matching.
@@ -78,13 +80,13 @@ export class SubjectFilter {
   }
 
   /** Whether any subject that matches the pattern is allowed. */
-  admitsSome(pattern: string): boolean {
+  admitsSome(pattern: ByteText): boolean {
     if (!hasWildcard(pattern)) return this.#admitsSubject(pattern);
     return (this.#allow.length === 0 || this.#allow.some((entry) => overlap(entry, pattern))) &&
       !this.#deny.covers(pattern);
   }
 
-  #admitsSubject(subject: string): boolean {
+  #admitsSubject(subject: ByteText): boolean {
     const known = this.#verdicts.get(subject);
     if (known !== undefined) return known;
     const isAdmitted = (this.#allow.length === 0 || this.#allow.some((entry) => matches(entry, subject))) &&

@@ -1,3 +1,4 @@
+import { utf8 } from "../../wire/frames.ts";
 import assert from "node:assert/strict";
 import type { Message } from "../message.ts";
 import { ownSubjects, SubjectFilter } from "./subject_filter.ts";
@@ -20,7 +21,7 @@ Deno.test("the Raft subjects of a cluster do not cross a leaf connection", () =>
     ];
     return subjects.filter((subject) => {
       const isAdmitted = filter.admits(messageOn(subject));
-      assert.equal(filter.admitsSome(subject), isAdmitted);
+      assert.equal(filter.admitsSome(utf8(subject)), isAdmitted);
       return isAdmitted;
     });
   };

@@ -1,4 +1,5 @@
 /** Parses the parameters of the NATS pages, and formats their values. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Page } from "../../../protocol/json_page.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
 
@@ -13,7 +14,7 @@ export function badRequest(text: string): Page {
 }
 
 /** Decodes a string with one character per byte as UTF-8. */
-export function readable(text: string): string {
+export function readable(text: ByteText): string {
   for (let i = 0; i < text.length; i++) {
     if (text.charCodeAt(i) > 127) return new TextDecoder().decode(Uint8Array.from(text, (c) => c.charCodeAt(0)));
   }

@@ -1,4 +1,5 @@
 /** The interest that another server has announced. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import { type Clock, yieldToInput } from "../../../ports/clock.ts";
 import type { Account, ServerLink } from "../delivery/mod.ts";
 import { RemoteInterest } from "../subjects/mod.ts";
@@ -8,12 +9,12 @@ const REMOVALS_PER_TURN = 500;
 
 export class PeerInterests {
   readonly #link: ServerLink;
-  readonly #mayHonour: (subject: string) => boolean;
+  readonly #mayHonour: (subject: ByteText) => boolean;
   readonly #interests = new Map<Account, Map<string, RemoteInterest<ServerLink>>>();
   #size = 0;
 
   /** `mayHonour` tells whether messages for a subject or pattern may be sent to the peer. */
-  constructor(link: ServerLink, mayHonour: (subject: string) => boolean) {
+  constructor(link: ServerLink, mayHonour: (subject: ByteText) => boolean) {
     this.#link = link;
     this.#mayHonour = mayHonour;
   }
@@ -28,8 +29,8 @@ export class PeerInterests {
    */
   add(
     account: Account,
-    subject: string,
-    queue: string | undefined,
+    subject: ByteText,
+    queue: ByteText | undefined,
     weight: number,
     { kind = "", leafCluster = this.#link.leafCluster } = {},
   ): void {
@@ -49,7 +50,7 @@ export class PeerInterests {
     account.addRemote(interest);
   }
 
-  remove(account: Account, subject: string, queue: string | undefined, kind = ""): void {
+  remove(account: Account, subject: ByteText, queue: ByteText | undefined, kind = ""): void {
     const key = keyOf(subject, queue, kind);
     const own = this.#interests.get(account);
     const known = own?.get(key);
@@ -83,6 +84,6 @@ export class PeerInterests {
 }
 
 /** Most interests need no key of their own, which saves memory. Subjects and queue names have no spaces. */
-function keyOf(subject: string, queue: string | undefined, kind: string): string {
+function keyOf(subject: ByteText, queue: ByteText | undefined, kind: string): string {
   return queue === undefined && kind === "" ? subject : `${subject} ${queue ?? ""} ${kind}`;
 }

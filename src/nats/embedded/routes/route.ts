@@ -1,4 +1,6 @@
 /** A route to another server: its identity, its interest, and the delivery of messages to it. */
+import { accountOnRoute } from "./account_names.ts";
+import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { yieldToInput } from "../../../ports/clock.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
@@ -46,7 +48,7 @@ export interface RouteMesh {
 
 export abstract class Route extends Session<RouteHost> implements ServerLink, RouteView {
   readonly relation = "member";
-  readonly leafCluster = "";
+  readonly leafCluster = NO_BYTES;
   readonly mesh: RouteMesh;
   readonly stream: RouteStream;
   /** Where it was dialed; `undefined` when the other server did. */
@@ -195,15 +197,18 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
       await yieldToInput(clock);
       return !this.closed;
     };
-    const { permissions } = this.mesh;
-    const listener = { permissions, namesLeafClusters: this.peer!.namesLeafClusters };
-    void announceAll(accounts.values(), listener, (bytes) => this.write(bytes), pause);
+    void announceAll(
+      accounts.values(),
+      { ...this.peer!, permissions: this.mesh.permissions },
+      (bytes) => this.write(bytes),
+      pause,
+    );
   }
 
   /** Sends one change of interest to the peer. */
   announceChange(account: Account, interest: OwnInterest): void {
     if (!this.mesh.permissions.mayTell(interest.subject)) return;
-    const line = interestLine(account, interest, this.peer!.namesLeafClusters);
+    const line = interestLine(account, interest, this.peer!);
     if (line !== "") this.write(latin1Bytes(line));
   }
 
@@ -239,15 +244,15 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     return this.#mustSayWho;
   }
 
-  #verbsFor(account: string, leafCluster: string): MessageVerbs {
+  #verbsFor(account: string, leafCluster: ByteText): MessageVerbs {
     const isNamed = leafCluster !== "" && this.peer!.knowsLeafClusters;
     const key = isNamed ? `${leafCluster} ${account}` : account;
     let verbs = this.#verbs.get(key);
     if (verbs === undefined) {
-      const [plain, withHeader] = (isNamed ? ["LMSG", "LMSG"] : ["RMSG", "HMSG"]).map((verb) =>
-        latin1Bytes(`${verb} ${key} `)
-      );
-      this.#verbs.set(key, verbs = { plain: plain!, withHeader: withHeader!, isExplicit: isNamed });
+      const name = accountOnRoute(account, this.peer!.sameKind);
+      const plain = latin1Bytes(isNamed ? byteText`LMSG ${leafCluster} ${name} ` : byteText`RMSG ${name} `);
+      const withHeader = isNamed ? plain : latin1Bytes(byteText`HMSG ${name} `);
+      this.#verbs.set(key, verbs = { plain, withHeader, isExplicit: isNamed });
     }
     return verbs;
   }

@@ -1,4 +1,6 @@
 /** The interest that this server announces on a route. */
+import { accountOnRoute } from "./account_names.ts";
+import { type ByteText, byteText, joinBytes, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { type Account, leafClustersAt, type OwnInterest } from "../delivery/mod.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { RoutePermissions } from "./route_permissions.ts";
@@ -11,6 +13,8 @@ export interface InterestListener {
   readonly permissions: RoutePermissions;
   /** Whether it gets the interest of each leaf cluster separately, and so does not send a cluster its own messages. */
   readonly namesLeafClusters: boolean;
+  /** Whether it is a server of this project. */
+  readonly sameKind: boolean;
 }
 
 /**
@@ -20,19 +24,19 @@ export interface InterestListener {
 export function interestLine(
   account: Account,
   interest: OwnInterest,
-  namesLeafClusters: boolean,
+  { namesLeafClusters, sameKind }: Omit<InterestListener, "permissions">,
   isFirst = false,
-): string {
+): ByteText {
   const { subject, queue, leafCluster, total } = interest;
   const count = namesLeafClusters ? interest.count : total;
-  if (isFirst ? count === 0 : queue === undefined && !namesLeafClusters && total !== interest.count) return "";
-  const isSeparate = namesLeafClusters && leafCluster !== "";
-  const what = `${isSeparate ? `${leafCluster} ` : ""}${account.name} ${subject}${
-    queue === undefined ? "" : ` ${queue}`
-  }`;
-  const verb = isSeparate ? "LS" : "RS";
-  if (count === 0) return `${verb}- ${what}\r\n`;
-  return queue === undefined ? `${verb}+ ${what}\r\n` : `${verb}+ ${what} ${count}\r\n`;
+  if (isFirst ? count === 0 : queue === undefined && !namesLeafClusters && total !== interest.count) return NO_BYTES;
+  const name = accountOnRoute(account.name, sameKind);
+  const what = queue === undefined ? byteText`${name} ${subject}` : byteText`${name} ${subject} ${queue}`;
+  const sign = count === 0 ? byteText`-` : byteText`+`;
+  const line = namesLeafClusters && leafCluster !== ""
+    ? byteText`LS${sign} ${leafCluster} ${what}`
+    : byteText`RS${sign} ${what}`;
+  return count === 0 || queue === undefined ? byteText`${line}\r\n` : byteText`${line} ${count}\r\n`;
 }
 
 /**
@@ -41,29 +45,26 @@ export function interestLine(
  */
 export async function announceAll(
   accounts: Iterable<Account>,
-  { permissions, namesLeafClusters }: InterestListener,
+  peer: InterestListener,
   write: (bytes: Uint8Array) => void,
   pause: () => Promise<boolean>,
 ): Promise<void> {
-  let lines = "";
+  const { permissions, namesLeafClusters } = peer;
+  let lines: ByteText[] = [];
   let told = 0;
   for (const account of accounts) {
     for (const { subject, queue, place } of account.tree.places()) {
       if (!permissions.mayTell(subject)) continue;
       const leafClusters = namesLeafClusters && place.remotes.length > 0 ? leafClustersAt(place) : [];
-      for (const leafCluster of ["", ...leafClusters]) {
-        lines += interestLine(
-          account,
-          account.ownInterest(place, subject, queue, leafCluster),
-          namesLeafClusters,
-          true,
-        );
+      for (const leafCluster of [NO_BYTES, ...leafClusters]) {
+        lines.push(interestLine(account, account.ownInterest(place, subject, queue, leafCluster), peer, true));
       }
       if (++told % LINES_PER_TURN !== 0) continue;
-      write(latin1Bytes(lines));
-      lines = "";
+      write(latin1Bytes(joinBytes(lines)));
+      lines = [];
       if (!await pause()) return;
     }
   }
-  if (lines !== "") write(latin1Bytes(lines));
+  const rest = joinBytes(lines);
+  if (rest !== "") write(latin1Bytes(rest));
 }

@@ -1,4 +1,5 @@
 /** Route permissions: which interest a server announces and accepts, and which messages cross. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { ClusterOptions } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
@@ -6,9 +7,9 @@ import { DenyList } from "../security/mod.ts";
 import { covers, wireEntries } from "../subjects/mod.ts";
 
 export class RoutePermissions {
-  readonly #importAllow: readonly string[];
+  readonly #importAllow: readonly ByteText[];
   readonly #importDeny: DenyList;
-  readonly #exportAllow: readonly string[];
+  readonly #exportAllow: readonly ByteText[];
   readonly #exportDeny: DenyList;
 
   constructor(permissions: ClusterOptions["permissions"]) {
@@ -19,13 +20,13 @@ export class RoutePermissions {
   }
 
   /** Whether local interest may be announced. The pattern is matched as if it were a published subject. */
-  mayTell(subject: string): boolean {
+  mayTell(subject: ByteText): boolean {
     const allow = this.#importAllow;
     return (allow.length === 0 || allow.some((rule) => matches(rule, subject))) && !this.#importDeny.denies(subject);
   }
 
   /** Whether remote interest is accepted. An allowed pattern must cover it. */
-  mayHonour(subject: string): boolean {
+  mayHonour(subject: ByteText): boolean {
     const allow = this.#exportAllow;
     return (allow.length === 0 || allow.some((rule) => covers(rule, subject))) && !this.#exportDeny.covers(subject);
   }

@@ -1,4 +1,6 @@
 /** Handles the lines that arrive on a route. */
+import { accountFromRoute } from "./account_names.ts";
+import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { type Account, MEMBER } from "../delivery/mod.ts";
 import { PeerMessage } from "../peers/mod.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
@@ -113,7 +115,7 @@ export class RouteSession extends Route {
   }
 
   /** `leafCluster` is the origin in the line's first argument; empty if the line has none. */
-  #subscribe(parser: FrameParser, leafCluster = ""): void {
+  #subscribe(parser: FrameParser, leafCluster = NO_BYTES): void {
     this.acted();
     const first = leafCluster === "" ? 0 : 1;
     const account = this.#account(parser, first);
@@ -152,7 +154,7 @@ export class RouteSession extends Route {
     if (this.#verbose) this.write(OK);
   }
 
-  #deliver(parser: FrameParser, leafCluster = ""): void {
+  #deliver(parser: FrameParser, leafCluster = NO_BYTES): void {
     const first = leafCluster === "" ? 0 : 1;
     const message = this.#message;
     if (!message.read(parser, first + 1, parser.verb !== Verb.RouteMessage)) {
@@ -175,12 +177,12 @@ export class RouteSession extends Route {
     // It is nearly always the previous line's account, and comparing bytes is much cheaper than making a string.
     if (!sameBytes(this.#named, 0, this.#named.length, buffer, start, end)) {
       this.#named = buffer.slice(start, end);
-      this.#accountName = token(parser, index);
+      this.#accountName = accountFromRoute(token(parser, index));
     }
     return this.server.accountOfPeer(this.#accountName);
   }
 }
 
-function token(parser: FrameParser, index: number): string {
+function token(parser: FrameParser, index: number): ByteText {
   return textOf(parser.buffer, parser.tokens[2 * index]!, parser.tokens[2 * index + 1]!);
 }

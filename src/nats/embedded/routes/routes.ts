@@ -206,8 +206,8 @@ export class Routes implements RouteMesh, RouteTable {
 
   named(session: Route, connect: PeerConnect): boolean {
     if (this.#agrees(connect.cluster, connect.clusterDynamic)) return true;
-    const own = this.#name.text;
-    const text = `Rejecting connection, cluster name ${quoted(utf8(connect.cluster))} does not match "${own}"`;
+    const own = quoted(utf8(this.#name.text));
+    const text = `Rejecting connection, cluster name ${quoted(utf8(connect.cluster))} does not match ${own}`;
     session.fail(text, "Cluster Name Conflict");
     return false;
   }

@@ -108,7 +108,10 @@ const infoKeys = [
 ];
 const connectKeys = ["user", "pass", "name", "cluster", "cluster_dynamic", "verbose", "lang", "gateway", "headers"];
 const groups = fc.array(fc.constantFrom("q", "q2", "nobody", ">", "+", "|", "\xff"), { maxLength: 5 });
-const target = fc.tuple(fc.constantFrom("$G", "nope"), fc.constantFrom("fuzz", "fuzz.a", "calm.x", "a..b", ">", "*"))
+const target = fc.tuple(
+  fc.constantFrom("$G", "nope"),
+  fc.constantFrom("fuzz", "fuzz.a", "fuzz.\xc3\xbc", "calm.x", "a..b", ">", "*"),
+)
   .map((words) => words.join(" "));
 const forms = fc.oneof(
   target,

@@ -1,4 +1,5 @@
 /** Authenticates the users in the configuration, and determines their account and rights. */
+import { byteTextOf } from "../../../protocol/byte_text.ts";
 import type { Account } from "../delivery/mod.ts";
 import {
   type Admission,
@@ -107,7 +108,7 @@ export class Authorization implements Authenticator {
     if (everybody.length === 0) return account === this.#deps.account(undefined);
     return everybody.some((user) => {
       if (user.barred === true || this.#deps.account(user.account) !== account) return false;
-      return this.#admit(user, "").permissions?.mayPublishTo(subject) ?? true;
+      return this.#admit(user, "").permissions?.mayPublishTo(byteTextOf(subject)) ?? true;
     });
   }
 

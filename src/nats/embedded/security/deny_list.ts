@@ -1,4 +1,5 @@
-/** A deny list, and the only code that applies one. Subjects have one character per byte. */
+/** A deny list, and the only code that applies one. */
+import type { ByteText, PlainText } from "../../../protocol/byte_text.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { Message } from "../message.ts";
 import { covers, splitEntry, wireEntries } from "../subjects/mod.ts";
@@ -7,13 +8,13 @@ export class DenyList {
   readonly #entries: readonly ReturnType<typeof splitEntry>[];
 
   /** An entry is `subject`, or `subject queue` to deny the subject to these queue groups only. */
-  constructor(entries: readonly string[] = []) {
+  constructor(entries: readonly PlainText[] = []) {
     this.#entries = wireEntries(entries).map(splitEntry);
   }
 
   /** Returns a list for a connection between servers, where an entry with a queue group denies its whole subject. */
-  static forEveryGroup(entries: readonly string[] = []): DenyList {
-    return new DenyList(entries.map((entry) => splitEntry(entry).subject));
+  static forEveryGroup(entries: readonly PlainText[] = []): DenyList {
+    return new DenyList(entries.map((entry) => /[^ \t\r\n]+/.exec(entry)?.[0] ?? ""));
   }
 
   get isEmpty(): boolean {
@@ -21,11 +22,11 @@ export class DenyList {
   }
 
   /** Whether every subject that matches the pattern is denied. */
-  covers(pattern: string, queue?: string): boolean {
+  covers(pattern: ByteText, queue?: ByteText): boolean {
     return this.#entries.some((entry) => appliesTo(entry.queue, queue) && covers(entry.subject, pattern));
   }
 
-  denies(subject: string, queue?: string): boolean {
+  denies(subject: ByteText, queue?: ByteText): boolean {
     return this.#entries.some((entry) => appliesTo(entry.queue, queue) && matches(entry.subject, subject));
   }
 
@@ -33,12 +34,12 @@ export class DenyList {
    * Whether a message must not reach its recipient. A consumer's delivery has two subjects, the deliver subject and the
    * stored one that the recipient sees, and either may be denied.
    */
-  withholds(message: Message, queue?: string): boolean {
+  withholds(message: Message, queue?: ByteText): boolean {
     if (this.isEmpty) return false;
     return this.denies(message.subjectText, queue) || (message.isRenamed && this.denies(message.shownText, queue));
   }
 }
 
-function appliesTo(denied: string | undefined, queue: string | undefined): boolean {
+function appliesTo(denied: ByteText | undefined, queue: ByteText | undefined): boolean {
   return denied === undefined || (queue !== undefined && covers(denied, queue));
 }

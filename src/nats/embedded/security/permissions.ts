@@ -1,4 +1,5 @@
 /** What one user may publish and subscribe to. */
+import { type ByteText, byteText, NO_BYTES, sliceBytes } from "../../../protocol/byte_text.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { covers, JETSTREAM_API, type NatsSubscription, splitEntry, wireEntries } from "../subjects/mod.ts";
@@ -21,17 +22,17 @@ interface Reply {
 }
 
 interface SubscribeEntry {
-  readonly subject: string;
-  readonly queue: string | undefined;
+  readonly subject: ByteText;
+  readonly queue: ByteText | undefined;
 }
 
-/** The permissions of one connection. Subjects have one character per byte. */
+/** The permissions of one connection. */
 export class Permissions {
   readonly rules: PermissionRules;
   /** The rules as the user is told them. */
   readonly shown: PermissionRules;
   readonly #clock: Clock;
-  readonly #publishAllow: readonly string[] | undefined;
+  readonly #publishAllow: readonly ByteText[] | undefined;
   readonly #publishDeny: DenyList;
   readonly #subscribeAllow: readonly SubscribeEntry[] | undefined;
   readonly #subscribeDeny: DenyList;
@@ -61,7 +62,7 @@ export class Permissions {
   }
 
   /** Whether the message may be published. A reply that only the response permission allows counts against it. */
-  mayPublish(message: Message, domainPrefix = ""): boolean {
+  mayPublish(message: Message, domainPrefix: ByteText = NO_BYTES): boolean {
     const { buffer, subjectStart, subjectEnd } = message;
     if (sameBytes(this.#lastSubject, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) {
       return this.#lastVerdict;
@@ -78,12 +79,12 @@ export class Permissions {
    * Whether a subject may be published to, replies aside. `domainPrefix` is the server's `$JS.<domain>.API.`: a subject
    * that begins with it is also checked in its `$JS.API.` form, because both reach the same handler.
    */
-  mayPublishTo(subject: string, domainPrefix = ""): boolean {
+  mayPublishTo(subject: ByteText, domainPrefix: ByteText = NO_BYTES): boolean {
     const known = this.#published.get(subject);
     if (known !== undefined) return known;
     const hasAlias = domainPrefix !== "" && subject.startsWith(domainPrefix);
-    const alias = hasAlias ? JETSTREAM_API + subject.slice(domainPrefix.length) : undefined;
-    const applies = (entry: string) => matches(entry, subject) || (alias !== undefined && matches(entry, alias));
+    const alias = hasAlias ? byteText`${JETSTREAM_API}${sliceBytes(subject, domainPrefix.length)}` : undefined;
+    const applies = (entry: ByteText) => matches(entry, subject) || (alias !== undefined && matches(entry, alias));
     const isDenied = this.#publishDeny.denies(subject) || (alias !== undefined && this.#publishDeny.denies(alias));
     const allowed = (this.#publishAllow?.some(applies) ?? true) && !isDenied;
     if (this.#published.size >= MAX_REMEMBERED) this.#published.clear();
@@ -92,7 +93,7 @@ export class Permissions {
   }
 
   /** Whether a subscription may be made; `queue` is its group. */
-  maySubscribe(subject: string, queue: string | undefined): boolean {
+  maySubscribe(subject: ByteText, queue: ByteText | undefined): boolean {
     return this.#subscriptionAllowed(subject, queue) && !this.#subscribeDeny.covers(subject, queue);
   }
 
@@ -118,7 +119,7 @@ export class Permissions {
   }
 
   /** Whether the response permission allows a message to this subject. The message counts against it. */
-  mayReply(subject: string): boolean {
+  mayReply(subject: ByteText): boolean {
     const reply = this.#replies?.get(subject);
     if (reply === undefined) return false;
     reply.sent++;
@@ -143,7 +144,7 @@ export class Permissions {
   /**
    * An entry with a queue allows its subject to that group only. Next to a plain entry, it limits the allowed groups.
    */
-  #subscriptionAllowed(subject: string, queue: string | undefined): boolean {
+  #subscriptionAllowed(subject: ByteText, queue: ByteText | undefined): boolean {
     if (this.#subscribeAllow === undefined) return true;
     const covering = this.#subscribeAllow.filter((entry) => covers(entry.subject, subject));
     const groups = covering.filter((entry) => entry.queue !== undefined);

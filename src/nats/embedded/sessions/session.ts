@@ -1,4 +1,5 @@
 /** One connection of any kind: reads and parses its input, enforces its timeouts, and closes it. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import { type Cancel, type Clock, ReadBudget, yieldToInput } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
@@ -239,7 +240,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
   }
 
   /** Sends `-ERR` and closes. Monitoring shows `reason`, and the log gets `logged`. */
-  fail(text: string, reason: string, logged = readable(text)): void {
+  fail(text: string, reason: string, logged = readable(text as ByteText)): void {
     if (this.#closed) return;
     this.logFailure(reason, logged);
     this.outbox.write(errorFrame(text));

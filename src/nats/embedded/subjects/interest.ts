@@ -1,11 +1,12 @@
 /** The entries of the subject tree: local and remote interest. */
+import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import type { Place } from "./subject_tree.ts";
 
-/** Interest in the messages of a subject. Subjects and queue names have one character per byte. */
+/** Interest in the messages of a subject. */
 export abstract class Interest {
-  readonly subject: string;
+  readonly subject: ByteText;
   /** Members of one queue group share its messages. */
-  readonly queue: string | undefined;
+  readonly queue: ByteText | undefined;
   /** Where the tree keeps this interest. Only the tree writes it. */
   place: Place | undefined = undefined;
   /** The index in the list at `place`. Only the tree writes it. */
@@ -14,7 +15,7 @@ export abstract class Interest {
   /** Whether the interest belongs to another server. */
   readonly remote: boolean;
 
-  constructor(subject: string, queue: string | undefined, remote: boolean) {
+  constructor(subject: ByteText, queue: ByteText | undefined, remote: boolean) {
     this.remote = remote;
     this.subject = subject;
     this.queue = queue;
@@ -34,14 +35,14 @@ export class RemoteInterest<Link> extends Interest {
   /** Whether it gets a queue group's messages only if there is no nearer member. */
   readonly isFar: boolean;
   /** The leaf cluster that it comes from, or empty. */
-  readonly leafCluster: string;
+  readonly leafCluster: ByteText;
 
   constructor(
     route: Link,
-    subject: string,
-    queue: string | undefined,
+    subject: ByteText,
+    queue: ByteText | undefined,
     weight: number,
-    { isFar = false, leafCluster = "" } = {},
+    { isFar = false, leafCluster = NO_BYTES } = {},
   ) {
     super(subject, queue, true);
     this.route = route;

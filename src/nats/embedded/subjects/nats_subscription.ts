@@ -1,4 +1,5 @@
 /** A subscription of this server: a client's, or one of a bus inside the process. */
+import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { hasWildcard } from "../../../protocol/subjects.ts";
 import { Interest } from "./interest.ts";
 import { latin1Bytes, messagePrefix } from "../../wire/frames.ts";
@@ -12,8 +13,8 @@ export interface Target {
 
 export class NatsSubscription extends Interest {
   readonly target: Target;
-  /** The client's id for the subscription, with one character per byte. */
-  readonly sid: string;
+  /** The client's id for the subscription. */
+  readonly sid: ByteText;
   /** Whether the subject has no wildcard. */
   readonly literal: boolean;
   /** The subscription ends after this many messages in total; 0 means never. */
@@ -24,7 +25,7 @@ export class NatsSubscription extends Interest {
   #sidBytes: Uint8Array | undefined = undefined;
   #prefix: Uint8Array | undefined = undefined;
 
-  constructor(target: Target, subject: string, queue: string | undefined, sid: string) {
+  constructor(target: Target, subject: ByteText, queue: ByteText | undefined, sid: ByteText = NO_BYTES) {
     super(subject, queue, false);
     this.target = target;
     this.sid = sid;

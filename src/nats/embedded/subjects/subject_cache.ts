@@ -6,6 +6,7 @@
  * last token, one entry covers all subjects that differ only there. Its key ends in a dot, which no subject does.
  * Ack subjects differ in several tokens after a prefix that decides their match. The latest such prefix is cached too.
  */
+import { NO_BYTES } from "../../../protocol/byte_text.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
 import type { Interest, RemoteInterest } from "./interest.ts";
 import { hashOf, textOf } from "../../wire/frames.ts";
@@ -81,7 +82,7 @@ export class SubjectCache<Local extends Interest, Route> {
     }
     const lastToken = startOfLastToken(buffer, start, end);
     // An invalid subject matches nothing.
-    if (lastToken === end) return this.#tree.match("");
+    if (lastToken === end) return this.#tree.match(NO_BYTES);
     const family = hashOf(buffer, start, lastToken);
     let entry = this.#known(hashOf(buffer, lastToken, end, family), buffer, start, end);
     if (entry === undefined && lastToken > start) entry = this.#known(family, buffer, start, lastToken);

@@ -1,3 +1,4 @@
+import { utf8 } from "../../wire/frames.ts";
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { Interest } from "./interest.ts";
@@ -6,7 +7,7 @@ import { SubjectTree, validSubject } from "./subject_tree.ts";
 
 class Local extends Interest {
   constructor(subject: string) {
-    super(subject, undefined, false);
+    super(utf8(subject), undefined, false);
   }
 }
 
@@ -14,7 +15,9 @@ function setUp() {
   const tree = new SubjectTree<Local, string>();
   const cache = new SubjectCache(tree);
   const find = (subject: string) =>
-    cache.find(new TextEncoder().encode(` ${subject}.`), 1, subject.length + 1).locals.map(({ subject }) => subject);
+    cache.find(new TextEncoder().encode(` ${subject}.`), 1, utf8(subject).length + 1).locals.map(({ subject }) =>
+      subject
+    );
   return { tree, find };
 }
 
@@ -35,8 +38,8 @@ Deno.test("SubjectCache matches ack subjects by their prefix, until a pattern lo
 Deno.test("SubjectCache agrees with the tree on long subjects with shared prefixes", () => {
   const joined = (tokens: fc.Arbitrary<string>, maxLength: number) =>
     fc.array(tokens, { minLength: 1, maxLength }).map((each) => each.join("."));
-  const pattern = joined(fc.constantFrom("a", "a", "b", "*", ">"), 3).filter(validSubject);
-  const subjects = fc.array(joined(fc.constantFrom("a", "a", "a", "a", "b", "b", ""), 6), { minLength: 20 });
+  const pattern = joined(fc.constantFrom("a", "a", "東", "*", ">"), 3).filter(validSubject);
+  const subjects = fc.array(joined(fc.constantFrom("a", "a", "a", "a", "東", "東", ""), 6), { minLength: 20 });
   fc.assert(
     fc.property(fc.array(fc.tuple(pattern, subjects), { maxLength: 5 }), (rounds) => {
       const { tree, find } = setUp();
@@ -45,7 +48,7 @@ Deno.test("SubjectCache agrees with the tree on long subjects with shared prefix
         for (const each of published) {
           assert.deepEqual(
             find(each),
-            tree.match(each).locals.map(({ subject }) => subject),
+            tree.match(utf8(each)).locals.map(({ subject }) => subject),
           );
         }
       }

@@ -1,12 +1,13 @@
+import { utf8 } from "../../wire/frames.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import assert from "node:assert/strict";
 import { covers, splitEntry } from "./mod.ts";
 import fc from "fast-check";
 import { sameName } from "../security/distinguished_names.ts";
 
-const pattern = fc.array(fc.constantFrom("a", "b", "*"), { minLength: 1, maxLength: 4 })
+const pattern = fc.array(fc.constantFrom("a", "東", "*"), { minLength: 1, maxLength: 4 })
   .chain((tokens) => fc.boolean().map((rest) => [...tokens, ...(rest ? [">"] : [])].join(".")));
-const literal = fc.array(fc.constantFrom("a", "b"), { minLength: 1, maxLength: 6 }).map((tokens) => tokens.join("."));
+const literal = fc.array(fc.constantFrom("a", "東"), { minLength: 1, maxLength: 6 }).map((tokens) => tokens.join("."));
 
 Deno.test("matches() and covers() handle tokens, `*` and `>`", () => {
   for (const [wide, subject] of [["a.*", "a.b"], ["a.>", "a.b.c"], [">", "a"], ["*.b", "a.b"], ["a.*", "a.*"]]) {
@@ -32,8 +33,8 @@ Deno.test("a pattern matches every subject of a pattern that it covers", () => {
 });
 
 Deno.test("an entry may name a queue", () => {
-  assert.deepEqual(splitEntry("a.b"), { subject: "a.b", queue: undefined });
-  assert.deepEqual(splitEntry(" a.b  q.* "), { subject: "a.b", queue: "q.*" });
+  assert.deepEqual(splitEntry(utf8("a.b")), { subject: "a.b", queue: undefined });
+  assert.deepEqual(splitEntry(utf8(" a.b  q.* ")), { subject: "a.b", queue: "q.*" });
 });
 
 Deno.test("distinguished names are the same in any order of their parts", () => {

@@ -3,6 +3,7 @@
  * wildcards on its path, not on other subscriptions. A result is a flat copy, so it is unaffected by later changes; the
  * caller checks that each subscription is still active.
  */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Interest, RemoteInterest } from "./interest.ts";
 
 /** The shared empty list. It is never written to. */
@@ -11,11 +12,11 @@ const nobody: Interest[] = [];
 /** The interests in one pattern and one queue group (or none). */
 class Lists {
   readonly node: Node;
-  readonly queue: string | undefined;
+  readonly queue: ByteText | undefined;
   locals: Interest[] = nobody;
   remotes: Interest[] = nobody;
 
-  constructor(node: Node, queue: string | undefined) {
+  constructor(node: Node, queue: ByteText | undefined) {
     this.node = node;
     this.queue = queue;
   }
@@ -199,7 +200,7 @@ export class SubjectTree<Local extends Interest, Route> {
   /**
    * All interests whose subject matches the published `subject`, which is taken literally. An invalid subject matches none.
    */
-  match(subject: string): Match<Local, RemoteInterest<Route>> {
+  match(subject: ByteText): Match<Local, RemoteInterest<Route>> {
     this.#matches++;
     const found: MatchInProgress<Local, RemoteInterest<Route>> = {
       locals: [],
@@ -233,7 +234,7 @@ export class SubjectTree<Local extends Interest, Route> {
    * Yields each subject and queue group with interest. The tree may change during the iteration: new entries may be
    * missed, but those that exist throughout are not.
    */
-  *places(): IterableIterator<{ subject: string; queue: string | undefined; place: Place }> {
+  *places(): IterableIterator<{ subject: ByteText; queue: ByteText | undefined; place: Place }> {
     for (const place of this.lists()) {
       const first = place.locals[0] ?? place.remotes[0];
       if (first !== undefined) yield { subject: first.subject, queue: place.queue, place };
@@ -285,7 +286,7 @@ function plainOf(node: Node): Lists {
   return node.plain ??= new Lists(node, undefined);
 }
 
-function groupOf(node: Node, queue: string): Lists {
+function groupOf(node: Node, queue: ByteText): Lists {
   const groups = node.groups ??= new Map();
   let lists = groups.get(queue);
   if (lists === undefined) groups.set(queue, lists = new Lists(node, queue));

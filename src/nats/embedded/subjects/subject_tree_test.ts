@@ -1,3 +1,4 @@
+import { readable, utf8 } from "../../wire/frames.ts";
 import { hasWildcard, matches } from "../../../protocol/subjects.ts";
 import assert from "node:assert/strict";
 import process from "node:process";
@@ -8,12 +9,12 @@ import { SubjectCache } from "./subject_cache.ts";
 
 class Options extends Interest {
   constructor(subject: string, queue?: string) {
-    super(subject, queue, false);
+    super(utf8(subject), queue === undefined ? undefined : utf8(queue), false);
   }
 }
 
 function bytes(text: string): Uint8Array {
-  return Uint8Array.from(text, (character) => character.charCodeAt(0));
+  return new TextEncoder().encode(text);
 }
 
 /** Returns a match in a form that can be compared. */
@@ -36,7 +37,7 @@ Deno.test("SubjectTree matches literals, `*` for one token and `>` for the rest"
   for (const subject of ["a", "a.b", "a.*", "a.>", "*", ">", "*.b", "a.b.c", "a.*.c", "a.b*", "**"]) {
     tree.insert(new Options(subject));
   }
-  const found = (subject: string) => summary(tree.match(subject)).locals;
+  const found = (subject: string) => summary(tree.match(utf8(subject))).locals;
   assert.deepEqual(found("a"), ["*", ">", "a"]);
   assert.deepEqual(found("a.b"), ["*.b", ">", "a.*", "a.>", "a.b"]);
   assert.deepEqual(found("a.b.c"), [">", "a.*.c", "a.>", "a.b.c"]);
@@ -50,12 +51,12 @@ Deno.test("SubjectTree merges queue groups of one name across patterns, and weig
   tree.insert(new Options("work", "q"));
   tree.insert(new Options("*", "q"));
   tree.insert(new Options(">", "other"));
-  const remote = new RemoteInterest("route", "work", "q", 3);
-  const gone = new RemoteInterest("route", "*", "q", 0);
+  const remote = new RemoteInterest("route", utf8("work"), utf8("q"), 3);
+  const gone = new RemoteInterest("route", utf8("*"), utf8("q"), 0);
   tree.insertRemote(remote);
   tree.insertRemote(gone);
-  tree.insertRemote(new RemoteInterest("route", ">", undefined, 1));
-  assert.deepEqual(summary(tree.match("work")), {
+  tree.insertRemote(new RemoteInterest("route", utf8(">"), undefined, 1));
+  assert.deepEqual(summary(tree.match(utf8("work"))), {
     locals: [],
     remotes: [">"],
     groups: [
@@ -66,7 +67,7 @@ Deno.test("SubjectTree merges queue groups of one name across patterns, and weig
   const before = tree.version(tree.slotOf("work"));
   tree.setWeight(remote, 5);
   assert.notEqual(tree.version(tree.slotOf("work")), before);
-  assert.equal(tree.match("work").groups.find(({ name }) => name === "q")!.remoteWeight, 5);
+  assert.equal(tree.match(utf8("work")).groups.find(({ name }) => name === "q")!.remoteWeight, 5);
   assert.deepEqual([tree.localCount, tree.remoteCount], [3, 3]);
   const places = [...tree.places()].map(({ subject, queue, place: { locals, remotes } }) =>
     `${subject} ${queue} ${locals.length} ${remotes.length}`
@@ -81,14 +82,14 @@ Deno.test("subjects: which are valid, and which are patterns", () => {
   for (const literal of ["a", "a*", "**", "a.>b", "a.b>"]) assert.equal(hasWildcard(literal), false, literal);
 });
 
-const token = fc.constantFrom("a", "b", "c", "*", ">");
+const token = fc.constantFrom("a", "b", "東", "*", ">");
 const subject = fc.array(token, { minLength: 1, maxLength: 4 }).map((tokens) => tokens.join(".")).filter(validSubject);
-const literal = fc.array(fc.constantFrom("a", "b", "c", "*"), { minLength: 1, maxLength: 5 }).map((t) => t.join("."));
+const literal = fc.array(fc.constantFrom("a", "b", "東", "*"), { minLength: 1, maxLength: 5 }).map((t) => t.join("."));
 const invalid = fc.constantFrom("", ".", "a.", "a.b.", "a..b", ".a");
 
 Deno.test("SubjectTree and its cache find what a plain list finds, while interests come and go", () => {
   const step = fc.oneof(
-    fc.record({ kind: fc.constant("add" as const), subject, queue: fc.constantFrom(undefined, "q", "r") }),
+    fc.record({ kind: fc.constant("add" as const), subject, queue: fc.constantFrom(undefined, "q", "ü") }),
     fc.record({ kind: fc.constant("remove" as const), index: fc.nat(100) }),
     fc.record({ kind: fc.constant("publish" as const), subject: fc.oneof({ weight: 9, arbitrary: literal }, invalid) }),
   );
@@ -105,9 +106,9 @@ Deno.test("SubjectTree and its cache find what a plain list finds, while interes
         } else if (one.kind === "remove" && model.length > 0) {
           tree.remove(model.splice(one.index % model.length, 1)[0]!);
         } else if (one.kind === "publish") {
-          const found = cache.find(bytes(one.subject), 0, one.subject.length);
+          const found = cache.find(bytes(one.subject), 0, bytes(one.subject).length);
           const expected = model.filter((options) =>
-            validSubject(one.subject) && matches(options.subject, one.subject)
+            validSubject(one.subject) && matches(readable(options.subject), one.subject)
           );
           const all = [...found.locals, ...found.groups.flatMap(({ locals }) => locals)];
           assert.deepEqual(new Set(all), new Set(expected), one.subject);
@@ -117,7 +118,7 @@ Deno.test("SubjectTree and its cache find what a plain list finds, while interes
         }
       }
       for (const options of model) tree.remove(options);
-      assert.deepEqual([tree.localCount, summary(tree.match("a.b")).locals], [0, []]);
+      assert.deepEqual([tree.localCount, summary(tree.match(utf8("a.b"))).locals], [0, []]);
       let left = 0;
       tree.forEach(() => left++);
       assert.equal(left, 0);
@@ -193,7 +194,9 @@ Deno.test("SubjectTree: the cost of a publish does not grow with unrelated subsc
     tree.insert(new Options("_STAN.pub.cluster.>"));
     for (let i = 0; i < unrelated; i++) tree.insert(new Options(`_INBOX.${i}.${i % 7}`));
     const begun = threadTime();
-    for (let i = 0; i < 100_000; i++) assert.ok(tree.match(`_STAN.pub.cluster.foo${i % 100}`).locals.length === 1);
+    for (let i = 0; i < 100_000; i++) {
+      assert.ok(tree.match(utf8(`_STAN.pub.cluster.foo${i % 100}`)).locals.length === 1);
+    }
     costs.push(threadTime() - begun);
   }
   const [few, many] = costs as [number, number];

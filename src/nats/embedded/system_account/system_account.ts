@@ -1,11 +1,12 @@
 /** Replies to requests in the system account, and publishes events there. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Page } from "../../../protocol/json_page.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import { type Awaitable, isLater, type Millis } from "../../../protocol/units.ts";
-import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
+import { latin1Bytes, utf8 } from "../../wire/frames.ts";
 import type { Client } from "../clients/mod.ts";
 import { type Account, GLOBAL_ACCOUNT } from "../delivery/mod.ts";
 import { type ShownServer, timeText, trafficOf } from "../pages/mod.ts";
@@ -117,8 +118,7 @@ export class SystemAccount {
     }
   }
 
-  /** Publishes a message. Strings have one character per byte. */
-  say(subject: string, text: string): void {
+  say(subject: ByteText, text: ByteText): void {
     this.#bus.publish(latin1Bytes(subject), latin1Bytes(text));
   }
 
@@ -148,7 +148,7 @@ export class SystemAccount {
     this.#bus.subscribe(subject, (message) => {
       const { buffer, subjectStart, subjectEnd } = message;
       const reply = buffer.slice(message.replyStart, message.replyEnd);
-      const responses = respond(payloadOf(message), textOf(buffer, subjectStart, subjectEnd));
+      const responses = respond(payloadOf(message), decoder.decode(buffer.subarray(subjectStart, subjectEnd)));
       const send = (replies: Reply | readonly Reply[]) => {
         if (reply.length === 0) return;
         for (const each of [replies].flat()) this.#reply(reply, typeof each === "string" ? encoder.encode(each) : each);
@@ -184,7 +184,7 @@ export class SystemAccount {
         if (response === "") silent--;
         if (heard(response) || silent === 0) end();
       });
-      this.#bus.publishRequest(latin1Bytes(subject), latin1Bytes(inbox), encoder.encode(text));
+      this.#bus.publishRequest(encoder.encode(subject), encoder.encode(inbox), encoder.encode(text));
     });
   }
 
@@ -213,7 +213,7 @@ export class SystemAccount {
       this.#tell(subject, "client_disconnect", () => ({ ...facts, reason: "Authentication Failure" }));
     }
     const event = this.#event("client_disconnect", { ...facts, reason });
-    return textMessage("$SYS.ACCOUNT.CLIENT.AUTH.ERR", utf8(JSON.stringify(event)));
+    return textMessage(utf8("$SYS.ACCOUNT.CLIENT.AUTH.ERR"), utf8(JSON.stringify(event)));
   }
 
   /** Announces lame duck mode or the shutdown. */
@@ -221,12 +221,12 @@ export class SystemAccount {
     this.#next?.();
     this.#connections.close();
     const subject = `$SYS.SERVER.${this.#server.serverId}.${how}`;
-    this.#bus.publish(latin1Bytes(subject), encoder.encode(JSON.stringify(serverView(this.#server, ++this.#said))));
+    this.#bus.publish(encoder.encode(subject), encoder.encode(JSON.stringify(serverView(this.#server, ++this.#said))));
   }
 
   #tellStatistics(): void {
     const { clock, serverId } = this.#server;
-    const subject = latin1Bytes(`$SYS.SERVER.${serverId}.STATSZ`);
+    const subject = encoder.encode(`$SYS.SERVER.${serverId}.STATSZ`);
     if (this.#bus.isHeard(subject)) {
       void Promise.resolve(this.#statistics()).then((text) => this.#bus.publish(subject, encoder.encode(text)));
     }
@@ -237,7 +237,7 @@ export class SystemAccount {
   /** Different releases of nats-server subscribe to different subjects. */
   #publishConnections(account: Account): void {
     for (const subject of [`$SYS.ACCOUNT.${account.name}.SERVER.CONNS`, `$SYS.SERVER.ACCOUNT.${account.name}.CONNS`]) {
-      const to = latin1Bytes(subject);
+      const to = encoder.encode(subject);
       if (this.#bus.isHeard(to)) this.#bus.publish(to, encoder.encode(JSON.stringify(this.#connectionEvent(account))));
     }
   }
@@ -251,7 +251,7 @@ export class SystemAccount {
 
   #ask(subject: string, inbox: string, what: object): void {
     const text = JSON.stringify({ server: serverView(this.#server, ++this.#said), ...what });
-    this.#bus.publishRequest(latin1Bytes(subject), latin1Bytes(inbox), encoder.encode(text));
+    this.#bus.publishRequest(encoder.encode(subject), encoder.encode(inbox), encoder.encode(text));
   }
 
   #tellOf(client: Client, what: string, type: string, more: () => object): void {
@@ -259,7 +259,7 @@ export class SystemAccount {
   }
 
   #tell(subject: string, type: string, more: () => object): void {
-    const to = latin1Bytes(subject);
+    const to = encoder.encode(subject);
     if (this.#bus.isHeard(to)) this.#bus.publish(to, encoder.encode(JSON.stringify(this.#event(type, more()))));
   }
 
