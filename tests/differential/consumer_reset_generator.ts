@@ -8,9 +8,9 @@ const CONSUMERS = ["A", "B"];
 export function consumerResetHistory(seed: number, length: number): History {
   const random = new SeededRandom(seed);
   const retention = random.pick(["limits", "interest", "workqueue"]);
-  const subjects = random.pick([["a.x"], ["a.*"]]);
+  const subjects = random.pick([["a.ü"], ["a.*"]]);
   const consumers = retention === "workqueue" ? CONSUMERS.slice(0, 1) : CONSUMERS;
-  const publish = (): Step => ({ kind: "publish", messages: [{ subject: "a.x", size: 5, fields: {} }] });
+  const publish = (): Step => ({ kind: "publish", messages: [{ subject: "a.ü", size: 5, fields: {} }] });
   const steps: Step[] = [{ kind: "create stream", fields: { subjects, retention } }, publish(), publish()];
   for (const consumer of consumers) {
     const fields = { ack_policy: "explicit", ack_wait: HOUR, ...(retention === "limits" ? startOf(random) : {}) };
@@ -76,7 +76,7 @@ export function lateAckHistory(seed: number, length: number): History {
       repeat: body === "+ACK",
       body,
     });
-    if (random.chance(0.2)) steps.push({ kind: "publish", messages: [{ subject: "a.x", size: 5, fields: {} }] });
+    if (random.chance(0.2)) steps.push({ kind: "publish", messages: [{ subject: "a.ü", size: 5, fields: {} }] });
     else steps.push(ack(random.pick(["-NAK", "-NAK", "+ACK"])));
   }
   return steps;

@@ -5,8 +5,8 @@
 import { SeededRandom } from "../support/seeded_random.ts";
 import type { Fields, History, Message, Step } from "./history.ts";
 
-const SCHEDULES = ["s.1", "s.2", "s.3"];
-const TARGETS = ["t.1", "t.2"];
+const SCHEDULES = ["s.1", "s.2", "s.東"];
+const TARGETS = ["t.1", "t.ü"];
 export const DUE_SCHEDULE = "@at 2001-02-03T04:05:06Z";
 const LATER = ["@at 2200-01-01T00:00:00+01:00", "@every 100h", "0 0 0 29 feb ?"];
 const INVALID_PATTERNS = ["@at tomorrow", "@every 10ms", "@every 1d", "* * * * *", "0 0 0 30 2 *", "0 0 0 * * 7"];

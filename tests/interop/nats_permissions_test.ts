@@ -1,4 +1,6 @@
 /** Random permissions: the embedded server allows and refuses what the real one does. */
+import type { ByteText } from "../../src/protocol/byte_text.ts";
+import { utf8 } from "../../src/nats/wire/frames.ts";
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { matches } from "../../src/protocol/subjects.ts";
@@ -8,7 +10,7 @@ import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
 import { startEmbedded } from "../support/embedded_nats.ts";
 import type { PermissionRules } from "../../src/nats/embedded/mod.ts";
 
-const token = fc.constantFrom("a", "b", "*");
+const token = fc.constantFrom("a", "ü", "*");
 const pattern = fc.tuple(fc.array(token, { minLength: 1, maxLength: 3 }), fc.boolean())
   .map(([tokens, rest]) => (rest ? [...tokens, ">"] : tokens).join("."));
 const plainList = fc.array(pattern, { maxLength: 3 });
@@ -49,9 +51,9 @@ function configOf(users: readonly Rules[]): string {
 }
 
 /** Every subject of up to three tokens. */
-const everything = ["a", "b"].flatMap((
+const everything = ["a", "ü"].flatMap((
   one,
-) => [one, ...["a", "b"].flatMap((two) => [`${one}.${two}`, `${one}.${two}.a`])]);
+) => [one, ...["a", "ü"].flatMap((two) => [`${one}.${two}`, `${one}.${two}.a`])]);
 
 /** Returns the responses to a user's commands, and then the messages that it gets from an unrestricted publisher. */
 async function respond(port: number, user: number, commands: readonly string[]): Promise<string> {
@@ -59,8 +61,8 @@ async function respond(port: number, user: number, commands: readonly string[]):
   const root = await RawNatsClient.connect(port);
   await root.ask(quietConnect({ user: "root", pass: "p" }));
   await client.ask(quietConnect({ user: `u${user}`, pass: "p" }));
-  let text = await client.ask(commands.join(""));
-  await root.ask(everything.map((to, i) => `PUB ${to} reply.${i} 1\r\nx\r\n`).join(""));
+  let text = await client.ask(utf8(commands.join("")));
+  await root.ask(utf8(everything.map((to, i) => `PUB ${to} reply.${i} 1\r\nx\r\n`).join("")));
   text += await client.ask("");
   for (let times = 0; times < 4; times++) {
     text += await client.ask(everything.map((_, i) => `PUB reply.${i} 1\r\nx\r\n`).join(""));
@@ -75,7 +77,7 @@ async function respond(port: number, user: number, commands: readonly string[]):
 function withoutDenied(text: string, { subscribe }: Rules): string {
   const denied = (frame: string) => {
     const to = /^MSG (\S+)/.exec(frame)?.[1];
-    return to !== undefined && (subscribe?.deny ?? []).some((entry) => matches(entry, to));
+    return to !== undefined && (subscribe?.deny ?? []).some((entry) => matches(utf8(entry), to as ByteText));
   };
   return text.split(/(?=MSG |-ERR )/).filter((frame) => !denied(frame)).join("");
 }

@@ -304,7 +304,7 @@ Deno.test("arbitrary bytes are handled without an error", async () => {
   assert.match(await fixture.start("b", "foo"), /causes conflict/);
 });
 
-const token = fc.constantFrom("a", "b", "*");
+const token = fc.constantFrom("a", "東", "*");
 const pattern = fc.tuple(fc.array(token, { minLength: 1, maxLength: 3 }), fc.boolean())
   .map(([tokens, open]) => [...tokens, ...(open ? [">"] : [])].join("."));
 

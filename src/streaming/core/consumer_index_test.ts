@@ -7,9 +7,9 @@ import { ConsumerIndex } from "./consumer_index.ts";
 import { Selection } from "./selection.ts";
 import type { Consumer } from "./state.ts";
 
-const SUBJECTS = ["a.x", "a.y", "b.x", "b.y"];
+const SUBJECTS = ["a.x", "a.y", "東.x", "東.y"];
 /** With 60 consumers, every filter but `b.y` is shared by enough of them for batches. */
-const FILTERS = [[], ["a.*"], ["a.*", "b.x"], ["a.*", "*.x"], ["b.x", "*.y"]];
+const FILTERS = [[], ["a.*"], ["a.*", "東.x"], ["a.*", "*.x"], ["東.x", "*.y"]];
 
 /** The parts of a consumer that the index uses, and what it should select. */
 function addConsumer(index: SubjectIndex, filters: readonly string[], upTo: number) {
@@ -34,7 +34,7 @@ Deno.test("consumers learn of each change once, whether it is part of a batch or
     let last = 0;
     for (const subject of initial) index.add(++last, subject, 1);
     const members = Array.from({ length: 60 }, (_, i) => {
-      return addConsumer(index, i === 59 ? ["a.*", "b.y"] : FILTERS[i % FILTERS.length]!, i % 2 === 0 ? 0 : last);
+      return addConsumer(index, i === 59 ? ["a.*", "東.y"] : FILTERS[i % FILTERS.length]!, i % 2 === 0 ? 0 : last);
     });
     const consumers = ConsumerIndex.of(index);
     for (const { changes, isBatch, reader } of steps) {

@@ -5,8 +5,8 @@ import { matches } from "../../protocol/subjects.ts";
 import { Selection } from "./selection.ts";
 import { SubjectIndex } from "../contents/subject_index.ts";
 
-const SUBJECTS = ["a", "a.b", "a.c", "b"];
-const FILTERS = [[], [">"], ["a"], ["a", "b"], ["a.*", "b"], ["a", "none"], ["none.>"]];
+const SUBJECTS = ["a", "a.b", "a.ü", "東"];
+const FILTERS = [[], [">"], ["a"], ["a", "東"], ["a.*", "東"], ["a", "none"], ["none.>"]];
 
 Deno.test("a selection finds and counts a consumer's messages under random additions and removals", () => {
   const step = fc.record({

@@ -180,7 +180,7 @@ Deno.test("a channel-backed stream can gain subjects while no STAN client is sub
   assert.deepEqual([index!.sequences(), index!.lastOf("orders"), index!.bytes], [[2, 3], 3, 100]);
 });
 
-const SUBJECTS = ["a.x", "a.y", "a.y.z", "b"];
+const SUBJECTS = ["a.x", "a.y", "a.y.東", "b"];
 
 /** A naive reference model. */
 class Model {

@@ -9,7 +9,7 @@ import { IDLE } from "./idle_channel.ts";
 import type { ServerSimulation } from "./server_simulation.ts";
 import { Forgotten, type HeldSubscription, SimulatedClient, type Subscribing } from "./simulated_client.ts";
 
-export const CHANNELS = ["foo", "bar"] as const;
+export const CHANNELS = ["foo", "bär"] as const;
 /** The minimum that a client may request, in seconds. */
 const ACK_WAIT = 1;
 
@@ -64,8 +64,8 @@ export class Population {
     if (sim.idleAfter > 0) this.#idlers();
     this.#subscriber("dur", { channel: "foo", durable: "d", queue: "" });
     const kinds = random.pick(["plain", "queue", "durable queue", "all"]);
-    if (kinds === "plain" || kinds === "all") this.#subscriber("plain", { channel: "bar", durable: "", queue: "" });
-    if (kinds === "queue" || kinds === "all") this.#group("bar", "", random.between(1, 3));
+    if (kinds === "plain" || kinds === "all") this.#subscriber("plain", { channel: "bär", durable: "", queue: "" });
+    if (kinds === "queue" || kinds === "all") this.#group("bär", "", random.between(1, 3));
     if (kinds === "durable queue" || kinds === "all") this.#group("foo", "dq", 2);
     if (sim.letters === undefined) return;
     this.#publisher("pubp", POISON, { window: 1, retries: false, timeout: 400, pause: 100 });

@@ -4,7 +4,7 @@ import { Client, type Headers, jsonOf, payload, randomSize, type Reply, type Sto
 import { converge, type Environment, type Workload } from "./workload.ts";
 
 /** A channel-backed stream and an indexed one, by the subject that is published to. */
-const BATCH_STREAMS = { ledger: "ledger", orders: "orders.new" };
+const BATCH_STREAMS = { ledger: "ledger", orders: "orders.新" };
 const REGIONS = ["east", "west"];
 const NEVER_TRUE = { "Nats-Expected-Last-Subject-Sequence": 2 ** 40 };
 const decoder = new TextDecoder();

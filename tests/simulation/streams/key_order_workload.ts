@@ -131,7 +131,7 @@ export class KeyOrderWorkload implements Workload {
     const { random } = client;
     for (let n = 0; this.#environment.isFaulty(); await client.pause(250)) {
       await Promise.all(Array.from({ length: random.between(1, 6) }, async () => {
-        const subject = `jobs.${random.below(KEYS)}${random.chance(0.05) ? POISON : random.pick([".a", ".b"])}`;
+        const subject = `jobs.${random.below(KEYS)}${random.chance(0.05) ? POISON : random.pick([".a", ".東"])}`;
         const { seq, error } = await client.publish(subject, `j${++n}`, Math.min(randomSize(random), 50_000));
         if (error === undefined) this.#subjects.set(seq, subject);
       }));

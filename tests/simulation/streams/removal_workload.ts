@@ -37,7 +37,7 @@ export class RemovalWorkload implements Workload {
 
   async #run(client: Client, stream: string): Promise<void> {
     const { random } = client;
-    const subject = () => "subjects" in STREAMS.get(stream)! ? `${stream}.${random.below(LIMIT)}` : stream;
+    const subject = () => "subjects" in STREAMS.get(stream)! ? `${stream}.ü${random.below(LIMIT)}` : stream;
     const keyedHeaders: Headers[] = [{}, {}, { "Nats-TTL": "1s" }, { "Nats-TTL": "1s" }, { "Nats-Rollup": "all" }];
     for (let n = 0; this.#environment.isFaulty(); await client.pause(600)) {
       for (let i = random.between(1, 4); i > 0; i--) {

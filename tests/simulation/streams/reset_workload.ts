@@ -77,7 +77,7 @@ export class ResetWorkload implements Workload {
 
   async #publish(client: Client): Promise<void> {
     for (let n = 1; this.#environment.isFaulty(); n++, await client.pause(100)) {
-      const { seq, error } = await client.publish("outbox.x", `o${n}`, randomSize(client.random));
+      const { seq, error } = await client.publish("outbox.東", `o${n}`, randomSize(client.random));
       if (error === undefined) this.#acknowledged.push(seq);
     }
   }

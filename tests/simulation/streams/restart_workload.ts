@@ -94,7 +94,7 @@ export class RestartWorkload implements Workload {
     const client = this.#client;
     const { random } = client;
     const options = STREAMS.get(stream)!;
-    const subject = options.subjects === undefined ? stream : `${stream}.${random.below(4)}`;
+    const subject = options.subjects === undefined ? stream : `${stream}.ü${random.below(4)}`;
     const api = (operation: string, body: object) => {
       this.#environment.note(`${stream}: ${operation} ${JSON.stringify(body)}`);
       return client.tryApi(`STREAM.${operation}.${stream}`, body);

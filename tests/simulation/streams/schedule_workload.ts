@@ -5,7 +5,7 @@ import { Client, type Headers, idOf, NANOS_PER_MILLI, parseAckSubject, randomSiz
 import { converge, type Environment, type Workload } from "./workload.ts";
 
 const STREAM = "timers";
-const TARGET = "timers.due";
+const TARGET = "timers.fällig";
 const CONSUMER = "worker";
 const REPEATING = ["@every 1s", "@every 2s", "@every 5s", "* * * * * *", "*/3 * * * * *"];
 
@@ -77,7 +77,7 @@ export class ScheduleWorkload implements Workload {
     for (let i = 1; this.#environment.isFaulty(); i++, await client.pause(300)) {
       const id = `${name}${i}`;
       const [ended] = own.length > 0 && random.chance(0.25) ? own.splice(random.below(own.length), 1) : [];
-      const subject = ended?.subject ?? `timers.set.${id}`;
+      const subject = ended?.subject ?? `timers.東.${id}`;
       const end = async (to: string, size?: number, headers?: Headers) => {
         const { seq, error } = await client.publish(to, id, size, headers);
         if (error !== undefined) fail(`${id} is refused: ${error.description}`);

@@ -11,7 +11,7 @@ const ACK_WAIT = 700 * NANOS_PER_MILLI;
 const WORKERS = [
   { stream: "queue", name: "limited", config: { max_deliver: 2 } },
   { stream: "events", name: "limited", config: { max_deliver: 2 } },
-  { stream: "events", name: "filtered", config: { filter_subject: "events.a" } },
+  { stream: "events", name: "filtered", config: { filter_subject: "events.ä" } },
   { stream: "jobs", name: "burying", config: { max_deliver: 2, metadata: { "nss.dead_letter": "dead.jobs" } } },
   { stream: "log", name: "reader", config: {} },
 ] as const;
@@ -142,7 +142,7 @@ export class StorageWorkload {
     const { random } = client;
     const model = this.#streams.get(stream)!;
     for (let n = 0; this.#environment.isFaulty(); await client.pause(400)) {
-      const subjects = Array.from({ length: random.between(1, 5) }, () => `${stream}.${random.pick(["a", "b"])}`);
+      const subjects = Array.from({ length: random.between(1, 5) }, () => `${stream}.${random.pick(["ä", "b"])}`);
       await Promise.all(subjects.map((subject) => this.#publish(client, model, subject, `${stream[0]}${++n}`)));
     }
   }
