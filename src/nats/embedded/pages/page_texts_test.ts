@@ -1,3 +1,4 @@
+import { byteTextOf } from "../../../protocol/byte_text.ts";
 import assert from "node:assert/strict";
 import { jsonPage } from "../../../protocol/json_page.ts";
 import { booleanParameter, pageParameters, readable, spanText, timeText } from "./page_texts.ts";
@@ -21,7 +22,7 @@ Deno.test("durations and times are formatted as in Go", () => {
 Deno.test("pages escape HTML characters and support a JSONP callback", () => {
   assert.equal(jsonPage({ a: "<&>\u2028" }, null, "").body, '{"a":"\\u003c\\u0026\\u003e\\u2028"}');
   assert.equal(jsonPage([1], "f", "").body, "f([1])");
-  assert.equal(readable("foo.\xc3\xa9"), "foo.é");
+  assert.equal(readable(byteTextOf("foo.é")), "foo.é");
 });
 
 Deno.test("parameters have Go's spellings and defaults", () => {
