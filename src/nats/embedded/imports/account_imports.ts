@@ -48,6 +48,7 @@ export class AccountImports {
         new ServiceImport(one, relied[index], { importer, exporter: this.#host.account(one.account) }, this.#host),
       ];
     });
+    for (const service of services) service.serveDomain(services);
     const own = streams.length === 0
       ? undefined
       : new StreamImports(importer, streams, (other) => this.#host.account(other));

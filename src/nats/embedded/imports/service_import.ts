@@ -1,12 +1,13 @@
 /** A service import: forwards requests to the exporting account, and replies back. */
 import { type AccountExport, type AccountImport, namesOf } from "../../../protocol/imports_exports.ts";
+import { overlap } from "../../../protocol/subjects.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { Account, Delivery } from "../delivery/mod.ts";
 import { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
-import { CALLOUT_SUBJECT, type NatsSubscription, type Target } from "../subjects/mod.ts";
+import { CALLOUT_SUBJECT, JETSTREAM_API, type NatsSubscription, type Target } from "../subjects/mod.ts";
 import { ReplyRouter } from "./reply_router.ts";
 import type { RemoteLatency } from "./remote_latency.ts";
 import { setRequestInfo } from "./request_info.ts";
@@ -33,6 +34,8 @@ export class ServiceImport implements Target {
   readonly #outwards: (subject: string) => string;
   readonly #replies: ReplyRouter;
   readonly #subscription: NatsSubscription;
+  /** Receives the imported JetStream requests that name this server's domain, as those of leaf nodes must. */
+  #inDomain: NatsSubscription | undefined;
   /** Set during a delivery, to break cycles of imports. */
   #busy = false;
 
@@ -53,10 +56,24 @@ export class ServiceImport implements Target {
     importer.addService(this.#subscription);
   }
 
-  deliver(_subscription: NatsSubscription, message: Message): boolean {
+  /** Called once all of the account's imports exist. An explicit import of the domain's subjects takes precedence. */
+  serveDomain(all: readonly ServiceImport[]): void {
+    const { domainPrefix } = this.#importer;
+    const { subject } = this.#subscription;
+    if (domainPrefix === "" || !subject.startsWith(JETSTREAM_API)) return;
+    const alias = domainPrefix + subject.slice(JETSTREAM_API.length);
+    if (all.some((other) => overlap(other.#subscription.subject, alias))) return;
+    this.#inDomain = new ImportSubscription(this, alias, undefined, "");
+    this.#importer.addService(this.#inDomain);
+  }
+
+  deliver(subscription: NatsSubscription, message: Message): boolean {
     // A message from a route has already been forwarded by its server.
     if (message.origin === undefined || this.#busy) return false;
-    const outwards = this.#outwards(message.subjectText);
+    const local = subscription === this.#inDomain
+      ? JETSTREAM_API + message.subjectText.slice(this.#importer.domainPrefix.length)
+      : message.subjectText;
+    const outwards = this.#outwards(local);
     const subject = this.#exporter.map?.(outwards) ?? outwards;
     // Only a server may ask a callout service, and only its own messages have a message as their origin.
     if (subject === CALLOUT_SUBJECT && !(message.origin instanceof Message)) return false;
@@ -82,6 +99,7 @@ export class ServiceImport implements Target {
 
   close(): void {
     this.#importer.removeService(this.#subscription);
+    if (this.#inDomain !== undefined) this.#importer.removeService(this.#inDomain);
     this.#replies.close();
   }
 }
