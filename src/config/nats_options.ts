@@ -1,4 +1,5 @@
 /** The NATS server's part of the options as one plain object. */
+import type { AccountTrace } from "../protocol/account_trace.ts";
 import type { AccountExport, AccountImport } from "../protocol/imports_exports.ts";
 import type { DeclaredStream } from "../protocol/declared_streams.ts";
 import type { SubjectMapping } from "../protocol/subject_mappings.ts";
@@ -332,6 +333,7 @@ export interface NatsAccount {
   imports: AccountImport[];
   exports: AccountExport[];
   mappings: SubjectMapping[];
+  trace?: AccountTrace;
   jetstream: boolean;
   /** Absent: unlimited. */
   jetstreamLimits?: TierLimits;

@@ -30,6 +30,9 @@ export interface Inbound {
 /** Handles one message, synchronously; must not throw. */
 export type Handler = (message: Inbound) => void;
 
+/** Returns the name of the stream that stores a subscription's messages on this server, for message traces. */
+export type StoringStream = () => string | undefined;
+
 export interface BusSubscription {
   /** Stops delivery at once, also of messages already received. Idempotent. */
   unsubscribe(): void;
@@ -66,7 +69,7 @@ export interface MessageBus {
    * An invalid subject (whitespace, an empty token, `>` before the end) never reaches a wire. The in-process bus logs it
    * and delivers nothing; the client bus, which subscribes to no subject that a user chose, throws.
    */
-  subscribe(subject: string, handler: Handler): BusSubscription;
+  subscribe(subject: string, handler: Handler, stream?: StoringStream): BusSubscription;
 
   /**
    * Sends `payload[start, end)`, copied before the call returns; goes out at the end of the turn at the latest.

@@ -15,6 +15,8 @@ export interface AccountImport {
   readonly to: string;
   /** Whether the service is told the requester's details. */
   readonly share?: boolean;
+  /** Whether the exporter's message traces show the subscribers of this stream. */
+  readonly allowsTrace?: boolean;
 }
 
 /** A stream or a service that others may import. */
@@ -30,6 +32,8 @@ export interface AccountExport {
   /** How long a service may take to reply; 2 minutes by default. */
   readonly threshold?: Millis;
   readonly latency?: LatencyReports;
+  /** Whether the importers' message traces continue inside this service's account. */
+  readonly allowsTrace?: boolean;
 }
 
 /** Latency tracking of a service. The reports are published in its account. */

@@ -12,6 +12,7 @@ import type {
   Handler,
   MessageBus,
   NatsEndpoint,
+  StoringStream,
   SubjectBytes,
 } from "../ports/message_bus.ts";
 import {
@@ -90,11 +91,11 @@ export class UserBus implements MessageBus {
     return this.#inner.way;
   }
 
-  subscribe(subject: string, handler: Handler): BusSubscription {
-    if (!overlapsPrivateSubjects(subject)) return this.#inner.subscribe(subject, handler);
+  subscribe(subject: string, handler: Handler, stream?: StoringStream): BusSubscription {
+    if (!overlapsPrivateSubjects(subject)) return this.#inner.subscribe(subject, handler, stream);
     return this.#inner.subscribe(subject, (message) => {
       if (!isPrivateSubject(message.buffer, message.subjectStart, message.subjectEnd)) handler(message);
-    });
+    }, stream);
   }
 
   publish(subject: SubjectBytes, payload: Uint8Array, start?: number, end?: number): boolean {

@@ -42,4 +42,5 @@ Deno.test("a start with a memory store loads no Node module except the one for b
   assert.ok(modules.some((specifier) => specifier.endsWith("/src/nats/embedded/mod.ts")), "the graph was read");
   assert.deepEqual(modules.filter((specifier) => !specifier.startsWith("file:")), ["node:buffer"]);
   assert.deepEqual(modules.filter((specifier) => specifier.includes("/store/sql/")), []);
+  assert.deepEqual(modules.filter((specifier) => specifier.includes("/embedded/tracing/")), []);
 });

@@ -124,6 +124,7 @@ function accountOf(account: NatsOptions["accounts"][number]): AccountOptions {
   return {
     ...{ name, imports, exports, mappings },
     ...given({ defaultPermissions: account.defaultPermissions && permissionsOf(account.defaultPermissions) }),
+    ...given({ trace: account.trace }),
     ...(jetstream ? { jetStream: tier === undefined ? UNLIMITED_ACCOUNT : new Map([[ALL_TIERS, tier]]) } : {}),
     ...(maxConnections < 0 ? {} : { maxConnections }),
     ...(maxSubscriptions < 0 ? {} : { maxSubscriptions }),

@@ -1,4 +1,5 @@
 /** Reads accounts with their users, mappings and limits. */
+import { readAccountTrace } from "./account_trace.ts";
 import { readMappings } from "./mappings.ts";
 import type { NatsAccount, NatsOptions } from "../nats_options.ts";
 import { readPermissions } from "./permissions.ts";
@@ -75,6 +76,9 @@ function readAccount(entry: Entry, nats: NatsOptions, problems: NatsProblems, sh
         break;
       case "mappings":
         account.mappings = readMappings(part, problems);
+        break;
+      case "msg_trace":
+        readAccountTrace(part, account, problems);
         break;
       case "limits":
         readLimits(part, account, problems);

@@ -106,16 +106,18 @@ function readExport(map: ConfigMap, problems: NatsProblems): AccountExport | und
     } else if (key === "latency") {
       const latency = readLatency(part, problems);
       if (latency !== undefined) result.latency = latency;
-    } else problems.unknownField(part);
+    } else if (key === "allow_trace") result.allowsTrace = problems.boolean(part) ?? false;
+    else problems.unknownField(part);
   }
   return result.subject === "" ? undefined : result;
 }
 
 /** Returns nats-server's error for an export setting that would have no effect. */
-function exportFault({ kind, subject, manyReplies, threshold, latency, accountToken }: AccountExport) {
+function exportFault({ kind, subject, manyReplies, threshold, latency, accountToken, allowsTrace }: AccountExport) {
   if (kind === "stream") {
     if (manyReplies !== undefined || threshold !== undefined) return "Detected response directive on non-service";
     if (latency !== undefined) return "Detected latency directive on non-service";
+    if (allowsTrace !== undefined) return "Detected allow_trace directive on non-service";
   }
   if (accountToken !== undefined && subject.split(".")[accountToken - 1] !== "*") {
     return `Error adding ${kind} export ${quoted(subject)}: account_token_position ${accountToken} is no "*" there`;
@@ -196,9 +198,14 @@ function readImport(place: Node, map: ConfigMap, problems: NatsProblems): Accoun
     } else if (key === "to") result.to = problems.string(part) ?? "";
     else if (key === "prefix") prefix = problems.string(part) ?? "";
     else if (key === "share") result.share = problems.boolean(part) ?? false;
+    else if (key === "allow_trace") result.allowsTrace = problems.boolean(part) ?? false;
     else problems.unknownField(part);
   }
   if (result.subject === "") return undefined;
+  if (result.kind === "service" && result.allowsTrace !== undefined) {
+    problems.error(place, "Detected allow_trace directive on a non-stream");
+    return undefined;
+  }
   if (result.kind === "stream" && prefix !== "") {
     const fault = result.to !== ""
       ? "Stream import can not have a 'prefix' and a 'to' property"

@@ -106,6 +106,7 @@ const accountRows: readonly OptionRow[] = [
     type: "list",
     more:
       "`accounts` restricts the importers; `account_token_position` is the token that must equal the importer's name. Services also take " +
+      "`allow_trace`, which lets the importers' message traces continue in this account, " +
       "`response_type` (single, stream, chunked), `response_threshold` (2m) and `latency`: a subject for latency " +
       "reports, or a map with `subject` and `sampling` (a percentage, or `headers`).",
   },
@@ -115,7 +116,16 @@ const accountRows: readonly OptionRow[] = [
     help: "Imports: maps with `stream` or `service`, each a map with `account` and `subject`",
     type: "list",
     more:
-      "`to` is the local subject, with `$1` for the first wildcard; streams also take `prefix`. `share` gives a service more information about the requester.",
+      "`to` is the local subject, with `$1` for the first wildcard; streams also take `prefix`. `share` gives a service more information about the requester. " +
+      "With `allow_trace` on a stream import, the exporter's message traces show this account's subscribers.",
+  },
+  {
+    ...ACCOUNTS,
+    keys: ["msg_trace", "trace_dest"],
+    help: "Subject for the traces of messages with a sampled `traceparent` header, or a map with `dest` and `sampling`",
+    type: "string or map",
+    more:
+      "`sampling` is the percentage of those messages that are traced (100). Their publishers must be allowed to publish to the subject.",
   },
   { ...ACCOUNTS, keys: ["mappings", "maps"], help: "Subject mappings, as at the top level", type: "map" },
   {

@@ -1,11 +1,13 @@
 /** A subscription of an in-process bus. */
-import type { Handler } from "../../ports/message_bus.ts";
+import type { Handler, StoringStream } from "../../ports/message_bus.ts";
 import { NatsSubscription, type Target } from "./subjects/mod.ts";
 
 export class BusSubscription extends NatsSubscription {
   readonly handler: Handler;
-  constructor(bus: Target, subject: string, sid: string, handler: Handler) {
+  readonly stream: StoringStream | undefined;
+  constructor(bus: Target, subject: string, sid: string, handler: Handler, stream?: StoringStream) {
     super(bus, subject, undefined, sid);
     this.handler = handler;
+    this.stream = stream;
   }
 }

@@ -9,11 +9,13 @@ import { ClosedClients, type ShownServer, viewOfSession } from "./pages/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 import { watchWriteDeadlines } from "./sessions/mod.ts";
 import { serverView, userView } from "./system_account/mod.ts";
+import type { TraceLoader } from "./trace_loader.ts";
 
 export interface ClientRegistryDependencies {
   readonly listener: Listener;
   readonly authority: Authority;
   readonly globalAccount: Account;
+  readonly tracing: TraceLoader;
   lacksJetStream(account: Account): boolean;
 }
 
@@ -22,6 +24,7 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   readonly closedClients = new ClosedClients();
   readonly globalAccount: Account;
   readonly clientPorts: ClientPorts;
+  readonly tracing: TraceLoader;
   readonly lacksJetStream: (account: Account) => boolean;
   infoVersion = 0;
   readonly #server: ShownServer;
@@ -33,6 +36,7 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
     this.#server = server;
     this.#authority = deps.authority;
     this.globalAccount = deps.globalAccount;
+    this.tracing = deps.tracing;
     this.lacksJetStream = deps.lacksJetStream;
     this.clientPorts = new ClientPorts(deps.listener, this, deps.authority);
     this.#stopWatching = watchWriteDeadlines({
@@ -46,10 +50,6 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
 
   userInfoOf(client: Client): string {
     return JSON.stringify({ server: serverView(this.#server, 0), data: userView(client, this.#server) });
-  }
-
-  get traceView(): string {
-    return JSON.stringify(serverView(this.#server, 0));
   }
 
   clientAdmitted(client: Client): void {

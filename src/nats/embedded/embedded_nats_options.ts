@@ -1,5 +1,6 @@
 /** The options of the embedded NATS server, and their defaults. */
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
+import type { AccountTrace } from "../../protocol/account_trace.ts";
 import type { Address, TlsOptions } from "../../ports/network.ts";
 import type { ImportingAccount } from "../../protocol/imports_exports.ts";
 import type { SubjectMapping } from "../../protocol/subject_mappings.ts";
@@ -139,6 +140,7 @@ export interface AccountOptions extends ImportingAccount {
   readonly maxPayload?: number;
   /** Absent: the account has no JetStream. */
   readonly jetStream?: AccountLimits;
+  readonly trace?: AccountTrace;
   /** The JWT that these options come from, in operator mode. */
   readonly jwt?: string;
 }

@@ -17,6 +17,7 @@ import type {
   Inbound,
   MessageBus,
   NatsEndpoint,
+  StoringStream,
 } from "../../ports/message_bus.ts";
 import { CRLF, latin1Bytes, textOf, utf8, writeNumber } from "../wire/frames.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.ts";
@@ -133,13 +134,13 @@ export class InProcessBus implements MessageBus, Target {
     for (const subscription of this.#subscriptions) visit(subscription);
   }
 
-  subscribe(subject: string, handler: Handler): Listening {
+  subscribe(subject: string, handler: Handler, stream?: StoringStream): Listening {
     const bytes = utf8(subject);
     const isValid = validSubject(bytes);
     // The subject may come from stored data, so throwing would end the server at every start.
     if (!isValid) this.#host.violations.error(() => `Cannot subscribe to ${JSON.stringify(subject)}: invalid subject`);
     if (!this.#open || !isValid) return { unsubscribe() {} };
-    const subscription = new BusSubscription(this, bytes, String(++this.#lastSid), handler);
+    const subscription = new BusSubscription(this, bytes, String(++this.#lastSid), handler, stream);
     this.#subscriptions.add(subscription);
     this.#register(subscription);
     return {

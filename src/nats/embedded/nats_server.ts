@@ -20,7 +20,8 @@ import type { RouteTable } from "./routes/mod.ts";
 import type { OwnLogin } from "./security/mod.ts";
 import { type NatsServerPorts, ServerComponent } from "./server_component.ts";
 import { RemoteLatency } from "./imports/mod.ts";
-import { leafView, requesterView, type SystemHost } from "./system_account/mod.ts";
+import { leafView, requesterView, serverView, type SystemHost } from "./system_account/mod.ts";
+import { TraceLoader } from "./trace_loader.ts";
 
 export class NatsServer extends ServerComponent implements SystemHost {
   readonly clients: ClientRegistry;
@@ -69,12 +70,16 @@ export class NatsServer extends ServerComponent implements SystemHost {
         buses.applyAccount();
       },
     });
+    const tracing = new TraceLoader(async () => {
+      const { MessageTracer } = await import("./tracing/mod.ts");
+      return new MessageTracer(this, () => serverView(this, 0));
+    }, this.log);
     const clients: ClientRegistry = this.clients = new ClientRegistry(this, {
-      ...{ listener, authority, globalAccount: accounts.global },
+      ...{ listener, authority, tracing, globalAccount: accounts.global },
       lacksJetStream: (account) => buses.lacksJetStream(account),
     });
     this.sessions = clients.sessions;
-    this.peers = new PeerRegistry(this, { accounts, authority, clients, buses, measures });
+    this.peers = new PeerRegistry(this, { accounts, authority, clients, buses, measures, tracing });
     accounts.onConnectionsChange = (account) => authority.systemAccount?.connectionsChanged(account);
     authority.openSystemAccount();
   }

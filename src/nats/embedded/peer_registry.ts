@@ -12,6 +12,7 @@ import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import { noRoutes, openRoutes, type RouteHost, type RouteTable } from "./routes/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 import type { RemoteLatency } from "./imports/mod.ts";
+import type { TraceLoader } from "./trace_loader.ts";
 
 export interface PeerRegistryDependencies {
   readonly accounts: AccountRegistry;
@@ -19,11 +20,13 @@ export interface PeerRegistryDependencies {
   readonly clients: ClientRegistry;
   readonly buses: LocalBuses;
   readonly measures: RemoteLatency;
+  readonly tracing: TraceLoader;
 }
 
 export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost {
   readonly accounts: ReadonlyMap<string, Account>;
   readonly measures: RemoteLatency;
+  readonly tracing: TraceLoader;
   routes: RouteTable = noRoutes;
   leaves: LeafTable = noLeaves;
   readonly #deps: PeerRegistryDependencies;
@@ -33,6 +36,7 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
     this.#deps = deps;
     this.accounts = deps.accounts.all;
     this.measures = deps.measures;
+    this.tracing = deps.tracing;
   }
 
   /** Opens the route port and dials the configured routes. Rejects with RoutePortFailed. */

@@ -15,6 +15,7 @@ import { slowDown } from "../output/mod.ts";
 import { type Admission, type Permissions, USER_EXPIRED } from "../security/mod.ts";
 import { CLIENT_BUFFERS, Session, type SessionHost } from "../sessions/mod.ts";
 import { type NatsSubscription, sidKey, type Target } from "../subjects/mod.ts";
+import type { TraceLoader } from "../trace_loader.ts";
 import { writeMessage } from "./client_output.ts";
 import { traceMessage, traceReply } from "./client_trace.ts";
 import { ConnectRequest } from "./connect_request.ts";
@@ -62,8 +63,7 @@ export interface ClientHost extends SessionHost {
   readonly headers: boolean;
   /** Returns the reply to `$SYS.REQ.USER.INFO`. */
   userInfoOf(client: Client): string;
-  /** The server's description in message trace reports, as JSON. */
-  readonly traceView: string;
+  readonly tracing: TraceLoader;
   /** Increases with every change of INFO. */
   readonly infoVersion: number;
   /** Whether the server has JetStream, but not for this account. */

@@ -9,19 +9,19 @@ import { isLater } from "../../../protocol/units.ts";
 import { latin1Bytes, NO_RESPONDERS, OK, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { Failure, type FrameParser } from "../../wire/parser.ts";
 import { Verb } from "../../wire/verbs.ts";
-import { type Interested, RecentSubject } from "../delivery/mod.ts";
+import { type Interested, RecentSubject, type TracedPublish } from "../delivery/mod.ts";
 import { withoutRequestInfo } from "../imports/mod.ts";
 import { Message } from "../message.ts";
 import { mapped } from "../readdressed.ts";
 import type { Admission } from "../security/mod.ts";
-import { Session } from "../sessions/mod.ts";
 import { JETSTREAM_API, NatsSubscription, sidKey, USER_INFO, validLiteral, validSubject } from "../subjects/mod.ts";
 import { textMessage } from "../text_message.ts";
+import { mayBeTraced } from "../trace_loader.ts";
 import { Client, type ClientHost } from "./client.ts";
 import { noRespondersSize, writeNoResponders } from "./client_output.ts";
 import { traceCommand } from "./client_trace.ts";
 import { readConnect } from "./connect_request.ts";
-import { TracedDelivery, type TracedEnd, traceRequestOf } from "./message_trace.ts";
+import { oversizedMessage } from "./oversized_message.ts";
 
 /** Clients may not use reply subjects with these prefixes. */
 const RESERVED_REPLIES = ["_R_.", "$JS.ACK.", "_GR_."];
@@ -184,19 +184,24 @@ export class ClientSession extends Client {
     const { account } = this;
     const { map, domainPrefix } = account;
     let message = this.#read(parser);
+    let trace: TracedPublish | undefined;
+    if (message.headerSize > 0 && mayBeTraced(message, account)) {
+      trace = this.server.tracing.tracer?.fromClient(this, message);
+      if (trace === undefined) return this.#publishOnceTraceable(parser);
+    }
     this.published(message.payloadEnd - message.payloadStart);
     if (this.request.pedantic && !publishable(message.subjectText)) this.sendError("Invalid Publish Subject");
     if (map !== undefined || domainPrefix !== "") message = mapped(message, account);
-    if (!this.#allowed(message)) return;
+    if (!this.#allowed(message, trace)) return;
     if (message.headerSize > 0) message = withoutRequestInfo(message);
     if (this.request.verbose) this.write(OK);
     const { buffer, subjectStart, subjectEnd } = message;
     const line = message === this.#message ? parser.line : 0;
     const interested = this.#recent.find(account, buffer, subjectStart, subjectEnd, line);
     message.claim = message.headerSize === 0 && this.#unclaimedRead !== this.reads ? "open" : "closed";
-    const delivered = message.headerSize > 0
-      ? this.#deliverWithHeaders(interested, message)
-      : this.server.delivery.fromClient(account.name, interested, message);
+    const delivered = trace === undefined
+      ? this.server.delivery.fromClient(account.name, interested, message)
+      : trace.deliver(interested, message);
     if (!message.isClaimed) this.#unclaimedRead = this.reads;
     message.claim = "closed";
     if (!message.hasReply) return;
@@ -205,23 +210,21 @@ export class ClientSession extends Client {
     } else if (!delivered) this.#unheard(message, interested);
   }
 
-  #deliverWithHeaders(interested: Interested, message: Message): boolean {
-    const { account, server, permissions } = this;
-    const order = traceRequestOf(message);
-    if (order === undefined) return server.delivery.fromClient(account.name, interested, message);
-    const { destination } = order;
-    if (destination === "") return true;
-    if (permissions?.mayPublishTo(destination, account.domainPrefix) === false) {
-      this.sendError(`Permissions Violation for Publish to ${quoted(destination)}`);
-      return true;
+  #publishOnceTraceable(parser: FrameParser): void {
+    this.waitFor(this.server.tracing.load(this, () => this.closed || this.#publish(parser)));
+  }
+
+  /** A trace reports the refusal of an oversized message too. */
+  protected override parseFailed(failure: Failure): void {
+    if (failure === Failure.MaxPayload && this.parser.headerSize > 0 && this.isAdmitted) {
+      const { message, size } = oversizedMessage(this.parser);
+      if (mayBeTraced(message, this.account)) {
+        void this.server.tracing.load(this, (tracer) => {
+          tracer.fromClient(this, message, size).refuse("maximum payload exceeded");
+        });
+      }
     }
-    const { random, clock } = server;
-    const now = () => new Date(Number(clock.wall() / 1_000_000n)).toISOString();
-    const delivery = new TracedDelivery({ order, random, now, endOf });
-    delivery.guard = server.delivery.guard;
-    const { delivered, report } = delivery.trace(endOf(this)!, account, interested, message, server.traceView);
-    if (report !== undefined) this.#tell(report);
-    return delivered;
+    super.parseFailed(failure);
   }
 
   /** Publishes a message from the server in the client's account, on a subject that the client has chosen. */
@@ -276,15 +279,14 @@ export class ClientSession extends Client {
   }
 
   /** Checks the publish permissions, and sends `-ERR` if they deny the message. */
-  #allowed(message: Message): boolean {
+  #allowed(message: Message, trace: TracedPublish | undefined): boolean {
     const { buffer, subjectStart, replyStart } = message;
     // The first two bytes are checked first, to avoid making a string of every subject.
     const reserved = buffer[subjectStart] === 95 && buffer[subjectStart + 1] === 71 &&
       message.subjectText.startsWith("_GR_.");
     if (reserved || this.permissions?.mayPublish(message, this.account.domainPrefix) === false) {
       this.#violated("Publish", () => `Subject ${quoted(message.subjectText)}`);
-      this.sendError(`Permissions Violation for Publish to ${quoted(message.subjectText)}`);
-      return false;
+      return this.#refusePublish(`Permissions Violation for Publish to ${quoted(message.subjectText)}`, trace);
     }
     if (message.replyEnd > replyStart) {
       const first = buffer[replyStart];
@@ -292,11 +294,19 @@ export class ClientSession extends Client {
       const suspicious = first === 36 || (first === 95 && (second === 82 || second === 71));
       if (suspicious && RESERVED_REPLIES.some((prefix) => message.replyText.startsWith(prefix))) {
         this.#violated("Publish", () => `Reply ${quoted(message.replyText)}`);
-        this.sendError(`Permissions Violation for Publish with Reply of ${quoted(message.replyText)}`);
-        return false;
+        return this.#refusePublish(
+          `Permissions Violation for Publish with Reply of ${quoted(message.replyText)}`,
+          trace,
+        );
       }
     }
     return true;
+  }
+
+  #refusePublish(error: string, trace: TracedPublish | undefined): false {
+    this.sendError(error);
+    trace?.refuse(error);
+    return false;
   }
 
   /** Logs a permission violation. */
@@ -321,13 +331,6 @@ export class ClientSession extends Client {
     writeNoResponders(this.outbox, own, message, status);
     this.server.turn.mark(this.outbox);
   }
-}
-
-/** Describes a connection for a trace report. */
-function endOf(target: object): TracedEnd | undefined {
-  if (target instanceof Client) return { id: target.id, name: target.request.name };
-  if (!(target instanceof Session)) return undefined;
-  return { id: target.id, name: "remoteName" in target ? String(target.remoteName) : "" };
 }
 
 /** Whether a pedantic client may publish to a subject: no empty token, no wildcard token. */

@@ -24,3 +24,4 @@ export {
   type Relation,
   type ServerLink,
 } from "./server_link.ts";
+export type { Carrier, Crossing, ServiceCrossing, Trace, TracedArrival, TracedPublish } from "./trace.ts";

@@ -16,13 +16,16 @@ export interface Origin {
 export interface ServerLink extends Origin {
   /** Whether the connection has closed. Its interest may not be fully removed yet. */
   readonly closed: boolean;
+  /** Whether the other server traces the messages that it receives. */
+  readonly traces?: boolean;
   /** Whether the connection's permissions let the message through. */
   permits(message: Message): boolean;
   /**
    * Sends a message once, for the plain subscriptions there and for one member of each of `queues`. The message and the
-   * list are valid only during the call. Returns `false` if the message is not allowed there.
+   * list are valid only during the call. Returns `false` if the message is not allowed there. Its trace headers are
+   * disabled unless it `isTraced`.
    */
-  send(account: string, message: Message, queues: readonly string[]): boolean;
+  send(account: string, message: Message, queues: readonly string[], isTraced?: boolean): boolean;
 }
 
 /** The origin of a message that was published on another server of the cluster. */

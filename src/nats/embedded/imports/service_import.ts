@@ -3,8 +3,8 @@ import { type AccountExport, type AccountImport, namesOf } from "../../../protoc
 import { overlap } from "../../../protocol/subjects.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { latin1Bytes } from "../../wire/frames.ts";
-import type { Account, Delivery } from "../delivery/mod.ts";
+import { latin1Bytes, textOf } from "../../wire/frames.ts";
+import type { Account, Delivery, Interested, Trace } from "../delivery/mod.ts";
 import { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
 import { CALLOUT_SUBJECT, JETSTREAM_API, type NatsSubscription, type Target } from "../subjects/mod.ts";
@@ -33,6 +33,9 @@ export class ServiceImport implements Target {
   readonly #exporter: Account;
   readonly #outwards: (subject: string) => string;
   readonly #replies: ReplyRouter;
+  readonly #allowsTrace: boolean;
+  /** Returns the trace reports of other servers to the importer. */
+  #traceReports: ReplyRouter | undefined;
   readonly #subscription: NatsSubscription;
   /** Receives the imported JetStream requests that name this server's domain, as those of leaf nodes must. */
   #inDomain: NatsSubscription | undefined;
@@ -52,6 +55,7 @@ export class ServiceImport implements Target {
     this.#exporter = exporter;
     this.#outwards = outwards;
     this.#replies = new ReplyRouter(host, exporter, importer, relied);
+    this.#allowsTrace = relied?.allowsTrace === true;
     this.#subscription = new ImportSubscription(this, here, undefined, "");
     importer.addService(this.#subscription);
   }
@@ -67,7 +71,7 @@ export class ServiceImport implements Target {
     this.#importer.addService(this.#inDomain);
   }
 
-  deliver(subscription: NatsSubscription, message: Message): boolean {
+  deliver(subscription: NatsSubscription, message: Message, trace?: Trace): boolean {
     // A message from a route has already been forwarded by its server.
     if (message.origin === undefined || this.#busy) return false;
     const local = subscription === this.#inDomain
@@ -80,10 +84,11 @@ export class ServiceImport implements Target {
     const requester = message.requester === undefined
       ? this.#host.requesterOf(message.origin, this.#isShared) ?? { acc: this.#importer.name }
       : { ...message.requester, svc: this.#importer.name };
-    const reply = message.hasReply && !message.replyText.startsWith(ACK_PREFIX)
+    const isSent = trace?.isOnly !== true;
+    const reply = isSent && message.hasReply && !message.replyText.startsWith(ACK_PREFIX)
       ? this.#replies.open(message, requester)
       : undefined;
-    if (!message.hasReply) this.#replies.notWanted(message, requester);
+    if (isSent && !message.hasReply) this.#replies.notWanted(message, requester);
     const request = readdressed(message, latin1Bytes(subject), reply);
     request.crossed = true;
     request.requester = requester;
@@ -91,13 +96,26 @@ export class ServiceImport implements Target {
     const { name, cache } = this.#exporter;
     this.#busy = true;
     const interested = cache.find(request.buffer, 0, request.subjectEnd);
-    const delivered = this.#host.delivery.fromClient(name, interested, request);
+    const delivered = trace === undefined
+      ? this.#host.delivery.fromClient(name, interested, request)
+      : this.#deliverTraced(trace, { from: local, to: outwards }, interested, request);
     this.#busy = false;
     if (!delivered && reply !== undefined) this.#replies.forget(request.replyText);
     return delivered;
   }
 
+  #deliverTraced(trace: Trace, names: { from: string; to: string }, interested: Interested, request: Message): boolean {
+    const returnPath = (destination: string): string => {
+      this.#traceReports ??= new ReplyRouter(this.#host, this.#exporter, this.#importer, { manyReplies: true });
+      const path = this.#traceReports.open(readdressed(request, latin1Bytes(names.to), latin1Bytes(destination)));
+      return textOf(path, 0, path.length);
+    };
+    const crossing = { ...names, account: this.#exporter, allowsTrace: this.#allowsTrace, returnPath };
+    return trace.enterService(crossing, interested, request);
+  }
+
   close(): void {
+    this.#traceReports?.close();
     this.#importer.removeService(this.#subscription);
     if (this.#inDomain !== undefined) this.#importer.removeService(this.#inDomain);
     this.#replies.close();

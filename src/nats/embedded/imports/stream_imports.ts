@@ -1,7 +1,7 @@
 /** Stream imports: each matching interest gets a shadow subscription in the exporting account. */
 import { type AccountImport, type ImportNames, namesOf, wantedThere } from "../../../protocol/imports_exports.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
-import type { Account, InterestListener, ServerLink } from "../delivery/mod.ts";
+import type { Account, Carrier, Crossing, InterestListener, ServerLink, Trace } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
 import {
@@ -16,6 +16,7 @@ import { ImportSubscription } from "./import_subscription.ts";
 
 interface Stream extends ImportNames {
   readonly exporter: Account;
+  readonly crossing: Crossing;
 }
 
 /** The shadow of an interest in the exporting account. It shares a queue group with that account's own members. */
@@ -28,22 +29,31 @@ class ShadowSubscription extends ImportSubscription {
   }
 }
 
-/** Delivers an imported message to the interest that a shadow stands for. */
-class Importer implements Target {
-  readonly #give: (message: Message) => boolean;
-  readonly #inwards: (subject: string) => string;
+type Give = (message: Message, carrier: Carrier) => boolean;
 
-  constructor(give: (message: Message) => boolean, { inwards }: Stream) {
+const UNTRACED: Carrier = {
+  hand: (subscription, message) => subscription.target.deliver(subscription, message),
+  pass: (link, account, message, queues) => link.send(account, message, queues),
+};
+
+/** Delivers an imported message to the interest that a shadow stands for. */
+export class StreamImporter implements Target {
+  readonly #give: Give;
+  readonly #stream: Stream;
+
+  constructor(give: Give, stream: Stream) {
     this.#give = give;
-    this.#inwards = inwards;
+    this.#stream = stream;
   }
 
-  deliver(_double: NatsSubscription, message: Message): boolean {
+  deliver(shadow: NatsSubscription, message: Message, trace?: Trace): boolean {
     const subject = message.subjectText;
     // The requests and responses of an auth callout carry credentials.
     if (subject === CALLOUT_SUBJECT || subject.startsWith(CALLOUT_INBOX)) return false;
     // Service requests are not imported as streams, because they could return to the account that they came from.
-    return !message.crossed && this.#give(readdressed(message, latin1Bytes(this.#inwards(subject))));
+    if (message.crossed) return false;
+    const imported = readdressed(message, latin1Bytes(this.#stream.inwards(subject)));
+    return this.#give(imported, trace?.enterStream(this.#stream.crossing, shadow, imported) ?? UNTRACED);
   }
 }
 
@@ -54,19 +64,22 @@ export class StreamImports implements InterestListener {
 
   constructor(importer: Account, imports: readonly AccountImport[], account: (name: string) => Account) {
     this.#importer = importer;
-    this.#streams = imports.map((one) => ({ ...namesOf(one), exporter: account(one.account) }));
+    this.#streams = imports.map((one) => {
+      const crossing = { account: importer, allowsTrace: one.allowsTrace === true };
+      return { ...namesOf(one), exporter: account(one.account), crossing };
+    });
   }
 
   added(interest: Interest): void {
     if (interest instanceof ImportSubscription) return;
-    const give = interest instanceof NatsSubscription
-      ? (message: Message) => interest.target.deliver(interest, message)
-      : (message: Message) => this.#send(interest as RemoteInterest<ServerLink>, message);
+    const give: Give = interest instanceof NatsSubscription
+      ? (message, carrier) => carrier.hand(interest, message)
+      : (message, carrier) => this.#send(interest as RemoteInterest<ServerLink>, message, carrier);
     const shadows: ShadowSubscription[] = [];
     for (const stream of this.#streams) {
       const subject = wantedThere(stream, interest.subject);
       if (subject !== undefined) {
-        shadows.push(new ShadowSubscription(new Importer(give, stream), subject, interest, stream.exporter));
+        shadows.push(new ShadowSubscription(new StreamImporter(give, stream), subject, interest, stream.exporter));
       }
     }
     if (shadows.length === 0) return;
@@ -86,12 +99,12 @@ export class StreamImports implements InterestListener {
   }
 
   /** Sends a message to another server once. Of several matching interests, only the first sends it. */
-  #send(interest: RemoteInterest<ServerLink>, message: Message): boolean {
+  #send(interest: RemoteInterest<ServerLink>, message: Message, carrier: Carrier): boolean {
     const { route, queue } = interest;
     const { name, cache } = this.#importer;
     if (message.origin === route) return false;
-    if (queue !== undefined) return route.send(name, message, [queue]);
+    if (queue !== undefined) return carrier.pass(route, name, message, [queue]);
     const { remotes } = cache.find(message.buffer, 0, message.subjectEnd);
-    return remotes.find((other) => other.route === route) === interest && route.send(name, message, []);
+    return remotes.find((other) => other.route === route) === interest && carrier.pass(route, name, message, []);
   }
 }

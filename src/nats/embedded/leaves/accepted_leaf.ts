@@ -183,6 +183,7 @@ export class AcceptedLeaf extends Leaf {
       relation: connect.isHub ? "hub" : "leaf",
       cluster: connect.cluster,
       headers: this.server.headers && connect.headers,
+      traces: connect.traces,
       maxPayload: Infinity,
       userLimits: limits,
       rights: new LeafRights(rules),

@@ -78,13 +78,14 @@ export class DialedLeaf extends Leaf {
     this.identified();
     this.#dial.welcomed();
     const { account, isHub, denyImports, denyExports } = this.#dial;
-    const { maxPayload, headers } = this.#info;
+    const { maxPayload, headers, traces } = this.#info;
     const own = ownSubjects(this.server.cluster);
     this.join({
       account,
       relation: isHub ? "leaf" : "hub",
       cluster: "",
       headers: headers && this.server.headers,
+      traces,
       maxPayload,
       incoming: new SubjectFilter(subscribe, denyImports, { deny: own }),
       outgoing: new SubjectFilter(publish, denyExports, { deny: own }),

@@ -15,6 +15,9 @@ import { mapped } from "../readdressed.ts";
 import type { Admission } from "../security/mod.ts";
 import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
 import { type Interest, USER_INFO, validSubject } from "../subjects/mod.ts";
+import { textMessage } from "../text_message.ts";
+import { hasTraceHeaders, untraced } from "../trace_headers.ts";
+import type { Tracer } from "../trace_loader.ts";
 import { compressesAt } from "./compression.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { LeafKeepalive } from "./leaf_keepalive.ts";
@@ -57,6 +60,8 @@ export interface LeafSettings {
   /** The leaf node's cluster; empty if it has none. */
   readonly cluster: string;
   readonly headers: boolean;
+  /** Whether the peer traces the messages that it receives. */
+  readonly traces: boolean;
   /** The peer's maximum payload, in bytes. */
   readonly maxPayload: number;
   /** The limits of the user that the other side has logged in as. */
@@ -207,7 +212,12 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     return false;
   }
 
-  send(_account: string, message: Message, queues: readonly string[]): boolean {
+  get traces(): boolean {
+    return this.#settings?.traces === true && this.#settings.headers;
+  }
+
+  send(_account: string, message: Message, queues: readonly string[], isTraced = false): boolean {
+    if (message.headerSize > 0 && !isTraced) message = untraced(message);
     const { headers, maxPayload } = this.#settings!;
     if (this.closed || !this.permits(message)) return false;
     if (message.size > maxPayload) {
@@ -296,8 +306,19 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
       return this.#violated(sent.isRenamed ? sent.shownText : sent.subjectText);
     }
     if (message.isMeasured) this.server.measures.expect(account, message);
+    if (message.headerSize > 0 && hasTraceHeaders(message)) return this.#deliverTraced(account, sent);
     const interested = account.cache.find(sent.buffer, sent.subjectStart, sent.subjectEnd);
     this.server.delivery.fromServer(this, account.name, interested, sent, message.queues);
+  }
+
+  #deliverTraced(account: Account, sent: Message): void {
+    const received = this.#message;
+    const arrival = { link: this, from: this, account, received, mapped: sent, queues: received.queues };
+    const mayPublish = (subject: string) => this.mayHear(textMessage(subject, ""));
+    const deliver = (tracer: Tracer) => this.closed || tracer.fromServer({ ...arrival, mayPublish });
+    const { tracing } = this.server;
+    if (tracing.tracer === undefined) this.waitFor(tracing.load(this, deliver));
+    else deliver(tracing.tracer);
   }
 
   #violated(subject: string): void {

@@ -6,6 +6,7 @@ import type { Network } from "../../../ports/network.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { SessionHost } from "../sessions/mod.ts";
 import type { RemoteLatency } from "../imports/mod.ts";
+import type { TraceLoader } from "../trace_loader.ts";
 
 export interface LeafHost extends SessionHost {
   readonly serverId: string;
@@ -15,6 +16,7 @@ export interface LeafHost extends SessionHost {
   readonly random: Random;
   readonly delivery: Delivery;
   readonly measures: RemoteLatency;
+  readonly tracing: TraceLoader;
   /** A rate-limited log for permission violations. */
   readonly violations: LimitedLog;
   /** Whether clients may use headers. */

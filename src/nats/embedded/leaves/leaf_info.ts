@@ -4,12 +4,15 @@
  */
 import type { PermissionRules, SubjectRules } from "../embedded_nats_options.ts";
 import { type JsonFields, readFields, text, texts } from "../peers/mod.ts";
+import { TRACING_PROTOCOL } from "../trace_headers.ts";
 
 /** A hub's INFO. */
 export interface HubInfo {
   /** The server's name, or its id if it has none. */
   readonly serverName: string;
   readonly headers: boolean;
+  /** Whether it traces the messages that it receives. */
+  readonly traces: boolean;
   readonly tlsRequired: boolean;
   /** Its compression mode; empty if it names none. */
   readonly compression: string;
@@ -40,6 +43,8 @@ export interface LeafConnect {
   readonly serverName: string;
   readonly version: string;
   readonly headers: boolean;
+  /** Whether it traces the messages that it receives. */
+  readonly traces: boolean;
   /** Whether it acts as the hub. */
   readonly isHub: boolean;
   /** Its cluster; empty if it has none. */
@@ -95,7 +100,7 @@ export function hubInfoLine(
     server_id: own.serverId,
     server_name: own.serverName,
     version: own.version,
-    proto: 1,
+    proto: TRACING_PROTOCOL,
     go: "deno",
     host: port.host,
     port: port.port,
@@ -129,6 +134,7 @@ export function readHubInfo(json: Uint8Array): HubInfo | undefined {
   return {
     serverName: text(raw["server_name"]) || text(raw["server_id"]),
     headers: raw["headers"] === true,
+    traces: Number(raw["proto"]) >= TRACING_PROTOCOL,
     tlsRequired: raw["tls_required"] === true,
     compression: text(raw["compression"]),
     nonce: text(raw["nonce"]),
@@ -169,6 +175,7 @@ export function leafConnectLine(own: OwnLeafInfo, { isHub, denied, credentials, 
     ...(isHub ? { is_hub: true } : {}),
     ...(own.cluster === undefined ? {} : { cluster: own.cluster }),
     headers: own.headers,
+    protocol: TRACING_PROTOCOL,
     remote_account: account,
     ...(own.jetstream ? { jetstream: true } : {}),
     ...(denied.length === 0 ? {} : { deny_pub: denied }),
@@ -190,6 +197,7 @@ export function readLeafConnect(json: Uint8Array): LeafConnect | undefined {
     serverName: text(raw["name"]) || text(raw["server_id"]),
     version: text(raw["version"]),
     headers: raw["headers"] === true,
+    traces: Number(raw["protocol"]) >= TRACING_PROTOCOL,
     isHub: raw["is_hub"] === true,
     cluster: text(raw["cluster"]),
     remoteAccount: text(raw["remote_account"]),

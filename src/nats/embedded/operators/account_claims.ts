@@ -46,7 +46,7 @@ export interface AccountClaims {
   readonly calloutKey: string;
   /** The limits of each connection; `Infinity` means unlimited. */
   readonly connectionLimits: { readonly maxSubscriptions: number; readonly maxPayload: number };
-  readonly options: Pick<AccountOptions, "maxConnections" | "maxLeafNodes" | "jetStream">;
+  readonly options: Pick<AccountOptions, "maxConnections" | "maxLeafNodes" | "jetStream" | "trace">;
   readonly imports: readonly ClaimedImport[];
   readonly exports: readonly ClaimedExport[];
   readonly mappings: readonly SubjectMapping[];
@@ -77,6 +77,7 @@ export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | st
       ...(maxConnections === Infinity ? {} : { maxConnections }),
       ...(maxLeafNodes === Infinity ? {} : { maxLeafNodes }),
       ...jetStreamOf(limits),
+      ...traceOf(claims.fields("trace")),
     },
     imports: claims.list("imports").map((each) => importOf(new Fields(each))),
     exports: claims.list("exports").map((each) => exportOf(new Fields(each))),
@@ -115,6 +116,14 @@ function jetStreamOf(limits: Fields): Pick<AccountOptions, "jetStream"> {
   const tiers = limits.entries("tiered_limits").map(([name, tier]) => [name, tierOf(new Fields(tier))] as const);
   if (stores(own)) return { jetStream: new Map([[ALL_TIERS, own]]) };
   return tiers.some(([, tier]) => stores(tier)) ? { jetStream: new Map(tiers) } : {};
+}
+
+function traceOf(said: Fields): Pick<AccountOptions, "trace"> {
+  const [destination, sampling] = [said.text("dest"), said.number("sampling")];
+  // Released builds ignore this claim, so it must not make them refuse a publish after an upgrade.
+  return destination === ""
+    ? {}
+    : { trace: { destination, sampling: sampling > 0 ? sampling : 100, isOptional: true } };
 }
 
 function tierOf(claims: Fields): TierLimits {
@@ -174,6 +183,7 @@ function importOf(said: Fields): ClaimedImport {
     : { subject, to: said.text("local_subject") || (old === "" ? subject : `${old.replace(/\.$/, "")}.${subject}`) };
   return {
     ...{ kind, account: said.text("account"), ...names, share: said.isSet("share") },
+    ...(said.isSet("allow_trace") ? { allowsTrace: true } : {}),
     activation: said.text("token"),
   };
 }
@@ -188,6 +198,7 @@ function exportOf(said: Fields): ClaimedExport {
     ...(threshold > 0 ? { threshold } : {}),
     ...(accountToken > 0 ? { accountToken } : {}),
     ...(said.has("service_latency") ? { latency: latencyOf(said.fields("service_latency")) } : {}),
+    ...(said.isSet("allow_trace") ? { allowsTrace: true } : {}),
     isPrivate: said.isSet("token_req"),
     revoked: timesOf(said, "revocations"),
   };

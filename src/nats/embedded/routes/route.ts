@@ -11,6 +11,7 @@ import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, writePeerMessage } from "../peers/mod.ts";
 import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
 import type { Interest } from "../subjects/mod.ts";
+import { untraced } from "../trace_headers.ts";
 import type { RouteHost } from "./route_host.ts";
 import { type PeerConnect, type PeerInfo, receivedLine, UNKNOWN_ROUTE } from "./route_info.ts";
 import { announceAll, interestLine } from "./route_interest.ts";
@@ -211,7 +212,12 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     return this.mesh.permissions.mayExport(message);
   }
 
-  send(account: string, message: Message, queues: readonly string[]): boolean {
+  get traces(): boolean {
+    return this.peer?.traces === true && this.peer.headers;
+  }
+
+  send(account: string, message: Message, queues: readonly string[], isTraced = false): boolean {
+    if (message.headerSize > 0 && !isTraced) message = untraced(message);
     if (this.closed || !this.permits(message)) return false;
     if (this.outbox.pending > MAX_PENDING) {
       this.server.log.warn(`${this} - Slow Consumer Detected: MaxPending of ${MAX_PENDING} Exceeded`);

@@ -5,6 +5,7 @@ import type { Network } from "../../../ports/network.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { SessionHost } from "../sessions/mod.ts";
 import type { RemoteLatency } from "../imports/mod.ts";
+import type { TraceLoader } from "../trace_loader.ts";
 
 export interface RouteHost extends SessionHost {
   readonly serverId: string;
@@ -14,6 +15,7 @@ export interface RouteHost extends SessionHost {
   readonly random: Random;
   readonly delivery: Delivery;
   readonly measures: RemoteLatency;
+  readonly tracing: TraceLoader;
   /** Whether clients may use headers. */
   readonly headers: boolean;
   readonly accounts: ReadonlyMap<string, Account>;

@@ -3,6 +3,7 @@
  * `route_pool_size` and `compression`, so this server's INFO must never have them.
  */
 import { type JsonFields, readFields, text, texts } from "../peers/mod.ts";
+import { TRACING_PROTOCOL } from "../trace_headers.ts";
 
 /** A server's INFO on a route, about itself or as gossip about another. */
 export interface PeerInfo {
@@ -12,6 +13,8 @@ export interface PeerInfo {
   readonly port: number;
   /** Whether it accepts headers. */
   readonly headers: boolean;
+  /** Whether it traces the messages that it receives. */
+  readonly traces: boolean;
   readonly authRequired: boolean;
   /** `undefined` if INFO has none. */
   readonly cluster: string | undefined;
@@ -112,7 +115,7 @@ export function ownInfoLine(own: OwnInfo): Uint8Array {
     server_id: own.serverId,
     server_name: own.serverName,
     version: own.version,
-    proto: 2,
+    proto: TRACING_PROTOCOL,
     go: RUNTIME,
     host: own.host,
     port: own.port,
@@ -179,6 +182,7 @@ export function readPeerInfo(json: Uint8Array): PeerInfo | undefined {
     host: text(raw["host"]),
     port: Number.isInteger(raw["port"]) && Number(raw["port"]) < 65_536 ? Math.max(Number(raw["port"]), 0) : 0,
     headers: raw["headers"] === true,
+    traces: Number(raw["proto"]) >= TRACING_PROTOCOL,
     authRequired: raw["auth_required"] === true,
     cluster: typeof raw["cluster"] === "string" ? raw["cluster"] : undefined,
     clusterDynamic: raw["cluster_dynamic"] === true,

@@ -9,6 +9,8 @@ import { OK, PONG, quoted, textOf, utf8 } from "../../wire/frames.ts";
 import { readPeerConnect, readPeerInfo } from "./route_info.ts";
 import { Route } from "./route.ts";
 import { validSubject } from "../subjects/mod.ts";
+import { hasTraceHeaders } from "../trace_headers.ts";
+import type { Tracer } from "../trace_loader.ts";
 import { Verb } from "../../wire/verbs.ts";
 
 export class RouteSession extends Route {
@@ -163,8 +165,19 @@ export class RouteSession extends Route {
     this.#origin.leafCluster = leafCluster;
     this.published(message.payloadEnd - message.payloadStart);
     if (message.isMeasured) this.server.measures.expect(account, message);
+    if (message.headerSize > 0 && this.traces && hasTraceHeaders(message)) return this.#deliverTraced(account);
     const interested = account.cache.find(message.buffer, message.subjectStart, message.subjectEnd);
     this.server.delivery.fromServer(this.#origin, account.name, interested, message, message.queues);
+  }
+
+  /** The server that a message has entered the cluster at has checked the trace's destination. */
+  #deliverTraced(account: Account): void {
+    const [message, from] = [this.#message, this.#origin];
+    const arrival = { link: this, from, account, received: message, mapped: message, queues: message.queues };
+    const deliver = (tracer: Tracer) => tracer.fromServer({ ...arrival, mayPublish: () => true });
+    const { tracing } = this.server;
+    if (tracing.tracer === undefined) this.waitFor(tracing.load(this, deliver));
+    else deliver(tracing.tracer);
   }
 
   /** Returns the account that the line names; `undefined` if it is unknown or the route is not registered. */

@@ -144,6 +144,7 @@ export class StreamPublishes implements PlainReplies {
     };
     this.#endpoints.set(channel, endpoint);
     endpoint.subscriptions.handler = (message) => this.#receive(channel, endpoint, message);
+    endpoint.subscriptions.stream = () => this.#isLeading ? config.name : undefined;
     endpoint.subscriptions.update(subjects);
   }
 

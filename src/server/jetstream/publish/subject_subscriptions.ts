@@ -3,7 +3,7 @@
  * is received twice, and a subject that the stream had before and after an update is never without an active one.
  */
 import type { Clock } from "../../../ports/clock.ts";
-import type { BusSubscription, Handler, Inbound, MessageBus } from "../../../ports/message_bus.ts";
+import type { BusSubscription, Handler, Inbound, MessageBus, StoringStream } from "../../../ports/message_bus.ts";
 import { findInSteps, type Steps } from "../../../protocol/steps.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
@@ -26,6 +26,7 @@ export class SubjectSubscriptions {
   /** Resolves when the subscriptions match the subjects. */
   ready: Awaitable<void> = undefined;
   handler: Handler = () => {};
+  stream: StoringStream = () => undefined;
 
   constructor({ bus, clock }: { readonly bus: MessageBus; readonly clock: Clock }) {
     this.#bus = bus;
@@ -68,7 +69,8 @@ export class SubjectSubscriptions {
     const receive: Handler = (message) => {
       if (entry.isActive) this.handler(this.#asPermitted(message));
     };
-    const entry: Entry = { subscription: this.#bus.subscribe(subject, receive), isActive: false };
+    const stream: StoringStream = () => entry.isActive ? this.stream() : undefined;
+    const entry: Entry = { subscription: this.#bus.subscribe(subject, receive, stream), isActive: false };
     this.#entries.set(subject, entry);
     return entry;
   }

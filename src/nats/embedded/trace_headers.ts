@@ -1,0 +1,57 @@
+/**
+ * The headers that make a server trace a message. A server publishes its report wherever the destination header says, so
+ * a message leaves for another server with that header only while it is traced, by a publisher who may publish there.
+ */
+import { sameBytes } from "../../protocol/bytes.ts";
+import { latin1Bytes, textOf } from "../wire/frames.ts";
+import { setHeaders } from "./imports/mod.ts";
+import type { Message } from "./message.ts";
+import { readdressed } from "./readdressed.ts";
+
+export const TRACE_DESTINATION = "Nats-Trace-Dest";
+export const TRACE_HOP = "Nats-Trace-Hop";
+/** A destination that turns tracing off for good. It is not a valid subject. */
+export const TRACE_DISABLED = "trace disabled";
+/** The version of the protocol between servers from which they trace the messages that they receive. */
+export const TRACING_PROTOCOL = 3;
+
+const LF = 10;
+const PREFIX = latin1Bytes("\nNats-Trace-");
+
+export function hasTraceHeaders({ payload, payloadStart, headerSize }: Message): boolean {
+  const last = payloadStart + headerSize - PREFIX.length;
+  for (let at = payloadStart; at <= last; at++) {
+    if (payload[at] === LF && sameBytes(PREFIX, 0, PREFIX.length, payload, at, at + PREFIX.length)) return true;
+  }
+  return false;
+}
+
+/** Returns the header block's lines, beginning with the status line. Strings have one character per byte. */
+export function headerLines({ payload, payloadStart, headerSize }: Message): string[] {
+  return textOf(payload, payloadStart, payloadStart + headerSize).split("\r\n").filter((line) => line !== "");
+}
+
+/**
+ * Returns a message that no server traces. The result does not depend on the servers that a message has passed, because
+ * the nodes of a cluster must recognise their copies of a publish as the same.
+ */
+export function untraced(message: Message): Message {
+  if (!hasTraceHeaders(message)) return message;
+  const hasDestination = headerLines(message).some((line) => line.startsWith(`${TRACE_DESTINATION}:`));
+  return withTraceHeaders(message, hasDestination ? TRACE_DISABLED : undefined, undefined);
+}
+
+/** Returns a copy with these headers. They come first, where no malformed line can hide them. */
+export function withTraceHeaders(message: Message, destination: string | undefined, hop: string | undefined): Message {
+  const [status = "", ...lines] = headerLines(message);
+  const copy = readdressed(message, message.buffer.subarray(message.subjectStart, message.subjectEnd));
+  copy.crossed = message.crossed;
+  copy.requester = message.requester;
+  setHeaders(copy, [
+    status,
+    ...destination === undefined ? [] : [`${TRACE_DESTINATION}: ${destination}`],
+    ...hop === undefined ? [] : [`${TRACE_HOP}: ${hop}`],
+    ...lines.filter((line) => !line.startsWith(`${TRACE_DESTINATION}:`) && !line.startsWith(`${TRACE_HOP}:`)),
+  ]);
+  return copy;
+}

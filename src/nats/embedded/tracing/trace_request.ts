@@ -1,0 +1,64 @@
+/** What a message's headers ask of tracing. Strings have one character per byte. */
+import type { Message } from "../message.ts";
+import { headerLines, TRACE_DESTINATION, TRACE_DISABLED, TRACE_HOP } from "../trace_headers.ts";
+
+export interface TraceRequest {
+  /** The subject for the reports, which may be invalid. `undefined` for a sampled `traceparent`: the account decides. */
+  readonly destination: string | undefined;
+  /** Whether the message must not reach its recipients. */
+  readonly isOnly: boolean;
+  /** The path from the first server, such as `1.2`; empty if there is none. */
+  readonly hop: string;
+  /** The value of `Accept-Encoding`. */
+  readonly encoding: string;
+  readonly headers: ReadonlyMap<string, readonly string[]>;
+}
+
+/** W3C trace context whose flags have the lowest bit set. */
+const SAMPLED = /^[^-]*-[^-]*-[^-]*-[\da-f][13579bdf]$/i;
+/** Early releases of nats-server 2.11 name another account in this header, and want the reports there. */
+const ORIGIN_ACCOUNT = "Nats-Trace-Origin-Account";
+
+/** Returns `undefined` if the message asks for no trace. */
+export function traceRequestOf(message: Message): TraceRequest | undefined {
+  const headers = headersOf(message);
+  const first = (name: string): string => headers.get(name)?.[0] ?? "";
+  const named = first(TRACE_DESTINATION);
+  if (named === TRACE_DISABLED || (named === "" && !isSampled(headers))) return undefined;
+  return {
+    destination: headers.has(ORIGIN_ACCOUNT) ? "" : named || undefined,
+    isOnly: named !== "" && /^(1|true|on)$/i.test(first("Nats-Trace-Only")),
+    hop: /^[\d.]+$/.test(first(TRACE_HOP)) ? first(TRACE_HOP) : "",
+    encoding: first("Accept-Encoding"),
+    headers,
+  };
+}
+
+function isSampled(headers: TraceRequest["headers"]): boolean {
+  return headers.entries().some(([name, values]) =>
+    name.toLowerCase() === "traceparent" && values.some((value) => SAMPLED.test(value))
+  );
+}
+
+function headersOf(message: Message): Map<string, string[]> {
+  const headers = new Map<string, string[]>();
+  for (const line of headerLines(message).slice(1)) {
+    const colon = line.indexOf(":");
+    const value = withoutBlanks(line.slice(colon + 1));
+    if (colon <= 0 || value === "") continue;
+    const name = line.slice(0, colon);
+    const values = headers.get(name) ?? [];
+    values.push(value);
+    headers.set(name, values);
+  }
+  return headers;
+}
+
+/** `trim` would also remove the byte 0xa0, which can end a UTF-8 character. */
+function withoutBlanks(text: string): string {
+  const isBlank = (at: number): boolean => text[at] === " " || text[at] === "\t";
+  let [start, end] = [0, text.length];
+  while (start < end && isBlank(start)) start++;
+  while (start < end && isBlank(end - 1)) end--;
+  return text.slice(start, end);
+}
