@@ -107,11 +107,6 @@ export const ApiErrors = {
   noMessageFound: error(404, 10037, "no message found"),
   notEmptyRequest: error(400, 10038, "expected an empty request payload"),
   notLeader: error(503, 10008, "JetStream system temporarily unavailable"),
-  originWithFilterAndTransforms: error(
-    400,
-    10151,
-    "source with multiple subject transforms cannot also have a single subject filter",
-  ),
   replicasNegative: error(400, 10133, "replicas count cannot be negative"),
   replicasNotSupported: error(500, 10074, "replicas > 1 not supported in non-clustered mode"),
   schedulesDisabled: error(400, 10188, "message schedules is disabled"),

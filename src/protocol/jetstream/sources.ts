@@ -139,7 +139,10 @@ function readOrigin(value: unknown, kind: "mirror" | "source"): StreamSource | A
     return badRequest(kind === "mirror" ? 10213 : 10215, `stream ${kind} consumer config is invalid`);
   }
   if (sequence > 0 && time !== "") return ApiErrors.mirrorWithTwoStarts;
-  if (filter !== "" && transforms.length > 0) return ApiErrors.originWithFilterAndTransforms;
+  if (filter !== "" && transforms.length > 0) {
+    const reason = `${kind} with multiple subject transforms cannot also have a single subject filter`;
+    return badRequest(kind === "mirror" ? 10150 : 10144, reason);
+  }
   const problem = transforms.map((rule) => ruleProblem(kind, rule)).find(Boolean) ??
     externalProblem({ api, deliver });
   if (problem !== undefined) return problem;

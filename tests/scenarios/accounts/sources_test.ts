@@ -87,3 +87,21 @@ scenario("a fast batch keeps its id across a service import", async (fixture) =>
   const ack = await eventually(() => replies.find(({ stream }) => stream !== undefined), "the batch's ack");
   assert.deepEqual(ack, { stream: "S", seq: 2, batch: "b", count: 2 });
 });
+
+scenario("a stream stores a publish from another account without the description of its sender", async (fixture) => {
+  const { server } = await serverInProcess(
+    fixture,
+    accounts(
+      account("A", "enabled", 'exports: [{ service: "S.*" }]'),
+      account("B", "enabled", 'imports: [{ service: { account: A, subject: "S.*" }, share: true }]'),
+    ),
+  );
+  const [a, b] = await Promise.all([
+    Tenant.connect(fixture, server.url, "A"),
+    Tenant.connect(fixture, server.url, "B"),
+  ]);
+  await a.addStream("S", { max_msg_size: 4 });
+  assert.equal((await b.request("S.x", "data")).seq, 1);
+  const { message } = await a.request("$JS.API.STREAM.MSG.GET.S", JSON.stringify({ seq: 1 }));
+  assert.deepEqual([message.hdrs, atob(message.data)], [undefined, "data"]);
+});

@@ -40,6 +40,7 @@ import { refusalOfFastBatch } from "./fast_batch_limits.ts";
 import { type AbandonReason, type OpenBatch, OpenBatches } from "./open_batches.ts";
 import { admitPublish } from "./publish_admission.ts";
 import { Republishing, SubjectRewriting } from "./republishing.ts";
+import { REQUEST_INFO, withoutRequestInfo } from "./request_info.ts";
 import { type CapacityDependencies, refusalToGrow } from "../limits/stream_capacity.ts";
 import { SubjectSubscriptions } from "./subject_subscriptions.ts";
 import { refuseUncaptured, type UncapturedDependencies } from "./uncaptured_publishes.ts";
@@ -77,6 +78,9 @@ interface Endpoint {
   /** The settings that this endpoint was built from, in JSON. */
   readonly settings: string;
   readonly transformSetting: string | undefined;
+  /** Nodes of earlier releases store the header of a service import, and all nodes must compute the same request key. */
+  readonly dropsRequestInfo: boolean;
+  hasKeptRequestInfo: boolean;
   /** The only subject of a channel-backed stream. */
   readonly literalSubject: Uint8Array | undefined;
   /** An ack up to its sequence number. */
@@ -126,8 +130,8 @@ export class StreamPublishes implements PlainReplies {
     const settings = JSON.stringify([subjects, transform, republish, fixedSubject, isExact]);
     if (previous?.settings === settings) return;
     const transformSetting = transform && JSON.stringify([transform, isExact]);
-    // Request keys cover the stored subject, and the leader may have applied either transform to a buffered publish.
-    if (previous !== undefined && previous.transformSetting !== transformSetting) {
+    // Request keys cover what is stored, and the leader may have applied either setting to a buffered publish.
+    if (previous !== undefined && (previous.transformSetting !== transformSetting || previous.hasKeptRequestInfo)) {
       publisher.replies.ledger.missedDecisions(clock.now());
     }
     const endpoint: Endpoint = {
@@ -135,6 +139,8 @@ export class StreamPublishes implements PlainReplies {
       subjects,
       settings,
       transformSetting,
+      dropsRequestInfo: isExact,
+      hasKeptRequestInfo: false,
       literalSubject: fixedSubject === undefined ? undefined : encoder.encode(fixedSubject),
       ackPrefix: this.#ackPrefixOf(config.name),
       keySeed: streamSeed(channel),
@@ -215,6 +221,10 @@ export class StreamPublishes implements PlainReplies {
   #receive(channel: string, endpoint: Endpoint, message: Inbound): void {
     // The ledger no longer counts decisions, so it would take a publish on a remaining subscription for undecided.
     if (this.#isUnsubscribed) return;
+    if (hasHeader(message, REQUEST_INFO)) {
+      if (endpoint.dropsRequestInfo) message = withoutRequestInfo(message);
+      else endpoint.hasKeptRequestInfo = true;
+    }
     if (!this.#isLeading) return this.#deps.keep?.(message, endpoint.buffered);
     const { ledger } = this.#deps.publisher.replies;
     // The publish may have reached the previous leader sooner than this one.
