@@ -6,7 +6,7 @@ Deno.test("a pattern covers another exactly if it matches all subjects of the ot
   const token = fc.constantFrom("a", "aü", "*", "*a");
   const pattern = fc.tuple(fc.array(token, { maxLength: 2 }), fc.oneof(token, fc.constant(">")))
     .map(([head, last]) => [...head, last].join("."));
-  const subjects = ["a", "ab", "*a", "z"];
+  const subjects = ["a", "aü", "*a", "z"];
   for (let i = 0; i < 4 + 16 + 64; i++) subjects.push(...subjects.slice(0, 4).map((last) => `${subjects[i]}.${last}`));
   const property = fc.property(pattern, pattern, (wide, narrow) => {
     assert.equal(covers(wide, narrow), subjects.every((each) => !matches(narrow, each) || matches(wide, each)));

@@ -1,11 +1,12 @@
+import { utf8 } from "../../wire/frames.ts";
 import assert from "node:assert/strict";
 import { ClosedClients } from "./closed_clients.ts";
 import type { ConnectionView } from "./connection_view.ts";
 
 function closed(id: number, name = "ü"): ConnectionView {
   const subscriptions = [
-    { subject: "a.>", queue: undefined, sid: "1", delivered: 2, max: 0 },
-    { subject: "b", queue: "q", sid: "2", delivered: 0, max: 3 },
+    { subject: utf8("a.>"), queue: undefined, sid: utf8("1"), delivered: 2, max: 0 },
+    { subject: utf8("ü"), queue: utf8("q"), sid: utf8("2"), delivered: 0, max: 3 },
   ];
   return {
     ...{ id, ip: "::1", port: 4, isWebSocket: true, reason: "Client Closed", roundTrip: 0.25, pending: 5 },
