@@ -22,6 +22,8 @@ export interface Address {
 export interface PeerCertificate {
   /** Distinguished name in RFC 2253 order, e.g. `CN=client,OU=test`. */
   readonly subject: string;
+  /** The subject with only the common attributes, without `DC` for example; absent if that is the whole subject. */
+  readonly shortSubject?: string;
   readonly dnsNames: readonly string[];
   readonly emails: readonly string[];
   readonly uris: readonly string[];
@@ -48,6 +50,8 @@ export interface TlsInfo {
 export interface TlsOptions {
   readonly certificate?: string;
   readonly key?: string;
+  /** Server: used instead of `certificate` and `key` for a client that asks for a name that only one of these has. */
+  readonly otherCertificates?: readonly { readonly certificate: string; readonly key: string }[];
   readonly authorities?: string;
   /** Server: demand and verify a client certificate. Client: verify the server (true unless told otherwise). */
   readonly verify?: boolean;

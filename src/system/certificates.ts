@@ -1,4 +1,5 @@
 /** Parses certificates, and checks whether the runtime can serve TLS with them. */
+import { subjectAttributes } from "./certificate_subject.ts";
 import type { Buffer } from "node:buffer";
 import type { KeyObject, X509Certificate } from "node:crypto";
 import type { CertificateFacts, PeerCertificate } from "../ports/network.ts";
@@ -14,8 +15,11 @@ export const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFI
 
 /** Returns the names in a certificate. */
 export function peerOf(certificate: X509Certificate): PeerCertificate {
+  const subject = distinguishedName(subjectAttributes(certificate.raw));
+  const shortSubject = distinguishedName(attributesOf(certificate));
   return {
-    subject: distinguishedName(attributesOf(certificate)),
+    subject,
+    ...shortSubject === subject ? {} : { shortSubject },
     ...subjectNames(certificate.subjectAltName ?? ""),
     keyDigest: nodeCrypto().createHash("sha256").update(publicKeyBytes(certificate.publicKey)).digest("hex"),
   };

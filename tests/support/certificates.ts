@@ -34,6 +34,9 @@ export const shortIdentity = identity("short");
 /** The CA of `host_a.pem`, which is valid only for `a.test`, and of `host_b.pem` for `b.test`. */
 export const hostsAuthority = text("hosts_authority.pem");
 
+/** Self-signed. Its subject has domain components, a title, two common names and a part with two values. */
+export const directoryUser = text("directory_user.pem");
+
 /** Returns the path of a certificate file, such as `authority.pem`, `server.pem` or `server.key`. */
 export function certificatePath(file: string): string {
   return decodeURIComponent(new URL(`certificates/${file}`, import.meta.url).pathname);

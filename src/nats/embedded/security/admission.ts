@@ -7,6 +7,10 @@ import type { Permissions } from "./permissions.ts";
 /** The `-ERR` text and the close reason for expired credentials. */
 export const USER_EXPIRED = ["User Authentication Expired", "Authentication Expired"] as const;
 export const ACCOUNT_EXPIRED = ["Account Authentication Expired", "Authentication Expired"] as const;
+export const USER_REVOKED = ["User Authentication Revoked", "Credentials Revoked"] as const;
+
+/** The explanation of a refusal that a connected client is told of with {@link USER_REVOKED}. */
+export const REVOCATION = "the user is revoked";
 
 export const PROXY_REQUIRED =
   'Proxy connection required: the user has "proxy_required", and this server does not support trusted proxies';

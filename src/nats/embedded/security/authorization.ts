@@ -15,7 +15,7 @@ import type { PasswordHasher } from "../../../ports/password_hasher.ts";
 import type { PeerCertificate } from "../../../ports/network.ts";
 import { isHash, samePassword } from "./passwords.ts";
 import { Permissions } from "./permissions.ts";
-import { sameName } from "./distinguished_names.ts";
+import { bestName } from "./distinguished_names.ts";
 import { signed } from "./nkeys.ts";
 import { overlap } from "../../../protocol/subjects.ts";
 import { covers } from "../subjects/mod.ts";
@@ -114,8 +114,8 @@ export class Authorization implements Authenticator {
 
   get #guest(): UserOptions | undefined {
     const name = this.#options.noAuthUser;
-    const user = name === undefined ? undefined : this.#users.get(name);
-    return user?.barred === true ? undefined : user;
+    const user = name === undefined ? undefined : this.#users.get(name) ?? this.#nkeys.get(name);
+    return name === undefined || user === undefined || user.barred === true ? undefined : { ...user, user: name };
   }
 
   async #checkNkey({ request, nonce }: LoginAttempt): Promise<Admission | undefined> {
@@ -138,8 +138,8 @@ export class Authorization implements Authenticator {
       const user = this.#users.get(name);
       if (user !== undefined) return user;
     }
-    for (const user of this.#users.values()) if (sameName(user.user, certificate.subject)) return user;
-    return undefined;
+    const name = bestName([...this.#users.keys()], certificate);
+    return name === undefined ? undefined : this.#users.get(name);
   }
 
   #checkPassword(configured: string, given: string, user: UserOptions): Awaitable<Admission | undefined> {

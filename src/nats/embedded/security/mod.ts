@@ -3,7 +3,7 @@
  * Knows the configured users and the credentials in CONNECT.
  * Must not know sessions, sockets or messages.
  */
-export { ACCOUNT_EXPIRED, PROXY_REQUIRED, USER_EXPIRED } from "./admission.ts";
+export { ACCOUNT_EXPIRED, PROXY_REQUIRED, REVOCATION, USER_EXPIRED, USER_REVOKED } from "./admission.ts";
 export type {
   Admission,
   Authenticator,
@@ -16,7 +16,7 @@ export type {
 export { Authorization, hasNoCredentials, withoutReserved } from "./authorization.ts";
 export { cookieCredentials } from "./cookies.ts";
 export { DenyList } from "./deny_list.ts";
-export { sameName } from "./distinguished_names.ts";
+export { bestName } from "./distinguished_names.ts";
 export { isHash, samePassword } from "./passwords.ts";
 export { originFault } from "./origins.ts";
 export { tlsFault } from "./tls_rules.ts";
