@@ -169,6 +169,7 @@ function natsDefaults(): NatsOptions {
     connectErrorReports: 0,
     reconnectErrorReports: 0,
     serverTags: [],
+    maxClosedClients: 10_000,
     mappings: [],
     storeDir: "",
     jetstreamImport: "auto",

@@ -76,6 +76,11 @@ export interface NatsOptions {
   connectErrorReports: number;
   reconnectErrorReports: number;
   serverTags: string[];
+  serverMetadata?: Record<string, string>;
+  /** The closed connections that monitoring remembers. */
+  maxClosedClients: number;
+  /** `default_js_domain`. An empty domain lets the account's JetStream subjects cross leaf connections. */
+  defaultDomains?: { account: string; domain: string }[];
   /** Subject mappings of the global account. */
   mappings: SubjectMapping[];
   storeDir: string;
@@ -129,6 +134,8 @@ export interface NatsLeafOptions {
   reconnect: number;
   remotes: NatsLeafRemote[];
   compression?: NatsLeafCompression;
+  /** Whether no leaf node is told of another's interest. */
+  isolate?: boolean;
   /** The ignored keys, as written. */
   unused: string[];
 }
@@ -160,6 +167,11 @@ export interface NatsLeafRemote {
   webSocketCompression?: boolean;
   /** How long the hub may take to send its first INFO. */
   firstInfoTimeout?: Millis;
+  /** Whether the hub is not told of the interest of this server's other leaf connections. */
+  isolate?: boolean;
+  /** Whether the hub is asked not to tell of the interest of its other leaf nodes. */
+  requestsIsolation?: boolean;
+  ignoresDiscoveredServers?: boolean;
   unused: string[];
 }
 
@@ -222,6 +234,8 @@ export interface NatsWebSocketOptions {
   userCookie: string;
   passwordCookie: string;
   tokenCookie: string;
+  /** The ignored keys, as written. */
+  unused?: string[];
 }
 
 /** Routing between NATS servers. */
@@ -251,6 +265,10 @@ export interface NatsClusterOptions {
 export interface NatsTlsOptions {
   certFile: string;
   keyFile: string;
+  /** The entries of `certs` after the first, which is in {@link certFile} and {@link keyFile}. */
+  otherCerts?: { certFile: string; keyFile: string }[];
+  /** Set by `min_version: "1.3"`. */
+  needsTls13?: boolean;
   caFile: string;
   insecure: boolean;
   verify: boolean;

@@ -92,6 +92,13 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
     const shownHere = (value: unknown) => span === true ? millisText(Number(value)) : value === unset ? "" : value;
     if (!same(old, now)) return refused(name, shownHere(old), shownHere(now));
   }
+  const { noAuthUser: guest } = before.nats;
+  const isGuestGone = after.nats.noAuthUser === "" && !after.nats.users.some(({ user }) => user === guest);
+  if (guest !== after.nats.noAuthUser && !isGuestGone) return refused("NoAuthUser", guest, after.nats.noAuthUser);
+  if (!same(before.nats.defaultDomains ?? [], after.nats.defaultDomains ?? [])) {
+    const text = ({ nats }: Options) => nats.defaultDomains?.map(({ account, domain }) => `${account}:${domain}`) ?? [];
+    return refused("JsAccDefaultDomain", text(before), text(after));
+  }
   const callouts = [before, after].map(({ nats }) => JSON.stringify(nats.authCallout ?? null));
   if (callouts[0] !== callouts[1]) return refused("AuthCallout", callouts[0], callouts[1]);
   const cluster = fixedCluster(before.nats, after.nats);
@@ -173,7 +180,6 @@ const FIXED_OPTIONS: readonly {
   { field: "maxSubTokens", name: "MaxSubTokens" },
   { field: "lameDuckDuration", name: "LameDuckDuration", span: true },
   { field: "lameDuckGracePeriod", name: "LameDuckGracePeriod", span: true },
-  { field: "noAuthUser", name: "NoAuthUser" },
   { field: "systemAccount", name: "SystemAccount", unset: "$SYS" },
   { field: "noSystemAccount", name: "NoSystemAccount" },
   { field: "logSizeLimit", name: "LogSizeLimit" },
@@ -199,6 +205,7 @@ const RELOADABLE: readonly Reloadable[] = [
   { field: "authTimeout", group: "users", line: (nats) => `authorization timeout = ${nats.authTimeout}` },
   { field: "nkeys", group: "users", line: () => "authorization nkey users" },
   { field: "serverTags", group: "other", line: () => "tags" },
+  { field: "serverMetadata", group: "other", line: () => "metadata" },
   { field: "jetstreamLimits", group: "limits", line: () => "max_file_store and max_memory_store" },
   { field: "mappings", group: "other", line: undefined },
   { field: "cluster", group: "routes", line: () => "cluster" },
@@ -206,6 +213,7 @@ const RELOADABLE: readonly Reloadable[] = [
   { field: "webSocket", group: "other", line: () => "websocket" },
   { field: "leafNodes", group: "other", line: () => "leafnodes" },
   plain("maxConnections", "limits", "max_connections"),
+  plain("maxClosedClients", "limits", "max_closed_clients"),
   plain("pidFile", "files", "pid_file"),
   plain("portsFileDir", "files", "ports_file_dir"),
   plain("maxControlLine", "limits", "max_control_line"),

@@ -179,3 +179,12 @@ Deno.test("max_connections: 0 refuses clients if a reload sets it, but not if th
   assert.equal(next(zero).nats.zeroConnections, "refuse");
   assert.equal(next("").nats.zeroConnections, undefined);
 });
+
+Deno.test("a reload removes no_auth_user only with its user, and keeps the default domains", () => {
+  const users = (...names: string[]) => `authorization { users: [${names.map((name) => `{ user: ${name} }`)}] }\n`;
+  const first = `${users("a", "b")}no_auth_user: a\n`;
+  assert.equal(applied(first, users("b")).options.nats.noAuthUser, "");
+  assert.equal(reload(first, users("a", "b")).kind, "refused");
+  assert.equal(reload("", 'default_js_domain { "$G": hub }\n').kind, "refused");
+  assert.deepEqual(applied("", "server_metadata { rack: a }\n").lines, [...ALWAYS, "Reloaded: metadata"]);
+});

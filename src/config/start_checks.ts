@@ -205,7 +205,22 @@ function natsHint(nats: NatsOptions): string | undefined {
       `(${millisText(nats.lameDuckDuration)})`;
   }
   return operatorFault(nats) ?? systemAccountFault(nats) ?? guestFault(nats, nats.noAuthUser) ?? webSocketFault(nats) ??
-    leafNodesFault(nats) ?? calloutFault(nats);
+    leafNodesFault(nats) ?? calloutFault(nats) ?? defaultDomainFault(nats);
+}
+
+function defaultDomainFault(
+  { defaultDomains = [], accounts, operators, systemAccount }: NatsOptions,
+): string | undefined {
+  for (const { account: name, domain } of defaultDomains) {
+    const account = accounts.find((each) => each.name === name);
+    const exists = operators.keys.length > 0 ? isPublicKey(name, "account") : name === "$G" || account !== undefined;
+    const subject = `default_js_domain: account ${JSON.stringify(name)}`;
+    if (name === systemAccount) return `${subject} is the system account`;
+    if (!exists) return `${subject} does not exist`;
+    if (domain !== "" && account?.jetstream === true) return `${subject} has JetStream on this server`;
+    if (/[\s.*>]/.test(domain)) return `${subject} has an invalid domain name`;
+  }
+  return undefined;
 }
 
 function calloutFault({ authCallout, operators, accounts, systemAccount }: NatsOptions): string | undefined {
@@ -234,8 +249,8 @@ function systemAccountFault({ operators, accounts, systemAccount: name }: NatsOp
   return known ? undefined : `error resolving system account: there is no account ${JSON.stringify(name)}`;
 }
 
-function guestFault({ users }: NatsOptions, guest: string): string | undefined {
-  const known = guest === "" || users.some(({ user }) => user === guest);
+function guestFault({ users, nkeys }: NatsOptions, guest: string): string | undefined {
+  const known = guest === "" || users.some(({ user }) => user === guest) || nkeys.some(({ nkey }) => nkey === guest);
   return known ? undefined : `no_auth_user: "${guest}" is not one of the users`;
 }
 

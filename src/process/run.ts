@@ -56,7 +56,6 @@ export interface ProcessRequest {
 
 /** Runs a server until a signal or a failure ends it, and returns the exit code. */
 export async function runProcess({ options, warnings, reread }: ProcessRequest): Promise<number> {
-  nameProcess();
   const log = await openServerLog(options).catch((error: unknown) => logUnavailable(error));
   if (log === undefined) return ExitCode.failed;
   onUncaught((error) => log.streaming.fatal(`This is a bug, please report it: ${error}`));
@@ -84,6 +83,8 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
     else if (running === undefined) deferred.add(signal);
     else act(signal, running);
   });
+  // Signals are addressed by this name, and would end the process before they are handled.
+  nameProcess();
   const host = hostOf({ options, log, files, onFatal: (_reason, code) => ended.resolve(code) });
   const reload = async () => {
     const refusal = running === undefined ? "the server is still starting" : await reloader.reload(running);

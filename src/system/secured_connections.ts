@@ -10,11 +10,17 @@ import { SocketConnection } from "./upgradable_listener.ts";
 
 export const secureClient = isCurrentRuntime ? secureAsClient : secureNatively;
 
+export async function secureServer(connection: Connection, options: TlsOptions): Promise<Connection> {
+  if ((options.otherCertificates ?? []).length === 0) return await secureWithOneCertificate(connection, options);
+  const { chooseCertificate } = await import("./certificate_choice.ts");
+  return await secureWithOneCertificate(...await chooseCertificate(connection, { timeout: usualTimeout, ...options }));
+}
+
 /**
  * Uses the runtime's native TLS where possible, which takes a third of the CPU time. Client certificates need
  * `node:tls`.
  */
-export async function secureServer(connection: Connection, options: TlsOptions): Promise<Connection> {
+async function secureWithOneCertificate(connection: Connection, options: TlsOptions): Promise<Connection> {
   if (options.verify !== true && !(connection instanceof SocketConnection)) {
     const timeout = options.timeout ?? usualTimeout;
     const opening = openTlsPair(options.certificate ?? "", options.key ?? "");

@@ -1,6 +1,14 @@
 /** TLS between clients and the embedded NATS server. */
+import { withConfigured } from "../support/configured_nats.ts";
 import assert from "node:assert/strict";
-import { authority, clientIdentity, serverIdentity, untrustedIdentity } from "../support/certificates.ts";
+import {
+  authority,
+  certificatePath,
+  clientIdentity,
+  hostsAuthority,
+  serverIdentity,
+  untrustedIdentity,
+} from "../support/certificates.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
 import { eventually } from "../support/deadline.ts";
 import { pipeOf, quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
@@ -168,5 +176,44 @@ Deno.test("security: allow_non_tls takes both kinds on one port", async () => {
     assert.equal(await plain.ask(""), "MSG a 1 1\r\nx\r\n");
     await plain.close();
     await secured.close();
+  });
+});
+
+Deno.test("security: a client gets the certificate for the name that it asks for", async () => {
+  const pair = (name: string) =>
+    JSON.stringify({ cert_file: certificatePath(`${name}.pem`), key_file: certificatePath(`${name}.key`) });
+  const certs = `certs: [${["server", "host_a", "host_b"].map(pair).join(", ")}], timeout: 120, min_version: "1.3"`;
+  for (const more of ["", `verify: true, ca_file: ${JSON.stringify(certificatePath("authority.pem"))}`]) {
+    await withConfigured(`tls { ${certs}\n${more} }`, async (server) => {
+      const trials = [["b.test", hostsAuthority], ["a.test", hostsAuthority], ["localhost", authority], [
+        "127.0.0.1",
+        authority,
+      ]] as const;
+      for (const [serverName, authorities] of trials) {
+        const client = await overTls(server, { ...clientIdentity, serverName, authorities }, true);
+        assert.equal(await client.ask(`${quietConnect()}SUB a 1\r\nPUB a 0\r\n\r\n`), "MSG a 1 0\r\n\r\n", serverName);
+        await client.close();
+      }
+    });
+  }
+});
+
+Deno.test("security: a reload enables and disables TLS for new connections", async () => {
+  await withEmbedded({}, async (server) => {
+    const plain = server.options;
+    const before = await RawNatsClient.connect(server.address.port);
+    await before.ask(quietConnect());
+    assert.deepEqual(server.reload({ ...plain, tls: { ...certified, verify: true } }), []);
+    const secured = await overTls(server, clientIdentity, true);
+    assert.equal(secured.info["tls_required"], true);
+    await secured.ask(quietConnect());
+    assert.deepEqual(server.reload(plain), []);
+    const after = await RawNatsClient.connect(server.address.port);
+    assert.equal("tls_required" in after.info, false);
+    await after.ask(quietConnect());
+    for (const client of [before, secured, after]) {
+      assert.equal(await client.ask("SUB a 1\r\nPUB a 0\r\n\r\nUNSUB 1\r\n"), "MSG a 1 0\r\n\r\n");
+      await client.close();
+    }
   });
 });

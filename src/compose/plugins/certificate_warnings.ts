@@ -20,9 +20,10 @@ interface CertificateFile {
 export function certificateWarnings({ tls, cluster, webSocket, leafNodes }: NatsOptions, system: System): string[] {
   return [["clients", tls], ["servers", cluster.tls], ["browsers", webSocket.tls], ["leaf nodes", leafNodes.tls]]
     .flatMap(([who, block]) => {
-      const { certFile = "", caFile = "" } = (block ?? {}) as Partial<NonNullable<NatsOptions["tls"]>>;
+      const { certFile = "", caFile = "", otherCerts = [] } = (block ?? {}) as Partial<NonNullable<NatsOptions["tls"]>>;
+      const paths = [certFile, ...otherCerts.map((pair) => pair.certFile)];
       return warningsOf([
-        { path: certFile, purpose: "certificate", consequence: `${who} that check it do not connect` },
+        ...paths.map((path) => ({ path, purpose: "certificate", consequence: `${who} that check it do not connect` })),
         { path: caFile, purpose: "certificate authority", consequence: `${who} with a certificate of it are refused` },
       ], system);
     });

@@ -29,6 +29,8 @@ const ALONE =
 const WITHOUT_CREDENTIALS = "No streaming.credentials: STAN and admin commands are served in the system account, " +
   "or in the account that owns the store";
 
+const PLAIN_LINKS = "Reload: the direct links between the streaming nodes are encrypted from the next start on";
+
 export const embeddedNats: BusPlugin = {
   async start(options, system): Promise<Nats> {
     const { network, clock, random, passwords, natsLog: log } = system;
@@ -92,6 +94,7 @@ export const embeddedNats: BusPlugin = {
         for (const name of server.reload(await optionsOf(changed, system))) {
           log.warn(`Reload: the change of ${name} takes effect with the next start`);
         }
+        if (hasPlainLinks(options) && !hasPlainLinks({ ...options, nats: changed.nats })) log.warn(PLAIN_LINKS);
         await streaming.reload(changed);
       },
       lameDuck: () => server.lameDuck(),
@@ -158,6 +161,11 @@ class StreamingLogin {
 async function optionsOf(options: Options, system: System): Promise<EmbeddedNatsOptions> {
   const leafNodes = await leafNodesOf(options.nats, system);
   return { ...embeddedOptions(options, system), ...(leafNodes === undefined ? {} : { leafNodes }) };
+}
+
+function hasPlainLinks({ nats, streaming: { cluster } }: Options): boolean {
+  const hasTls = nats.tls !== undefined || nats.cluster.tls !== undefined;
+  return cluster.clustered && cluster.links && cluster.secret === "" && !hasTls;
 }
 
 function warningsOf(nats: NatsOptions, system: System): readonly string[] {

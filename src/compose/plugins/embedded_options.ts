@@ -16,17 +16,17 @@ import { ALL_TIERS, UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_l
 import type { System } from "../registry.ts";
 import { accountSource } from "./account_resolver.ts";
 import { given } from "./given.ts";
-import { optionalTextFile } from "./texts.ts";
+import { optionalTextFile, readTextFile } from "./texts.ts";
 
 const SECOND: Millis = 1000;
 
 export function embeddedOptions({ nats }: Options, system: System): EmbeddedNatsOptions {
   const { host, port, serverName, clientAdvertise, systemAccount, serverTags, noHeaderSupport, jetstream } = nats;
-  const { jetstreamDomain } = nats;
+  const { jetstreamDomain, maxClosedClients, serverMetadata, defaultDomains } = nats;
   const { maxPayload, maxControlLine, maxPending, maxConnections, maxSubscriptions, maxSubTokens } = nats;
   const { pingInterval, pingMax, writeDeadline, lameDuckDuration, lameDuckGracePeriod, maxTracedMsgLen } = nats;
   return {
-    ...{ host, port: portOf(port), serverTags, noHeaderSupport, jetstream, jetstreamDomain },
+    ...{ host, port: portOf(port), serverTags, noHeaderSupport, jetstream, jetstreamDomain, maxClosedClients },
     ...{ maxPayload, maxControlLine, maxPending, maxConnections, maxSubscriptions, maxSubTokens },
     ...{ pingInterval, pingMax, writeDeadline, lameDuckDuration, lameDuckGracePeriod, maxTracedMsgLen },
     ...given({
@@ -35,6 +35,7 @@ export function embeddedOptions({ nats }: Options, system: System): EmbeddedNats
       systemAccount: systemAccount || undefined,
       refusesClients: nats.zeroConnections === "refuse" || undefined,
       usage: system.usage,
+      ...{ serverMetadata, defaultDomains },
     }),
     maxUnconfirmed: bufferSizes(system.usage?.().memoryLimit).unconfirmed,
     localAddresses: system.network.addresses(),
@@ -144,6 +145,11 @@ function tlsOf(tls: NatsTlsOptions, { files }: System): TlsOptions & TlsRules {
       certificate: optionalTextFile(files, tls.certFile, "certificate"),
       key: optionalTextFile(files, tls.keyFile, "key"),
       authorities: optionalTextFile(files, tls.caFile, "certificate authority"),
+      otherCertificates: tls.otherCerts?.map(({ certFile, keyFile }) => ({
+        certificate: readTextFile(files, certFile, "certificate"),
+        key: readTextFile(files, keyFile, "key"),
+      })),
+      needsTls13: tls.needsTls13,
     }),
     ...{ cipherSuites, pinnedCerts, verify: tls.verify || tls.verifyAndMap, timeout: tls.timeout * SECOND },
   };

@@ -11,12 +11,14 @@ const SECOND: Millis = 1_000;
 
 /** Returns `undefined` if there is neither a leaf port nor a remote. */
 export async function leafNodesOf(nats: NatsOptions, system: System): Promise<LeafNodeOptions | undefined> {
-  const { port, remotes, reconnect } = nats.leafNodes;
+  const { port, remotes, reconnect, isolate } = nats.leafNodes;
   const hubs = remotes.filter(({ disabled }) => !disabled);
   if (port === 0 && hubs.length === 0) return undefined;
   return {
     ...(port === 0 ? {} : { port: leafPortOf(nats, system) }),
-    remotes: await Promise.all(hubs.map((remote) => remoteOf(remote, system))),
+    remotes: await Promise.all(
+      hubs.map((remote) => remoteOf({ ...remote, ...given({ isolate: isolate || undefined }) }, system)),
+    ),
     ...(reconnect === 0 ? {} : { reconnectDelay: reconnect * SECOND }),
     reportFailures: reportsOf(nats),
   };
@@ -31,6 +33,7 @@ function leafPortOf(nats: NatsOptions, system: System): LeafPortOptions {
     webSocketAuthorization: own ?? authorizationOf(withWebSocketLogins(nats), "LEAFNODE_WS"),
     ...given({
       compression,
+      isolates: nats.leafNodes.isolate,
       advertise: advertise || undefined,
       account: account || undefined,
       minVersion: minVersion || undefined,
@@ -80,6 +83,8 @@ async function remoteOf(
       tls: tls && { ...routeTlsOf(tls, system), handshakeFirst: tls.handshakeFirst === true },
       ...{ compression: remote.compression, webSocketCompression: remote.webSocketCompression },
       ...{ proxy: proxyOf(remote), firstInfoTimeout: remote.firstInfoTimeout || undefined },
+      ...{ isIsolated: remote.isolate, wantsIsolation: remote.requestsIsolation },
+      ignoresDiscoveredServers: remote.ignoresDiscoveredServers,
       login: await loginOf(remote, system),
     }),
   };

@@ -24,6 +24,10 @@ export function ineffectiveNats(nats: NatsOptions): string[] {
   const unused = new Set([leafNodes, ...leafNodes.remotes].flatMap((block) => block.unused));
   warnings.push(...[...unused].map((key) => `"${key}" of "leafnodes" has no effect`));
   warnings.push(...cluster.unused.map((key) => `"${key}" of "cluster" has no effect`));
+  warnings.push(...(webSocket.unused ?? []).map((key) => `"${key}" of "websocket" has no effect`));
+  if (nats.operators.resolverTls?.insecure === true) {
+    warnings.push('"insecure" of "resolver_tls" has no effect: the certificate of the resolver is verified');
+  }
   if (nats.zeroConnections === "default") {
     warnings.push(
       `"max_connections: 0" refuses clients only when a reload sets it; the limit is ${nats.maxConnections}`,

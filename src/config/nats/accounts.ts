@@ -19,8 +19,16 @@ export function readAccounts(entry: Entry, nats: NatsOptions, problems: NatsProb
   if (Array.isArray(entry.value)) return readAccountNames(entry, nats, problems);
   if (!(entry.value instanceof ConfigMap)) return;
   const shared: Shared[] = [];
-  for (const account of entry.value.entries.values()) readAccount(account, nats, problems, shared);
+  for (const account of entry.value.entries.values()) {
+    if (!isVariable(account)) readAccount(account, nats, problems, shared);
+  }
   checkImportsAndExports(entry, shared, nats.accounts, problems);
+}
+
+/** An entry that others refer to is a variable, unless it could be an account. */
+function isVariable({ used, value }: Entry): boolean {
+  const isAccountKey = (key: string) => canonicalKey("nats.accounts", key) !== undefined;
+  return used && !(value instanceof ConfigMap && [...value.entries.keys()].every(isAccountKey));
 }
 
 function readAccountNames(entry: Entry, nats: NatsOptions, problems: NatsProblems): void {

@@ -65,6 +65,9 @@ function readPart(part: Entry, draft: Draft, nats: NatsOptions, problems: NatsPr
     case "default_permissions":
       draft.permissions = readPermissions(part, problems);
       break;
+    case "proxy_required":
+      problems.refuseProxies(part);
+      break;
     default:
       problems.unknownField(part);
   }

@@ -1,6 +1,15 @@
 /** Reads the `cluster` block of the NATS server. */
 import { parseNatsUrl } from "../addresses.ts";
-import { ConfigError, type ConfigIo, ConfigMap, type Entry, natsKind, type Node, quoted } from "../language/mod.ts";
+import {
+  ConfigError,
+  type ConfigIo,
+  ConfigMap,
+  type Entry,
+  natsKind,
+  type Node,
+  parseDuration,
+  quoted,
+} from "../language/mod.ts";
 import { readListen } from "./listen.ts";
 import type { NatsOptions } from "../nats_options.ts";
 import { readPermissions } from "./permissions.ts";
@@ -104,9 +113,15 @@ function readOtherAuthorization(entry: Entry, part: Entry, nats: NatsOptions, pr
   } else problems.unknownField(part);
 }
 
-/** Reads seconds from an integer or a float. Other types are ignored, as in the Go server. */
-export function readSeconds(entry: Node): number | undefined {
-  return typeof entry.value === "bigint" || typeof entry.value === "number" ? Number(entry.value) : undefined;
+/** Reads seconds from a number or a duration. Other values are ignored, as in the Go server. */
+export function readSeconds({ value }: Node): number | undefined {
+  if (typeof value === "bigint" || typeof value === "number") return Number(value);
+  try {
+    return typeof value === "string" ? Number(parseDuration(value)) / 1e9 : undefined;
+  } catch (cause) {
+    if (!(cause instanceof ConfigError)) throw cause;
+    return undefined;
+  }
 }
 
 /** Route URLs; a repeated one is a warning and left out. */

@@ -48,6 +48,13 @@ function readPart(part: Entry, to: NatsLeafOptions, problems: NatsProblems, io: 
     case "compression":
       to.compression = readCompression(part, problems);
       break;
+    case "isolate_leafnode_interest":
+      to.isolate = problems.boolean(part) ?? false;
+      break;
+    case "write_deadline":
+    case "write_timeout":
+      to.unused.push(part.key);
+      break;
     default:
       problems.unknownField(part);
   }
@@ -89,6 +96,9 @@ function readAuthorization(entry: Entry, to: NatsLeafOptions, problems: NatsProb
       case "users":
         to.users = readUsers(part, problems);
         break;
+      case "proxy_required":
+        problems.refuseProxies(part);
+        break;
       default:
         problems.unknownField(part);
     }
@@ -121,6 +131,7 @@ function readUsers(entry: Entry, problems: NatsProblems): NatsLeafOptions["users
     for (const part of node.value.entries.values()) {
       const key = canonicalKey("nats.leafnodes.authorization", part.key);
       if (key === "user" || key === "password" || key === "account") user[key] = problems.string(part) ?? "";
+      else if (key === "proxy_required") problems.refuseProxies(part);
       else problems.unknownField(part);
     }
     return [user];
@@ -166,13 +177,24 @@ function readRemote(node: Node, map: ConfigMap, problems: NatsProblems, io: Conf
   return remote;
 }
 
+/** The fields of a remote's boolean keys. */
+const SWITCHES = [
+  ["no_randomize", "inOrder"],
+  ["hub", "hub"],
+  ["disabled", "disabled"],
+  ["ws_compression", "webSocketCompression"],
+  ["isolate_leafnode_interest", "isolate"],
+  ["request_isolation", "requestsIsolation"],
+  ["ignore_discovered_servers", "ignoresDiscoveredServers"],
+] as const;
+
 function readRemotePart(part: Entry, remote: NatsLeafRemote, problems: NatsProblems, io: ConfigIo): void {
-  switch (canonicalKey("nats.leafnodes.remotes", part.key)) {
+  const key = canonicalKey("nats.leafnodes.remotes", part.key);
+  const [, field] = SWITCHES.find(([name]) => name === key) ?? [];
+  if (field !== undefined) return void (remote[field] = problems.boolean(part) ?? false);
+  switch (key) {
     case "urls":
       remote.urls = readUrls(part, problems);
-      break;
-    case "no_randomize":
-      remote.inOrder = problems.boolean(part) ?? false;
       break;
     case "account":
       remote.account = problems.string(part) ?? "";
@@ -186,23 +208,14 @@ function readRemotePart(part: Entry, remote: NatsLeafRemote, problems: NatsProbl
     case "tls":
       remote.tls = readTls(part, false, problems, io);
       break;
-    case "hub":
-      remote.hub = problems.boolean(part) ?? false;
-      break;
     case "deny_imports":
       remote.denyImports = readSubjects(part, problems, true) ?? [];
       break;
     case "deny_exports":
       remote.denyExports = readSubjects(part, problems, true) ?? [];
       break;
-    case "disabled":
-      remote.disabled = problems.boolean(part) ?? false;
-      break;
     case "compression":
       remote.compression = readCompression(part, problems);
-      break;
-    case "ws_compression":
-      remote.webSocketCompression = problems.boolean(part) ?? false;
       break;
     case "proxy":
       remote.proxy = readProxy(part, problems);

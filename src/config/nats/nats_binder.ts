@@ -97,6 +97,10 @@ const SPECIAL_READERS = new Map<string, (reading: Reading) => void>([
   ["resolver_pinned_accounts", ({ entry, options, problems }) => readPinnedAccounts(entry, options.nats, problems)],
   ["system_account", readSystemAccount],
   ["server_tags", readServerTags],
+  ["server_metadata", (reading) => void (reading.options.nats.serverMetadata = Object.fromEntries(readTexts(reading)))],
+  ["default_js_domain", (reading) => {
+    reading.options.nats.defaultDomains = readTexts(reading).map(([account, domain]) => ({ account, domain }));
+  }],
   ["jetstream", ({ entry, options, problems }) => readJetStream(entry, options.nats, problems)],
   ["mappings", ({ entry, options, problems }) => void (options.nats.mappings = readMappings(entry, problems))],
   ["cluster", ({ entry, options, problems, io }) => readCluster(entry, options.nats, problems, io)],
@@ -211,6 +215,15 @@ function readServerTags({ entry, options: { nats }, problems }: Reading): void {
     tags.push(value.toLowerCase());
   }
   nats.serverTags = [...new Set(tags)];
+}
+
+/** Reads a map of strings. Another type is allowed in an entry that serves as a variable. */
+function readTexts({ entry, problems }: Reading): (readonly [key: string, text: string])[] {
+  if (entry.value instanceof ConfigMap) {
+    return [...entry.value.entries.values()].map((part) => [part.key, problems.string(part) ?? ""]);
+  }
+  if (!entry.used) problems.wrongType(entry, "map[string]interface {}");
+  return [];
 }
 
 function readAccountsChecked(entry: Entry, options: Options, problems: NatsProblems): void {

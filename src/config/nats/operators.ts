@@ -118,9 +118,7 @@ export function readSpan(part: Entry, problems: NatsProblems): number {
 }
 
 export function readResolverTls(entry: Entry, nats: NatsOptions, problems: NatsProblems, io: ConfigIo): void {
-  const tls = readTls(entry, false, problems, io);
-  if (tls?.insecure === true) problems.error(entry, '"insecure" of "resolver_tls" is not supported by this server');
-  else nats.operators.resolverTls = tls;
+  nats.operators.resolverTls = readTls(entry, false, problems, io);
 }
 
 /** Reads account JWTs by public key. */

@@ -45,7 +45,14 @@ export const CIPHER_SUITES: readonly string[] = [
 /** Names of curves that may be listed. */
 export const CURVES: readonly string[] = ["CurveP256", "CurveP384", "CurveP521", "X25519"];
 
+/** Known to nats-server 2.14, but not to the Go server, whose list `-help_tls` prints. */
+const HYBRID_CURVE = "X25519MLKEM768";
+
 const AUTO_HANDSHAKE_WAIT = 50;
+const HANDSHAKE_WORDS = new Map<string, NatsTlsOptions["handshakeFirst"]>([
+  ...[["true", true], ["on", true], ["false", false], ["off", false]] as const,
+  ...[["auto", AUTO_HANDSHAKE_WAIT], ["auto_fallback", AUTO_HANDSHAKE_WAIT]] as const,
+]);
 
 /** Returns a `tls` block with all defaults. */
 export function emptyTls(): NatsTlsOptions {
@@ -83,7 +90,10 @@ export function readTls(
     problems.error(fault.at, fault.text);
     return undefined;
   }
-  const fault = checkTlsFiles(tls, io);
+  const keys = [...entry.value.entries.keys()].map((key) => canonicalKey("nats.tls", key));
+  const fault = keys.includes("certs") && keys.includes("cert_file")
+    ? "error parsing tls config, cannot combine 'cert_file' option with 'certs' option"
+    : checkTlsFiles(tls, io);
   if (fault !== undefined) {
     problems.error(entry, fault);
     return undefined;
@@ -144,9 +154,36 @@ function readSetting(tls: NatsTlsOptions, entry: Entry, routes: boolean): Fault 
       return readPins(tls, entry, fault);
     case "handshake_first":
       return readHandshakeFirst(tls, entry, fault);
+    case "certs":
+      return readCertificates(tls, entry, fault);
+    case "min_version":
+      if (value !== "1.2" && value !== "1.3") return fault(`'min_version' must be "1.2" or "1.3"`);
+      tls.needsTls13 = value === "1.3";
+      return undefined;
+    case "allow_insecure_cipher_suites":
+      return typeof value === "boolean" ? undefined : fault(`expected '${key}' to be a boolean`);
+    case "ocsp_peer":
+      return value === false ? undefined : fault(`"ocsp_peer" is not supported by this server`);
     default:
       return fault(`unknown field ["${entry.key}"]`);
   }
+}
+
+function readCertificates(tls: NatsTlsOptions, { value }: Entry, fault: (text: string) => Fault): Fault | undefined {
+  const mistake = fault("expected 'certs' to be a list of maps with 'cert_file' and 'key_file'");
+  const pairs: NonNullable<NatsTlsOptions["otherCerts"]> = [];
+  for (const { value: pair } of Array.isArray(value) ? value : []) {
+    if (!(pair instanceof ConfigMap) || pair.entries.size !== 2) return mistake;
+    const [certFile, keyFile] = [pair.find("cert_file")?.value, pair.find("key_file")?.value];
+    if (typeof certFile !== "string" || typeof keyFile !== "string" || certFile === "" || keyFile === "") {
+      return mistake;
+    }
+    pairs.push({ certFile, keyFile });
+  }
+  const [first, ...otherCerts] = pairs;
+  if (first === undefined) return mistake;
+  Object.assign(tls, first, { otherCerts });
+  return undefined;
 }
 
 function readNames(into: string[], entry: Entry, known: readonly string[], what: string): Fault | undefined {
@@ -160,8 +197,12 @@ function readNames(into: string[], entry: Entry, known: readonly string[], what:
     if (typeof element.value !== "string") {
       return { at: element, text: `interface conversion: interface {} is ${natsKind(element.value)}, not string` };
     }
-    if (!known.includes(element.value)) return { at: element, text: `unrecognized ${what} ${element.value}` };
-    into.push(element.value);
+    // Current releases of Go name the hash of the ChaCha20 suites of TLS 1.2.
+    const name = element.value.replace(/(WITH_CHACHA20_POLY1305)_SHA256$/, "$1");
+    if (!known.includes(name) && !(known === CURVES && name === HYBRID_CURVE)) {
+      return { at: element, text: `unrecognized ${what} ${element.value}` };
+    }
+    into.push(name);
   }
   return undefined;
 }
@@ -204,12 +245,8 @@ function readHandshakeFirst(tls: NatsTlsOptions, { value }: Entry, fault: (text:
     return undefined;
   }
   if (typeof value !== "string") return fault("'handshake_first' should be a boolean, \"auto\" or a duration");
-  if (value.toLowerCase() === "auto") {
-    tls.handshakeFirst = AUTO_HANDSHAKE_WAIT;
-    return undefined;
-  }
   try {
-    tls.handshakeFirst = Number(parseDuration(value)) / 1e6;
+    tls.handshakeFirst = HANDSHAKE_WORDS.get(value.toLowerCase()) ?? Number(parseDuration(value)) / 1e6;
     return undefined;
   } catch (cause) {
     return fault(`'handshake_first' ${(cause as ConfigError).message}`);
@@ -223,9 +260,9 @@ export function checkTlsFiles(tls: NatsTlsOptions, io: ConfigIo): string | undef
   if (tls.certFile === "" && tls.keyFile !== "") return "missing 'cert_file' in TLS configuration";
   const pair = "error parsing X509 certificate/key pair: ";
   try {
-    if (tls.certFile !== "") {
-      const certificate = readText(tls.certFile, io);
-      const key = readText(tls.keyFile, io);
+    for (const { certFile, keyFile } of tls.certFile === "" ? [] : [tls, ...tls.otherCerts ?? []]) {
+      const certificate = readText(certFile, io);
+      const key = readText(keyFile, io);
       if (!hasPem(certificate, /CERTIFICATE/)) return `${pair}tls: failed to find any PEM data in certificate input`;
       if (!hasPem(key, /PRIVATE KEY/)) return `${pair}tls: failed to find any PEM data in key input`;
       const fault = io.keyPairFault?.(certificate, key);

@@ -6,7 +6,7 @@ import { isPublicKey } from "./nkeys.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import { ConfigMap, type Entry, natsKind, type Node, quoted, shownValue } from "../language/mod.ts";
 
-const CONNECTION_TYPES = ["STANDARD", "WEBSOCKET", "LEAFNODE", "LEAFNODE_WS", "MQTT", "MQTT_WS"];
+const CONNECTION_TYPES = ["STANDARD", "WEBSOCKET", "LEAFNODE", "LEAFNODE_WS", "MQTT", "MQTT_WS", "IN_PROCESS"];
 
 /** Users of both kinds, in file order. */
 export interface Users {

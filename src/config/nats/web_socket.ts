@@ -56,6 +56,10 @@ function readPart(part: Entry, to: NatsWebSocketOptions, problems: NatsProblems,
     case "token_cookie":
       to.tokenCookie = problems.string(part) ?? to.tokenCookie;
       break;
+    case "headers":
+    case "ping_interval":
+      (to.unused ??= []).push(part.key);
+      break;
     default:
       problems.unknownField(part);
   }

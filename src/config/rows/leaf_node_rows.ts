@@ -74,6 +74,21 @@ const portRows: readonly OptionRow[] = [
       "the same), or `s2_auto` (above a round-trip time of 10 ms); or a map with `mode` and `rtt_thresholds`",
     defaultText: "s2_auto",
   },
+  {
+    ...LEAF_NODES,
+    keys: ["isolate_leafnode_interest", "isolate"],
+    help: "Do not tell a leaf node of the subscriptions of other leaf nodes",
+    more: "This saves traffic but does not restrict access: a message that the hub gets reaches all subscribers.",
+    defaultText: "false",
+  },
+  { ...LEAF_NODES, keys: ["write_deadline"], help: "No effect", type: "any", defaultText: "none" },
+  { ...LEAF_NODES, keys: ["write_timeout"], help: "No effect", type: "any", defaultText: "none" },
+  {
+    ...AUTHORIZATION,
+    keys: ["proxy_required"],
+    help: "Must be false: trusted proxies are not supported",
+    defaultText: "false",
+  },
 ];
 
 const authorizationRows: readonly OptionRow[] = [
@@ -186,6 +201,19 @@ const remoteRows: readonly OptionRow[] = [
     help: "No effect: WebSocket frames are always masked",
     defaultText: "false",
   },
+  {
+    ...REMOTES,
+    keys: ["isolate_leafnode_interest", "isolate"],
+    help: "Do not tell this hub of the subscriptions beyond this server's other leaf connections",
+    defaultText: "false",
+  },
+  {
+    ...REMOTES,
+    keys: ["request_isolation"],
+    help: "Ask the hub not to tell of the subscriptions of its other leaf nodes",
+    defaultText: "false",
+  },
+  { ...REMOTES, keys: ["ignore_discovered_servers"], help: "Dial only the configured URLs", defaultText: "false" },
   {
     ...REMOTES,
     keys: ["first_info_timeout"],

@@ -13,6 +13,12 @@ const CLUSTER_AUTHORIZATION = { group: "nats.cluster.authorization", kind: "spec
 const authorizationRows: readonly OptionRow[] = [
   {
     ...AUTHORIZATION,
+    keys: ["proxy_required"],
+    help: "Must be false: trusted proxies are not supported",
+    defaultText: "false",
+  },
+  {
+    ...AUTHORIZATION,
     field: "nats.authTimeout",
     keys: ["timeout"],
     help: "Seconds that a client has to authenticate",
@@ -233,6 +239,23 @@ const jetstreamRows: readonly OptionRow[] = [
 const tlsRows: readonly OptionRow[] = [
   { ...TLS, keys: ["cert_file"], help: "Certificate file", defaultText: "none" },
   { ...TLS, keys: ["key_file"], help: "Private key file", defaultText: "none" },
+  {
+    ...TLS,
+    keys: ["certs", "certificates"],
+    help: "Several pairs of `cert_file` and `key_file`, instead of those keys",
+    type: "list",
+    more: "A peer gets the first certificate that is valid for the host name that it asks for, or else the first. " +
+      "Outgoing connections and the monitoring port use the first.",
+    defaultText: "none",
+  },
+  { ...TLS, keys: ["min_version"], help: 'Oldest accepted version: `"1.2"` or `"1.3"`', defaultText: '"1.2"' },
+  {
+    ...TLS,
+    keys: ["allow_insecure_cipher_suites"],
+    help: "No effect: the runtime offers no insecure suite",
+    defaultText: "false",
+  },
+  { ...TLS, keys: ["ocsp_peer"], help: "Must be false: OCSP is not supported", defaultText: "false" },
   { ...TLS, keys: ["ca_file"], help: "CA certificates that verify the peer", defaultText: "the system's root CAs" },
   { ...TLS, keys: ["verify"], help: "Require a client certificate", defaultText: "false" },
   { ...TLS, keys: ["verify_and_map"], help: "Require a client certificate and map it to a user", defaultText: "false" },
@@ -421,5 +444,4 @@ export const UNSUPPORTED_NATS_KEYS: readonly string[] = [
   "mqtt",
   "ocsp",
   "ocsp_cache",
-  "default_js_domain",
 ];

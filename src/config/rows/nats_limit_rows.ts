@@ -278,6 +278,31 @@ const otherRows: readonly OptionRow[] = [
   },
   {
     ...KEY,
+    kind: "special",
+    keys: ["server_metadata"],
+    help: "Strings by name, shown in `/varz` and in system messages",
+    type: "map",
+    defaultText: "none",
+  },
+  {
+    ...KEY,
+    field: "nats.maxClosedClients",
+    kind: "int",
+    keys: ["max_closed_clients"],
+    help: "Number of closed connections that `/connz` remembers",
+  },
+  {
+    ...KEY,
+    kind: "special",
+    keys: ["default_js_domain"],
+    help: "By account, the JetStream domain that gets the requests that name none",
+    type: "map",
+    more: "The account must not have JetStream on this server. An empty domain lets the requests cross leaf " +
+      "connections unchanged, if both ends set it.",
+    defaultText: "none",
+  },
+  {
+    ...KEY,
     field: "nats.mappings",
     kind: "special",
     keys: ["mappings", "maps"],

@@ -1,8 +1,9 @@
 /** Applies the limits, mappings, imports and exports of accounts, from the options or from JWTs. */
+import { defaultDomainOf, mappingsToDomain } from "./default_domains.ts";
 import { SubjectMappings } from "../../protocol/subject_mappings.ts";
 import { utf8 } from "../wire/frames.ts";
 import type { Account } from "./delivery/mod.ts";
-import type { AccountOptions } from "./embedded_nats_options.ts";
+import type { AccountOptions, EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 import { AccountImports, type ImportHost } from "./imports/mod.ts";
 import { SYSTEM_EXPORTS, systemImports } from "./system_imports.ts";
 
@@ -15,12 +16,12 @@ export interface AccountSetupHost extends ImportHost {
 export class AccountSetup {
   readonly #host: AccountSetupHost;
   readonly #imports: AccountImports;
-  readonly #system: () => string | undefined;
+  readonly #options: () => EmbeddedNatsOptions;
 
-  /** `system` returns the name of the system account, whose services every other account imports. */
-  constructor(host: AccountSetupHost, system: () => string | undefined) {
+  /** `options` returns the server's current options. */
+  constructor(host: AccountSetupHost, options: () => EmbeddedNatsOptions) {
     this.#host = host;
-    this.#system = system;
+    this.#options = options;
     this.#imports = new AccountImports(host);
   }
 
@@ -33,9 +34,15 @@ export class AccountSetup {
 
   /** Applies the new or changed accounts. `all` is used to resolve their imports. */
   change(changed: readonly AccountOptions[], all: ReadonlyMap<string, AccountOptions>): void {
+    const server = this.#options();
     for (const options of changed) {
-      const { name, mappings = [] } = options;
-      const account = this.#host.account(name);
+      const account = this.#host.account(options.name);
+      const defaultDomain = defaultDomainOf(options, server);
+      const mappings = [...options.mappings ?? [], ...defaultDomain ? mappingsToDomain(defaultDomain) : []];
+      // Permissions are checked after the mappings, and must recognise a request in the default domain.
+      const domain = defaultDomain || server.jetstreamDomain;
+      account.domainPrefix = utf8(domain ? `$JS.${domain}.API.` : "");
+      account.sharesJetStream = defaultDomain === "";
       account.limits = options;
       account.said = { options, since: this.#host.clock.wall() };
       const rules = new SubjectMappings(mappings, (bound) => this.#host.random.below(bound));
@@ -43,7 +50,8 @@ export class AccountSetup {
       account.mappedSubjects = new Set(mappings.map(({ subject }) => utf8(subject)));
       for (const watcher of account.watchers) watcher.mappingsChanged?.(account);
     }
-    const system = this.#system();
+    // Every other account imports the services of the system account.
+    const system = server.systemAccount;
     if (system === undefined) return this.#imports.change(changed, (name) => all.get(name));
     const withSystem = changed.map((account) => {
       const { name, imports = [] } = account;

@@ -59,7 +59,7 @@ export class Authority {
       uniqueId: () => server.uniqueId(),
       account: (name) => deps.accounts.get(name),
       clusterName: () => server.cluster.name ?? "",
-    }, () => server.options.systemAccount);
+    }, () => server.options);
     setup.setAll(options.accounts ?? []);
     this.#claims = options.operators && new ClaimedAccounts(this.#withClusterLookup(options.operators), {
       ...{ clock, log, systemAccount: options.systemAccount, recheckClients: deps.accountChanged },
@@ -84,7 +84,7 @@ export class Authority {
     if (this.#claims !== undefined) {
       return new JwtAuthorization({
         ...{ clock, accounts: this.#claims, connectionType, reserved: authorization?.reserved },
-        ...{ callouts: this.#callouts, defaultSentinel: authorization?.defaultSentinel },
+        ...{ callouts: this.#callouts, totals: this.#server.totals, defaultSentinel: authorization?.defaultSentinel },
         served: (name) => this.#served(name),
         account: (name) => accounts.get(name),
       });

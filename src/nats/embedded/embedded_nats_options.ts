@@ -102,6 +102,7 @@ export interface TlsRules {
   readonly pinnedCerts?: readonly string[];
   /** The allowed TLS 1.2 cipher suites, by their Go names; absent for all that the runtime has. */
   readonly cipherSuites?: readonly string[];
+  readonly needsTls13?: boolean;
 }
 
 export interface ClientTlsOptions extends TlsOptions, TlsRules {
@@ -292,11 +293,18 @@ export interface EmbeddedNatsOptions {
   readonly leafNodes?: LeafNodeOptions;
   /** The domain by which clients beyond leaf connections address this server's JetStream. */
   readonly jetstreamDomain?: string;
+  /**
+   * The domain that gets the JetStream requests of an account without JetStream. With an empty domain, the account's
+   * requests cross leaf connections unchanged.
+   */
+  readonly defaultDomains?: readonly { readonly account: string; readonly domain: string }[];
   readonly webSocket?: WebSocketPortOptions;
   /** Returns the process's resident bytes, the number of cores, and its CPU use in percent of one core. */
   readonly usage?: () => { readonly memory: number; readonly cores: number; readonly cpu: number };
   /** Shown by monitoring, and matched by filters in system requests. */
   readonly serverTags?: readonly string[];
+  /** Shown by monitoring and in system messages. */
+  readonly serverMetadata?: Readonly<Record<string, string>>;
   /** The name of the system account. */
   readonly systemAccount?: string;
   /** The server accepts no connections and only provides monitoring pages. */

@@ -42,6 +42,8 @@ export interface LeafPortOptions {
   readonly account?: string;
   /** The oldest release of nats-server that may connect, e.g. `2.9.0`. */
   readonly minVersion?: string;
+  /** Tells no leaf node of the interest beyond other leaf connections. */
+  readonly isolates?: boolean;
 }
 
 /** A hub that this server is a leaf node of. */
@@ -69,6 +71,12 @@ export interface LeafRemoteOptions {
   readonly proxy?: LeafProxyOptions;
   /** How long the hub may take to send INFO, in addition to the time for TLS; 5 s by default. */
   readonly firstInfoTimeout?: Millis;
+  /** Does not tell the hub of the interest beyond this server's other leaf connections. */
+  readonly isIsolated?: boolean;
+  /** Asks the hub to do the same. */
+  readonly wantsIsolation?: boolean;
+  /** Dials only `urls`, and not the other servers that the hub names. */
+  readonly ignoresDiscoveredServers?: boolean;
 }
 
 /** An nkey seed or a credentials file. */

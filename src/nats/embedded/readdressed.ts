@@ -4,10 +4,9 @@ import { copyBytes } from "../../protocol/bytes.ts";
 import { latin1Bytes } from "../wire/frames.ts";
 import type { Account } from "./delivery/mod.ts";
 import { Message } from "./message.ts";
+import { BUCKETS } from "./subjects/mod.ts";
 
 const DOLLAR = 36;
-/** KV and object store subjects, which clients prefix with the domain as they do API requests. */
-const BUCKETS = /^\$(KV|OBJ)\./;
 
 /** Returns the same payload under another subject, and with another reply subject if `reply` is given. */
 export function readdressed(from: Message, subject: Uint8Array, reply?: Uint8Array): Message {

@@ -3,7 +3,7 @@ import type { Client, ClientHost } from "./clients/mod.ts";
 import { clientLimitOf, type ClientTlsOptions, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 import { isLater } from "../../protocol/units.ts";
 import { effectiveCluster, fixedInCluster } from "./routes/mod.ts";
-import { ACCOUNT_EXPIRED, tlsFault } from "./security/mod.ts";
+import { ACCOUNT_EXPIRED, REVOCATION, tlsFault, USER_REVOKED } from "./security/mod.ts";
 
 /** Returns the names of the changed options that need a restart. */
 export function notReloadable(current: EmbeddedNatsOptions, next: EmbeddedNatsOptions): string[] {
@@ -12,7 +12,8 @@ export function notReloadable(current: EmbeddedNatsOptions, next: EmbeddedNatsOp
   // Port 0 keeps the port that was assigned.
   if (current.port !== next.port && next.port !== 0) names.push("port");
   if (current.serverName !== next.serverName) names.push("server_name");
-  if ((current.tls === undefined) !== (next.tls === undefined)) names.push("tls");
+  if ((current.jetstream ?? false) !== (next.jetstream ?? false)) names.push("jetstream");
+  if ((current.jetstreamDomain ?? "") !== (next.jetstreamDomain ?? "")) names.push("jetstream domain");
   if ((current.operators === undefined) !== (next.operators === undefined)) names.push("operator");
   if (effectiveWebSocket(current, next) !== next.webSocket) names.push("websocket");
   return [...names, ...fixedInCluster(current.cluster, next.cluster)];
@@ -20,19 +21,18 @@ export function notReloadable(current: EmbeddedNatsOptions, next: EmbeddedNatsOp
 
 /** Returns the new options, with the old values of those that cannot change. */
 export function effectiveOptions(current: EmbeddedNatsOptions, next: EmbeddedNatsOptions): EmbeddedNatsOptions {
-  const { host, port, serverName, tls, cluster } = current;
-  const kept = { host, port, ...(serverName === undefined ? {} : { serverName }) };
-  const newTls = tls === undefined || next.tls === undefined ? tls : next.tls;
+  const { host, port, serverName, cluster, jetstream = false, jetstreamDomain = "" } = current;
+  const kept = { host, port, jetstream, jetstreamDomain, ...(serverName === undefined ? {} : { serverName }) };
   const newCluster = cluster === undefined || next.cluster === undefined
     ? cluster
     : effectiveCluster(cluster, next.cluster);
   const webSocket = effectiveWebSocket(current, next);
   const isSameKind = (current.operators === undefined) === (next.operators === undefined);
   const operators = isSameKind ? next.operators : current.operators;
-  const { tls: _, cluster: __, webSocket: ___, operators: ____, ...rest } = next;
+  const { cluster: _, webSocket: __, operators: ___, ...rest } = next;
   return {
     ...{ ...rest, ...kept },
-    ...{ ...(newTls && { tls: newTls }), ...(newCluster && { cluster: newCluster }), ...(webSocket && { webSocket }) },
+    ...{ ...(newCluster && { cluster: newCluster }), ...(webSocket && { webSocket }) },
     ...(operators && { operators }),
   };
 }
@@ -119,7 +119,9 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
     : host.clientPorts.anonymous(session);
   const admission = isLater(attempt) ? await attempt : attempt;
   if (session.closed) return;
-  if (admission === undefined) return session.refuse();
+  if (admission === undefined) {
+    return session.refusalReason === REVOCATION ? session.fail(...USER_REVOKED) : session.refuse();
+  }
   if (admission.account !== session.account) return part("its user belongs to another account now");
   session.admit(admission);
 }

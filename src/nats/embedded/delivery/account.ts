@@ -74,8 +74,10 @@ export class Account {
   map: ((subject: ByteText) => ByteText) | undefined = undefined;
   /** The subjects that the mappings apply to. */
   mappedSubjects: ReadonlySet<ByteText> = new Set();
-  /** `$JS.<domain>.API.`; empty if the server has no JetStream domain. */
+  /** `$JS.<domain>.API.`, with the account's default domain or else the server's. Empty if there is neither. */
   domainPrefix = NO_BYTES;
+  /** Whether JetStream's subjects without a domain cross leaf connections. */
+  sharesJetStream = false;
   /** Maintains the account's stream imports; `undefined` if it has none. */
   streams: InterestListener | undefined = undefined;
   /** The number of imported services, by local subject. Several accounts may serve one subject. */

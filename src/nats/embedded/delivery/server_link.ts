@@ -11,6 +11,8 @@ export interface Origin {
   readonly relation: Relation;
   /** The leaf cluster that the message was published in, or empty. That cluster's members already have the message. */
   leafCluster: ByteText;
+  /** Whether it is not told of the interest beyond other leaf connections. */
+  readonly isIsolated?: boolean;
 }
 
 /** A connection to another server, as delivery sees it. */
@@ -62,6 +64,9 @@ export function leafClustersAt({ remotes }: Place): ReadonlySet<ByteText> {
 /** Counts the subscribers that a message from `from` reaches through this server. */
 export function listenersAt({ locals, remotes }: Place, from: Origin): number {
   let count = locals.length;
-  for (const remote of remotes as RemoteInterest<ServerLink>[]) if (passes(from, remote)) count += remote.weight;
+  for (const remote of remotes as RemoteInterest<ServerLink>[]) {
+    const isHidden = from.isIsolated === true && (remote.route.relation !== "member" || remote.leafCluster !== "");
+    if (!isHidden && passes(from, remote)) count += remote.weight;
+  }
   return count;
 }

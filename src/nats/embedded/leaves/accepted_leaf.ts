@@ -26,6 +26,7 @@ export interface LeafAcceptor {
   readonly compression: LeafCompression;
   /** The oldest release that may connect; `undefined`: any. */
   readonly minVersion: string | undefined;
+  readonly isolates: boolean;
   /** Returns `undefined` for a refusal. */
   admission(leaf: AcceptedLeaf, connect: LeafConnect): Awaitable<Admission | undefined>;
   hello(leaf: AcceptedLeaf, welcome?: Welcome): Uint8Array;
@@ -176,8 +177,9 @@ export class AcceptedLeaf extends Leaf {
     this.#rights = rightsOf(admission);
     this.remoteName = connect.serverName;
     const rules = permissions?.rules;
-    this.write(this.#port.hello(this, { account: account.name, rules }));
-    const own = ownSubjects(this.server.cluster);
+    const isSystemAccount = account.name === this.server.options.systemAccount;
+    this.write(this.#port.hello(this, { account: account.name, isSystemAccount, rules }));
+    const own = ownSubjects(this.server.cluster, account.sharesJetStream);
     this.join({
       account,
       relation: connect.isHub ? "hub" : "leaf",
@@ -186,6 +188,7 @@ export class AcceptedLeaf extends Leaf {
       traces: connect.traces,
       maxPayload: Infinity,
       userLimits: limits,
+      isIsolated: this.#port.isolates || connect.wantsIsolation,
       rights: new LeafRights(rules),
       incoming: new SubjectFilter(rules?.publish ?? {}, {
         deny: [...own, ...deniedInDomain(rules?.publish, account.domainPrefix)],

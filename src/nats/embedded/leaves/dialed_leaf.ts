@@ -18,6 +18,7 @@ export interface LeafDial {
   /** The local account that is connected. */
   readonly account: Account;
   readonly isHub: boolean;
+  readonly isIsolated: boolean;
   readonly compression: LeafCompression;
   readonly denyImports: SubjectRules;
   readonly denyExports: SubjectRules;
@@ -80,7 +81,7 @@ export class DialedLeaf extends Leaf {
     this.#dial.welcomed();
     const { account, isHub, denyImports, denyExports } = this.#dial;
     const { maxPayload, headers, traces } = this.#info;
-    const own = ownSubjects(this.server.cluster);
+    const own = ownSubjects(this.server.cluster, account.sharesJetStream);
     this.join({
       account,
       relation: isHub ? "leaf" : "hub",
@@ -88,6 +89,7 @@ export class DialedLeaf extends Leaf {
       headers: headers && this.server.headers,
       traces,
       maxPayload,
+      isIsolated: this.#dial.isIsolated,
       incoming: new SubjectFilter(subscribe, denyImports, { deny: own }),
       outgoing: new SubjectFilter(publish, denyExports, { deny: own }),
     });

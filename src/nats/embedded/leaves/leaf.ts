@@ -51,7 +51,7 @@ export interface LeafRegistry {
   /** Called when the connection has joined its account. */
   joined(leaf: Leaf): void;
   /** Called once, whether it had joined or not. */
-  closed(leaf: Leaf): void;
+  closed(leaf: Leaf, reason: string): void;
 }
 
 /** The settings of a connection after the handshake. */
@@ -68,6 +68,7 @@ export interface LeafSettings {
   /** The limits of the user that the other side has logged in as. */
   readonly userLimits?: Admission["limits"];
   readonly rights?: LeafRights;
+  readonly isIsolated: boolean;
   readonly incoming: SubjectFilter;
   readonly outgoing: SubjectFilter;
 }
@@ -120,6 +121,10 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
 
   get account(): Account | undefined {
     return this.#settings?.account;
+  }
+
+  get isIsolated(): boolean {
+    return this.#settings?.isIsolated === true;
   }
 
   get accountName(): string {
@@ -378,7 +383,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     }
     this.#keepalive.stop();
     this.#wanted.clear(this.server.clock);
-    this.board.closed(this);
+    this.board.closed(this, reason);
   }
 
   protected logClose(text: string): void {

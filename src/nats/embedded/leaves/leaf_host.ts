@@ -1,4 +1,5 @@
 /** What leaf connections need from their server. */
+import type { LeafView } from "./leaf_table.ts";
 import type { Account, Delivery } from "../delivery/mod.ts";
 import type { ClusterView } from "../cluster_view.ts";
 import type { LimitedLog } from "../../../ports/limited_log.ts";
@@ -9,6 +10,7 @@ import type { RemoteLatency } from "../imports/mod.ts";
 import type { TraceLoader } from "../trace_loader.ts";
 
 export interface LeafHost extends SessionHost {
+  readonly options: { readonly systemAccount?: string };
   readonly serverId: string;
   readonly serverName: string;
   readonly version: string;
@@ -26,6 +28,9 @@ export interface LeafHost extends SessionHost {
   accountOf(name: string | undefined): Account;
   /** Called when a new connection may have made more subscribers reachable. */
   routeAdded(): void;
+  /** Called when a connection has joined its account, and when such a connection has closed. */
+  leafJoined(leaf: LeafView): void;
+  leafLeft(leaf: LeafView, reason: string): void;
   nextConnectionId(): number;
   uniqueId(): string;
 }

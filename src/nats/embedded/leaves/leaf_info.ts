@@ -47,6 +47,7 @@ export interface LeafConnect {
   readonly traces: boolean;
   /** Whether it acts as the hub. */
   readonly isHub: boolean;
+  readonly wantsIsolation: boolean;
   /** Its cluster; empty if it has none. */
   readonly cluster: string;
   /** The account that it has bound at its own end; empty if it does not say. */
@@ -84,6 +85,7 @@ export interface LeafPortInfo {
 /** What an authenticated leaf node is told. */
 export interface Welcome {
   readonly account: string;
+  readonly isSystemAccount: boolean;
   readonly rules: PermissionRules | undefined;
 }
 
@@ -119,6 +121,7 @@ export function hubInfoLine(
     ...(welcome === undefined ? {} : {
       connect_info: true,
       remote_account: welcome.account,
+      ...(welcome.isSystemAccount ? { acc_is_sys: true } : {}),
       ...(welcome.rules?.subscribe === undefined ? {} : { import: welcome.rules.subscribe }),
       ...(welcome.rules?.publish === undefined ? {} : { export: welcome.rules.publish }),
     }),
@@ -157,6 +160,7 @@ export function compressionInfoLine({ serverId, serverName, version }: OwnLeafIn
 /** The options and credentials in CONNECT. */
 export interface LeafRequest {
   readonly isHub: boolean;
+  readonly wantsIsolation: boolean;
   readonly denied: readonly string[];
   readonly credentials: JsonFields;
   /** The local account. */
@@ -164,7 +168,8 @@ export interface LeafRequest {
 }
 
 /** The leaf's CONNECT. */
-export function leafConnectLine(own: OwnLeafInfo, { isHub, denied, credentials, account }: LeafRequest): Uint8Array {
+export function leafConnectLine(own: OwnLeafInfo, request: LeafRequest): Uint8Array {
+  const { isHub, wantsIsolation, denied, credentials, account } = request;
   const connect = {
     version: own.version,
     ...credentials,
@@ -173,6 +178,7 @@ export function leafConnectLine(own: OwnLeafInfo, { isHub, denied, credentials, 
     ...(own.domain === "" ? {} : { domain: own.domain }),
     name: own.serverName,
     ...(isHub ? { is_hub: true } : {}),
+    ...(wantsIsolation ? { isolate: true } : {}),
     ...(own.cluster === undefined ? {} : { cluster: own.cluster }),
     headers: own.headers,
     protocol: TRACING_PROTOCOL,
@@ -199,6 +205,7 @@ export function readLeafConnect(json: Uint8Array): LeafConnect | undefined {
     headers: raw["headers"] === true,
     traces: Number(raw["protocol"]) >= TRACING_PROTOCOL,
     isHub: raw["is_hub"] === true,
+    wantsIsolation: raw["isolate"] === true,
     cluster: text(raw["cluster"]),
     remoteAccount: text(raw["remote_account"]),
     denied: texts(raw["deny_pub"]),

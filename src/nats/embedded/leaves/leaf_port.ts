@@ -80,6 +80,10 @@ export class LeafPort implements LeafAcceptor {
     return ownUrls({ host, clientAdvertise: advertise, localAddresses }, this.address.port);
   }
 
+  get isolates(): boolean {
+    return this.#options.isolates === true;
+  }
+
   get minVersion(): string | undefined {
     return this.#options.minVersion;
   }

@@ -178,14 +178,15 @@ export class Leaves implements LeafTable, LeafRegistry {
     }
     this.#leaves.add(leaf);
     this.#host.routeAdded();
+    this.#host.leafJoined(leaf);
   }
 
-  closed(leaf: Leaf): void {
+  closed(leaf: Leaf, reason: string): void {
     this.past.inMessages += leaf.inMessages;
     this.past.inBytes += leaf.inBytes;
     this.past.outMessages += leaf.outMessages;
     this.past.outBytes += leaf.outBytes;
-    this.#leaves.delete(leaf);
+    if (this.#leaves.delete(leaf)) this.#host.leafLeft(leaf, reason);
   }
 
   #own(): OwnLeafInfo {

@@ -137,6 +137,7 @@ export class RemoteHub {
       ...{ isHub, isQuiet: this.#isQuiet, compression: this.options.compression ?? DEFAULT_COMPRESSION },
       denyImports: { deny: denyImports },
       denyExports: { deny: denyExports },
+      isIsolated: this.options.isIsolated === true,
       informed: (news) => this.#hears(news),
       welcomed: () => {
         this.#attempts = 0;
@@ -151,13 +152,21 @@ export class RemoteHub {
     const secret = user?.password === undefined ? { auth_token: user?.user } : { pass: user.password };
     const password = user === undefined ? {} : { user: user.user, ...secret };
     const credentials = { ...password, ...login?.respond(info.nonce) };
-    const request = { isHub, denied: denyImports, credentials, account: this.#host.accountOf(account).name };
+    const { wantsIsolation = false } = this.options;
+    const request = {
+      isHub,
+      wantsIsolation,
+      denied: denyImports,
+      credentials,
+      account: this.#host.accountOf(account).name,
+    };
     await session.run(leafConnectLine(this.#deps.own(), request));
     await session.ended;
     this.#session = undefined;
   }
 
   #hears({ leafUrls }: HubInfo): void {
+    if (this.options.ignoresDiscoveredServers === true) return;
     // The hub announces its leaf ports, which a site that needs WebSocket cannot reach.
     if (this.#urls.some(({ webSocketPath }) => webSocketPath !== undefined)) return;
     const configured = new Set(this.#urls.map(nameOf));

@@ -24,8 +24,8 @@ const OWN_NODES: readonly string[] = ["n.>", "who", "join", "bootstrap"].map((ea
  * Returns the subjects that never cross. The streaming clusters on both sides may have the same default id, and would
  * otherwise merge or refuse each other.
  */
-export function ownSubjects({ name }: Pick<ClusterView, "name">): readonly string[] {
-  return name === undefined ? OWN_JETSTREAM : [...OWN_JETSTREAM, ...OWN_NODES];
+export function ownSubjects({ name }: Pick<ClusterView, "name">, sharesJetStream = false): readonly string[] {
+  return [...sharesJetStream ? [] : OWN_JETSTREAM, ...name === undefined ? [] : OWN_NODES];
 }
 
 /**

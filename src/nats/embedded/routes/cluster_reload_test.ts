@@ -1,5 +1,15 @@
+import type { Route } from "./route.ts";
+import { authority, serverIdentity } from "../../../../tests/support/certificates.ts";
 import assert from "node:assert/strict";
-import { closeAll, everybodyHearsEverybody, meshed, routePort, startMember } from "../../../../tests/support/mesh.ts";
+import {
+  bytes,
+  closeAll,
+  collect,
+  everybodyHearsEverybody,
+  meshed,
+  routePort,
+  startMember,
+} from "../../../../tests/support/mesh.ts";
 import { effectiveCluster, fixedInCluster } from "./cluster_reload.ts";
 import { eventually } from "../../../../tests/support/deadline.ts";
 import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/raw_route_peer.ts";
@@ -9,28 +19,12 @@ import { RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
 
 const base: ClusterOptions = { name: "c1", host: "127.0.0.1", port: 0 };
 
-Deno.test("a reload changes routes and credentials, and names the cluster options that need a restart", () => {
-  const before: ClusterOptions = { ...base, noAdvertise: true, tls: { key: "k" } };
-  const after: ClusterOptions = {
-    ...base,
-    name: "c2",
-    advertise: "a:1",
-    routes: ["r"],
-    authorization: { user: "u", password: "p" },
-    permissions: { import: { allow: ["x"] } },
-    connectRetries: 3,
-  };
-  assert.deepEqual(fixedInCluster(before, after), [
-    "cluster name",
-    "cluster permissions",
-    "cluster advertise",
-    "cluster no_advertise",
-    "cluster tls",
-  ]);
-  const { routes, authorization, connectRetries } = after;
-  assert.deepEqual(effectiveCluster(before, after), { ...before, routes, authorization, connectRetries });
-  assert.deepEqual(fixedInCluster(before, { ...before, routes: ["r"], tls: { key: "l" } }), []);
-  assert.deepEqual(effectiveCluster(before, { ...before, tls: { key: "l" } }).tls, { key: "l" });
+Deno.test("a reload changes all cluster options but the address, and cannot remove the name", () => {
+  const after: ClusterOptions = { ...base, name: "c2", advertise: "a:1", permissions: { import: { allow: ["x"] } } };
+  assert.deepEqual(fixedInCluster({ ...base, noAdvertise: true, tls: { key: "k" } }, after), []);
+  assert.deepEqual(effectiveCluster({ ...base, tls: { key: "k" } }, after), after);
+  assert.deepEqual(fixedInCluster(base, { host: "::1", port: 1 }), ["cluster name", "cluster host", "cluster port"]);
+  assert.deepEqual(effectiveCluster(base, { host: "::1", port: 1 }), base);
   assert.deepEqual([fixedInCluster(undefined, base), fixedInCluster(undefined, undefined)], [["cluster"], []]);
 });
 
@@ -73,4 +67,25 @@ Deno.test("a reload changes the credentials that dialing servers need", async ()
   assert.equal(peer.closed, false);
   await Promise.all([peer.close(), late.close(), right.close()]);
   await a.close();
+});
+
+Deno.test("a reload applies permissions to all routes, and TLS and the name to new ones", async () => {
+  const a = await startMember("a", []);
+  const b = await startMember("b", [routePort(a)]);
+  await meshed(a, b);
+  const reader = b.openBus("reader");
+  for (const subject of ["old", "new"]) collect(reader, subject);
+  const writer = a.openBus("writer");
+  const isHeard = (subject: string) => writer.isHeard?.(bytes(subject));
+  await eventually(() => isHeard("old") || undefined, "the interest");
+  const tls = { ...serverIdentity, authorities: authority, timeout: 120_000 };
+  for (const server of [b, a]) assert.deepEqual(reload(server, { name: "c2", tls }), []);
+  assert.equal(a.routes.list().length, 1);
+  reload(a, { permissions: { export: { allow: ["new"] } } });
+  await eventually(
+    () => !isHeard("old") && isHeard("new") && a.routes.list().length === 1 || undefined,
+    "the new route",
+  );
+  assert.deepEqual([a.cluster.name, (a.routes.list()[0] as Route).connection.tls?.version], ["c2", "TLSv1.3"]);
+  await closeAll(a, b);
 });

@@ -82,7 +82,7 @@ export async function openRoutes(
 export class RoutePortFailed extends NetworkFailed {}
 
 export class Routes implements RouteMesh, RouteTable {
-  readonly permissions: RoutePermissions;
+  permissions: RoutePermissions;
   authTimeout: Millis | undefined;
   readonly past = { inMessages: 0, outMessages: 0, inBytes: 0, outBytes: 0 };
   #options: ClusterOptions;
@@ -97,7 +97,7 @@ export class Routes implements RouteMesh, RouteTable {
   readonly #sessions = new Set<Route>();
   /** The one route to each server. */
   readonly #byServer = new Map<string, Route>();
-  readonly #name: ClusterName;
+  #name: ClusterName;
   /** The view that clients were last told. */
   #told: ClusterView = NO_PEERS;
   #isLameDuck = false;
@@ -166,15 +166,24 @@ export class Routes implements RouteMesh, RouteTable {
     for (const session of this.#byServer.values()) session.write(ownInfoLine(this.#ownInfo()));
   }
 
-  /** Applies new routes and credentials. Only the connections of removed URLs are closed. */
+  /** Closes the connections of removed URLs, and all if the permissions change: interest is filtered as it is exchanged. */
   reload(options: ClusterOptions): void {
+    const before = this.#options;
+    const hasOtherPermissions = JSON.stringify(before.permissions) !== JSON.stringify(options.permissions);
     this.#options = options;
+    this.permissions = new RoutePermissions(options.permissions);
+    if (before.name !== options.name) this.#name = new ClusterName(options.name);
     this.authTimeout = authTimeoutOf(options);
     const removed = this.#dialer.reload(options);
     for (const session of [...this.#sessions]) {
       for (const url of removed) session.configured.delete(url);
       if (session.dialed !== undefined && removed.includes(session.dialed)) session.close("Route Removed");
+      else if (hasOtherPermissions) session.close("Authentication Expired", true);
+      else if (session.registered && before.noAdvertise !== options.noAdvertise) {
+        session.write(ownInfoLine(this.#ownInfo()));
+      }
     }
+    this.#tellCluster();
   }
 
   /** Pending output is flushed for a second at most. Resolves when the port is free. Idempotent. */

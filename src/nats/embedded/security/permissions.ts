@@ -1,8 +1,8 @@
 /** What one user may publish and subscribe to. */
-import { type ByteText, byteText, NO_BYTES, sliceBytes } from "../../../protocol/byte_text.ts";
+import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { covers, JETSTREAM_API, type NatsSubscription, splitEntry, wireEntries } from "../subjects/mod.ts";
+import { covers, type NatsSubscription, splitEntry, wireEntries, withoutDomain } from "../subjects/mod.ts";
 import { DenyList } from "./deny_list.ts";
 import type { Message } from "../message.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -76,14 +76,13 @@ export class Permissions {
   }
 
   /**
-   * Whether a subject may be published to, replies aside. `domainPrefix` is the server's `$JS.<domain>.API.`: a subject
-   * that begins with it is also checked in its `$JS.API.` form, because both reach the same handler.
+   * Whether a subject may be published to, replies aside. `domainPrefix` is the account's `$JS.<domain>.API.`: a subject
+   * that begins with it is also checked without the domain, because both reach the same handler.
    */
   mayPublishTo(subject: ByteText, domainPrefix: ByteText = NO_BYTES): boolean {
     const known = this.#published.get(subject);
     if (known !== undefined) return known;
-    const hasAlias = domainPrefix !== "" && subject.startsWith(domainPrefix);
-    const alias = hasAlias ? byteText`${JETSTREAM_API}${sliceBytes(subject, domainPrefix.length)}` : undefined;
+    const alias = withoutDomain(subject, domainPrefix);
     const applies = (entry: ByteText) => matches(entry, subject) || (alias !== undefined && matches(entry, alias));
     const isDenied = this.#publishDeny.denies(subject) || (alias !== undefined && this.#publishDeny.denies(alias));
     const allowed = (this.#publishAllow?.some(applies) ?? true) && !isDenied;

@@ -22,3 +22,8 @@ Deno.test("tlsFault: a list of suites applies to TLS 1.2", () => {
   assert.match(fault("TLSv1.2", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256")!, /AES_128_GCM_SHA256 is not listed/);
   assert.equal(fault("TLSv1.3", "TLS_AES_128_GCM_SHA256"), undefined);
 });
+
+Deno.test("a minimum version of 1.3 refuses a session of 1.2", () => {
+  assert.equal(tlsFault({ version: "TLSv1.3", cipher: "" }, { needsTls13: true }), undefined);
+  assert.match(tlsFault({ version: "TLSv1.2", cipher: "" }, { needsTls13: true }) ?? "", /TLS 1.3/);
+});

@@ -7,7 +7,16 @@ export { type Interest, RemoteInterest } from "./interest.ts";
 export { isSingleField, publishable } from "./publishable.ts";
 export { SubjectCache } from "./subject_cache.ts";
 export { covers } from "../../../protocol/subjects.ts";
-export { CALLOUT_INBOX, CALLOUT_SUBJECT, JETSTREAM_API, splitEntry, USER_INFO, wireEntries } from "./subject_rules.ts";
+export {
+  BUCKETS,
+  CALLOUT_INBOX,
+  CALLOUT_SUBJECT,
+  JETSTREAM_API,
+  splitEntry,
+  USER_INFO,
+  wireEntries,
+  withoutDomain,
+} from "./subject_rules.ts";
 export {
   hasWhitespace,
   type Match,

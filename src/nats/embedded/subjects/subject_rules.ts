@@ -1,5 +1,5 @@
 /** Permission entries and well-known subjects. */
-import { type ByteText, byteText, NO_BYTES, splitBytes } from "../../../protocol/byte_text.ts";
+import { type ByteText, byteText, NO_BYTES, sliceBytes, splitBytes } from "../../../protocol/byte_text.ts";
 import { utf8 } from "../../wire/frames.ts";
 
 /** The subject on which a client asks for its user, account and permissions. */
@@ -11,6 +11,16 @@ export const CALLOUT_INBOX = byteText`$SYS._INBOX.`;
 
 /** The prefix of JetStream requests that name no domain. */
 export const JETSTREAM_API = byteText`$JS.API.`;
+
+/** KV and object store subjects, which clients prefix with the domain as they do API requests. */
+export const BUCKETS = /^\$(KV|OBJ)\./;
+
+/** Returns the form that a request or a bucket's subject has without a domain; `undefined` if it lacks the prefix. */
+export function withoutDomain(subject: ByteText, domainPrefix: ByteText): ByteText | undefined {
+  if (domainPrefix === "" || !subject.startsWith(domainPrefix)) return undefined;
+  const rest = sliceBytes(subject, domainPrefix.length);
+  return BUCKETS.test(rest) ? rest : byteText`${JETSTREAM_API}${rest}`;
+}
 
 /** The parts of an entry `subject` or `subject queue`. */
 export function splitEntry(entry: ByteText): { readonly subject: ByteText; readonly queue: ByteText | undefined } {
