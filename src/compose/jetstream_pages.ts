@@ -97,25 +97,31 @@ export function assetHealthPage(
   const account = query.get("account") ?? query.get("acc") ?? "";
   const stream = query.get("stream") ?? "";
   const consumer = query.get("consumer") ?? "";
-  const failure = (code: 400 | 404, error: string) =>
-    jsonPage(
-      { status: code === 400 ? "error" : "unavailable", status_code: code, error },
-      query.get("callback"),
-      "",
-      code,
-    );
-  if (account === "" && stream !== "") return failure(400, '"account" must not be empty when checking stream health');
-  if (stream === "" && consumer !== "") return failure(400, '"stream" must not be empty when checking consumer health');
+  const failure = (code: 400 | 404, type: string, error: string, names: object = {}) => {
+    const content = isOn(query, "details")
+      ? { status: "error", status_code: code, errors: [{ type, ...names, error }] }
+      : { status: code === 400 ? "error" : "unavailable", status_code: code, error };
+    return jsonPage(content, query.get("callback"), "", code);
+  };
+  if (account === "" && stream !== "") {
+    return failure(400, "BAD_REQUEST", '"account" must not be empty when checking stream health');
+  }
+  if (stream === "" && consumer !== "") {
+    return failure(400, "BAD_REQUEST", '"stream" must not be empty when checking consumer health');
+  }
   const isShallow = ["js-server-only", "js-enabled-only", "js-enabled"].some((name) => isOn(query, name));
   if (jetstream === undefined || account === "" || isShallow) return undefined;
   const quoted = JSON.stringify;
-  if (!jetstream.isEnabled(account)) return failure(404, `JetStream account ${quoted(account)} not found`);
+  if (!jetstream.isEnabled(account)) {
+    return failure(404, "ACCOUNT", `JetStream account ${quoted(account)} not found`, { account });
+  }
   const place = `on account ${quoted(account)}`;
   if (stream !== "" && !jetstream.inspector.hasStream(account, stream)) {
-    return failure(404, `JetStream stream ${quoted(stream)} not found ${place}`);
+    return failure(404, "STREAM", `JetStream stream ${quoted(stream)} not found ${place}`, { account, stream });
   }
   if (consumer !== "" && !jetstream.inspector.hasConsumer(account, stream, consumer)) {
-    return failure(404, `JetStream consumer ${quoted(consumer)} not found for stream ${quoted(stream)} ${place}`);
+    const error = `JetStream consumer ${quoted(consumer)} not found for stream ${quoted(stream)} ${place}`;
+    return failure(404, "CONSUMER", error, { account, stream, consumer });
   }
 }
 

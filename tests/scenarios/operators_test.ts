@@ -138,7 +138,7 @@ Deno.test("a reload revokes users who are connected", async () => {
     ];
     const revocations = { [user.getPublicKey()]: Math.floor(Date.now() / 1000) + 10 };
     server.reload({ ...optionsFrom(configOf([[account, { revocations }]])), host, port });
-    assert.match(await gone.untilClosed(), /-ERR 'Authorization Violation'/);
+    assert.match(await gone.untilClosed(), /-ERR 'User Authentication Revoked'/);
     assert.equal(await stays.ask("SUB a 1\r\nPUB a 0\r\n\r\n"), "MSG a 1 0\r\n\r\n");
     await stays.close();
   });
@@ -193,5 +193,28 @@ Deno.test("JWT users reach the hub that their account is connected to", async ()
       await eventually(isHeard, "the news");
       await client.close();
     });
+  });
+});
+
+Deno.test("a system account's own export takes precedence over the implied one", async () => {
+  const [system, account] = [createAccount(), createAccount()];
+  const exports = [{ subject: "$SYS.REQ.ACCOUNT.*.>", type: "service" }];
+  const subject = `$SYS.REQ.ACCOUNT.${system.getPublicKey()}.CONNZ`;
+  const imports = [{ subject, local_subject: "connz", account: system.getPublicKey(), type: "service" }];
+  const config = `${
+    configOf([[system, { exports }], [account, { imports }]])
+  }\nsystem_account: ${system.getPublicKey()}`;
+  await withConfigured(config, async (server) => {
+    const client = await connectAs(server.address.port, account);
+    assert.match(await client.ask("SUB r 1\r\nPUB connz r 0\r\n\r\n") + await client.ask(""), /"num_connections"/);
+  });
+});
+
+Deno.test("logins of accounts that are not pinned are counted", async () => {
+  const [pinned, other] = [createAccount(), createAccount()];
+  const config = `${configOf([[pinned, {}], [other, {}]])}\nresolver_pinned_accounts: [${pinned.getPublicKey()}]`;
+  await withConfigured(config, async (server) => {
+    for (const account of [pinned, other]) await connectAs(server.address.port, account);
+    assert.match(server.monitoring("/varz", new URLSearchParams())?.body ?? "", /"pinned_account_fails": 1,/);
   });
 });

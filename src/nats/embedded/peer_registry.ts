@@ -6,7 +6,7 @@ import type { ClientRegistry } from "./client_registry.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { Account } from "./delivery/mod.ts";
 import type { ClusterOptions, LeafNodeOptions } from "./embedded_nats_options.ts";
-import { type LeafHost, type LeafTable, Leaves, noLeaves } from "./leaves/mod.ts";
+import { type LeafHost, type LeafTable, type LeafView, Leaves, noLeaves } from "./leaves/mod.ts";
 import type { LocalBuses } from "./local_buses.ts";
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import { noRoutes, openRoutes, type RouteHost, type RouteTable } from "./routes/mod.ts";
@@ -98,6 +98,14 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
     this.shared.cluster = cluster;
     this.leaves.clusterChanged();
     this.#deps.clients.broadcastInfo();
+  }
+
+  leafJoined(leaf: LeafView): void {
+    this.#deps.authority.systemAccount?.leafConnected(leaf);
+  }
+
+  leafLeft(leaf: LeafView, reason: string): void {
+    this.#deps.authority.systemAccount?.leafDisconnected(leaf, reason);
   }
 
   routeAdded(): void {

@@ -1,7 +1,7 @@
 /** The services that every account implicitly imports from the system account. */
 import type { AccountExport, AccountImport } from "../../protocol/imports_exports.ts";
 
-/** The system account has these exports, whatever its configuration or JWT says. */
+/** The system account has these exports, unless its JWT has an export that covers them. */
 export const SYSTEM_EXPORTS: readonly AccountExport[] = ["CONNZ", "STATZ"].map((page) => ({
   ...{ kind: "service", subject: `$SYS.REQ.ACCOUNT.*.${page}`, accountToken: 4, manyReplies: true },
 }));

@@ -10,6 +10,8 @@ export interface Traffic {
 export class Totals implements Traffic {
   connections = 0;
   slowConsumers = 0;
+  /** The logins that `resolver_pinned_accounts` has refused. */
+  pinnedAccountFailures = 0;
   inMessages = 0;
   inBytes = 0;
   outMessages = 0;

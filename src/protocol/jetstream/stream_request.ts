@@ -160,6 +160,7 @@ function pedanticProblem(given: JsonFields, config: StreamConfig): ApiError | un
     const refuse = (what: string) => invalidStream(`subject delete marker cannot be set if ${what} are disabled`);
     if (!given.flag("allow_msg_ttl")) return refuse("message TTLs");
     if (!given.flag("allow_rollup_hdrs")) return refuse("roll-ups");
+    if (given.flag("deny_purge")) return invalidStream("roll-ups require the purge permission");
   }
   return config.republish?.src === "" ? pedantic("republish source can not be empty") : undefined;
 }

@@ -313,7 +313,7 @@ function everySubject(): string[] {
   const all: string[] = [];
   for (let length = 1; length <= 4; length++) {
     for (let bits = 0; bits < 2 ** length; bits++) {
-      all.push(Array.from({ length }, (_, i) => (bits >> i & 1) === 0 ? "a" : "b").join("."));
+      all.push(Array.from({ length }, (_, i) => (bits >> i & 1) === 0 ? "a" : "東").join("."));
     }
   }
   return all;

@@ -52,7 +52,7 @@ export interface ClientLogin {
 /** What a client session needs from its server. */
 export interface ClientHost extends SessionHost {
   readonly clientPorts: ClientLogin;
-  readonly options: { readonly jetstream?: boolean };
+  readonly options: { readonly jetstream?: boolean; readonly systemAccount?: string };
   /** A rate-limited log for permission violations. */
   readonly violations: LimitedLog;
   readonly delivery: Delivery;
@@ -186,9 +186,9 @@ export abstract class Client extends Session<ClientHost> implements Target {
     return this.#stopped;
   }
 
-  sendInfo(): void {
+  sendInfo(more: object = {}): void {
     this.#toldInfoVersion = this.server.infoVersion;
-    this.write(infoFrame(this.server.clientPorts.infoFor(this)));
+    this.write(infoFrame({ ...this.server.clientPorts.infoFor(this), ...more }));
   }
 
   /** Sends a changed INFO. nats.go disconnects if one arrives before the first PONG. */
@@ -210,11 +210,23 @@ export abstract class Client extends Session<ClientHost> implements Target {
   protected pong(): void {
     this.write(PONG);
     this.pings.pinged();
-    // The first INFO preceded the login, so it had the server's limit.
-    const hasOwnLimit = !this.#firstPongSent && this.#limits.maxPayload !== this.server.limits.maxPayload;
+    const isFirst = !this.#firstPongSent;
     this.#firstPongSent = true;
-    if (hasOwnLimit && this.#acceptsInfo) this.sendInfo();
+    if (isFirst && this.#acceptsInfo && this.#learnsOfLogin) this.#sendLoginInfo();
     else this.sendChangedInfo();
+  }
+
+  /** The first INFO preceded the login. A server without JetStream and accounts behaves as version 2.9, which sends no other. */
+  get #learnsOfLogin(): boolean {
+    const { options, globalAccount, limits } = this.server;
+    return options.jetstream === true || this.#account !== globalAccount ||
+      this.#limits.maxPayload !== limits.maxPayload;
+  }
+
+  #sendLoginInfo(): void {
+    const { name } = this.#account;
+    const isSystem = name === this.server.options.systemAccount;
+    this.sendInfo({ connect_info: true, remote_account: name, ...isSystem ? { acc_is_sys: true } : {} });
   }
 
   /** Called when CONNECT has been parsed into `request`. */

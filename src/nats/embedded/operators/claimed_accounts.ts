@@ -1,7 +1,7 @@
 /** The accounts in operator mode. Each is fetched on first use and kept in line with its JWT. */
 import { type Cancel, type Clock, sleep } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
-import { type AccountImport, importFault } from "../../../protocol/imports_exports.ts";
+import { type AccountImport, exportFor, importFault } from "../../../protocol/imports_exports.ts";
 import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import type { AccountOptions, OperatorOptions } from "../embedded_nats_options.ts";
 import { loadVerifier, type Verifier } from "../security/mod.ts";
@@ -28,7 +28,7 @@ export interface ClaimedAccountsHost {
   setAccounts(changed: readonly AccountOptions[], all: ReadonlyMap<string, AccountOptions>): void;
   /** Called when the rights of an account's users may have changed. */
   recheckClients(account: string): void;
-  /** Called when an account's JWT has expired and there is no newer one. */
+  /** Called when an account's JWT has been deleted, or has expired and there is no newer one. */
   expired(account: string): void;
   /** Whether a pushed JWT must be applied although its account is not loaded. */
   isNeeded(account: string): boolean;
@@ -134,14 +134,14 @@ export class ClaimedAccounts {
     this.#operators = operators;
     for (const { key, jwt } of [...this.#known.values()]) {
       const account = await this.#fetch(key);
-      if (account === undefined) this.forget(key);
-      else if (account.jwt.text !== jwt.text) await this.#adopt(account);
+      if (account === undefined && this.#drop(key)) this.#host.recheckClients(key);
+      else if (account !== undefined && account.jwt.text !== jwt.text) await this.#adopt(account);
     }
   }
 
   /** Removes a deleted account and disconnects its clients. */
   forget(key: string): void {
-    if (this.#drop(key)) this.#host.recheckClients(key);
+    if (this.#drop(key)) this.#host.expired(key);
   }
 
   /** Returns whether the account was loaded. */
@@ -235,7 +235,9 @@ export class ClaimedAccounts {
         ({ claims, signed, signature }) => this.#verifier!(claims.issuer, signed, signature),
       );
       const { key: name, options, mappings, jwt } = account;
-      if (name === this.#host.systemAccount) exports.push(...SYSTEM_EXPORTS);
+      if (name === this.#host.systemAccount) {
+        exports.push(...SYSTEM_EXPORTS.filter((implied) => exportFor(implied, { name, exports }) === undefined));
+      }
       this.#options.set(name, { name, ...options, mappings, exports, imports: [], jwt: jwt.text });
     }
     for (const { key, imports } of concerned) {

@@ -7,7 +7,7 @@ import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
 import type { Admission, Authenticator, ConnectionType, LoginAttempt } from "../security/mod.ts";
-import { Permissions, withoutReserved } from "../security/mod.ts";
+import { Permissions, REVOCATION, withoutReserved } from "../security/mod.ts";
 import { type AccountClaims, isCurrent, isRevoked, limitOf } from "./account_claims.ts";
 import type { ClaimedAccounts } from "./claimed_accounts.ts";
 import { calloutRights, type Callouts, connectionFault, inCalloutAccount } from "./callouts.ts";
@@ -19,6 +19,7 @@ export interface JwtAuthorizationDependencies {
   readonly clock: Clock;
   readonly accounts: ClaimedAccounts;
   readonly callouts: Callouts;
+  readonly totals: { pinnedAccountFailures: number };
   /** See {@link AuthorizationOptions.defaultSentinel}. */
   readonly defaultSentinel: string | undefined;
   account(name: string): Account;
@@ -84,7 +85,7 @@ export class JwtAuthorization implements Authenticator {
     const { accounts } = this.#deps;
     const key = new Fields(claims.nats).text("issuer_account") || claims.issuer;
     if (claims.kind !== "user" || !claims.subject.startsWith("U") || !isCurrent(claims, accounts.now)) return undefined;
-    if (!accounts.admits(key)) return undefined;
+    if (!accounts.admits(key)) return void this.#deps.totals.pinnedAccountFailures++;
     const verify = await accounts.verifier();
     if (!verify(claims.issuer, signed, signature)) return undefined;
     await accounts.find(key);
@@ -110,7 +111,7 @@ export class JwtAuthorization implements Authenticator {
       const verify = await accounts.verifier();
       if (!verify(claims.subject, attempt.nonce, attempt.request.signature)) return "the nonce is not signed";
     } else if (!account.takesBearers) return "the account does not allow bearer tokens";
-    if (isRevoked(account.revoked, claims.subject, claims.issuedAt)) return "the user is revoked";
+    if (isRevoked(account.revoked, claims.subject, claims.issuedAt)) return REVOCATION;
     const restriction = connectionFault(rights, attempt, this.#deps.connectionType);
     if (restriction !== undefined) return restriction;
     const allowedTime = secondsLeft(rights, clock.wall());

@@ -157,11 +157,14 @@ function counters(server: ShownServer) {
 }
 
 function tail(server: ShownServer) {
-  const { systemAccount, serverTags = [] } = server.options;
+  const { systemAccount, serverTags = [], serverMetadata: metadata } = server.options;
+  const { pinnedAccountFailures } = server.totals;
   return {
     config_load_time: timeText(server.configured),
     ...(serverTags.length === 0 ? {} : { tags: serverTags }),
+    ...(metadata === undefined ? {} : { metadata }),
     ...(systemAccount === undefined ? {} : { system_account: systemAccount }),
+    ...(pinnedAccountFailures === 0 ? {} : { pinned_account_fails: pinnedAccountFailures }),
     ocsp_peer_cache: {},
   };
 }

@@ -8,7 +8,7 @@ import { REPLY_EXPIRY } from "../security/mod.ts";
 
 /** `seq` counts this server's system messages. */
 export function serverView(server: ShownServer, seq: number) {
-  const { serverTags = [], jetstream = false, jetstreamDomain = "" } = server.options;
+  const { serverTags = [], jetstream = false, jetstreamDomain = "", serverMetadata: metadata } = server.options;
   return {
     name: server.serverName,
     host: server.address.host,
@@ -17,6 +17,7 @@ export function serverView(server: ShownServer, seq: number) {
     ...(jetstreamDomain === "" ? {} : { domain: jetstreamDomain }),
     ver: server.version,
     ...(serverTags.length === 0 ? {} : { tags: serverTags }),
+    ...(metadata === undefined ? {} : { metadata }),
     ...{ seq, jetstream, time: timeText(server.clock.wall()) },
   };
 }

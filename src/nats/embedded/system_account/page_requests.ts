@@ -32,7 +32,7 @@ const STATES = ["open", "closed", "any"];
 const SWITCHES = new Map([
   ...[["auth", "auth"], ["include_unused", "unused"], ["accounts", "accounts"], ["streams", "streams"]] as const,
   ...[["consumer", "consumers"], ["config", "config"], ["leader_only", "leader-only"]] as const,
-  ...[["raft", "raft"], ["stream_leader_only", "stream-leader-only"]] as const,
+  ...[["details", "details"], ["raft", "raft"], ["stream_leader_only", "stream-leader-only"]] as const,
 ]);
 const VALUES = ["sort", "cid", "user", "acc", "offset", "limit", "test", "filter_subject", "stream", "consumer"];
 

@@ -1,4 +1,7 @@
 /** Replies to requests in the system account, and publishes events there. */
+import type { Traffic } from "../totals.ts";
+import type { LeafView } from "../leaves/mod.ts";
+import { replierOf, type Reply } from "./replies.ts";
 import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
@@ -15,7 +18,7 @@ import type { RemoteLatency } from "../imports/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
 import type { Message } from "../message.ts";
 import { textMessage } from "../text_message.ts";
-import { clientView, serverView } from "./event_texts.ts";
+import { clientView, leafView, serverView } from "./event_texts.ts";
 import { inOneLine, longReply } from "./long_reply.ts";
 import { ACCOUNT_PAGES, PAGES, parametersOf, PARTS } from "./page_requests.ts";
 import { type ControlledServer, SERVER_COMMANDS } from "./server_commands.ts";
@@ -34,10 +37,6 @@ export interface SystemHost extends ShownServer, Pick<ControlledServer, "reloadC
   readonly metaStepDown?: ((request: string) => string | undefined) | undefined;
 }
 
-/** One message: JSON, which is encoded already if it is long. */
-type Reply = string | Uint8Array;
-
-const NONE = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -147,21 +146,11 @@ export class SystemAccount {
   serve(subject: string, respond: (text: string, subject: string) => Awaitable<Reply | readonly Reply[]>): void {
     this.#bus.subscribe(subject, (message) => {
       const { buffer, subjectStart, subjectEnd } = message;
-      const reply = buffer.slice(message.replyStart, message.replyEnd);
+      const send = replierOf(this.#bus, message);
       const responses = respond(payloadOf(message), decoder.decode(buffer.subarray(subjectStart, subjectEnd)));
-      const send = (replies: Reply | readonly Reply[]) => {
-        if (reply.length === 0) return;
-        for (const each of [replies].flat()) this.#reply(reply, typeof each === "string" ? encoder.encode(each) : each);
-      };
       if (isLater(responses)) void responses.then(send);
       else send(responses);
     });
-  }
-
-  /** A page may exceed `max_payload`. nats-server sends such replies too. */
-  #reply(subject: Uint8Array, bytes: Uint8Array): void {
-    if (bytes.length <= this.#bus.maxPayload) this.#bus.publish(subject, bytes);
-    else this.#bus.publishAs(subject, subject, NONE, bytes, 0, 0, bytes.length);
   }
 
   /**
@@ -196,6 +185,16 @@ export class SystemAccount {
     if (client.connected) {
       this.#tellOf(client, "DISCONNECT", "client_disconnect", () => ending(client, client.closeReason));
     }
+  }
+
+  leafConnected(leaf: LeafView): void {
+    const subject = `$SYS.ACCOUNT.${leaf.accountName}.CONNECT`;
+    this.#tell(subject, "client_connect", () => ({ client: leafView(leaf, true, this.#server) }));
+  }
+
+  leafDisconnected(leaf: LeafView, reason: string): void {
+    const facts = () => ({ client: leafView(leaf, true, this.#server), ...trafficView(leaf), reason });
+    this.#tell(`$SYS.ACCOUNT.${leaf.accountName}.DISCONNECT`, "client_disconnect", facts);
   }
 
   /** Publishes an authentication error. */
@@ -326,12 +325,11 @@ function healthOf({ body, status }: Page): string {
 }
 
 function ending(client: Client, reason: string) {
-  return {
-    client: clientView(client),
-    sent: { msgs: client.inMessages, bytes: client.inBytes },
-    received: { msgs: client.outMessages, bytes: client.outBytes },
-    reason,
-  };
+  return { client: clientView(client), ...trafficView(client), reason };
+}
+
+function trafficView({ inMessages, inBytes, outMessages, outBytes }: Traffic) {
+  return { sent: { msgs: inMessages, bytes: inBytes }, received: { msgs: outMessages, bytes: outBytes } };
 }
 
 function payloadOf({ buffer, payloadStart, payloadEnd }: Inbound): string {

@@ -1,6 +1,8 @@
+import { hubOptions, leafPort } from "../../../../tests/support/leaves.ts";
 import assert from "node:assert/strict";
+import { gunzipSync } from "node:zlib";
 import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
 import { jsonPage } from "../../../protocol/json_page.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "../mod.ts";
 
@@ -12,6 +14,8 @@ const WITH_SYSTEM_USER: Partial<EmbeddedNatsOptions> = {
 async function connect(server: NatsServer, more: object = {}): Promise<RawNatsClient> {
   const client = await RawNatsClient.connect(server.address.port);
   await client.ask(`${quietConnect({ protocol: 1, headers: true, no_responders: true, ...more })}SUB r 1\r\n`);
+  // The INFO that follows the first PONG.
+  await client.ask("");
   return client;
 }
 
@@ -93,3 +97,27 @@ Deno.test("without configured accounts, a client can list the connections of the
     assert.deepEqual(data.connections.map(({ name }: { name: string }) => name), ["me"]);
     await client.close();
   }));
+
+Deno.test("a reply is compressed if the request accepts that", () =>
+  withSystemUser(async (_, system) => {
+    const headers = "NATS/1.0\r\nAccept-Encoding: gzip\r\n\r\n";
+    await system.send(`HPUB $SYS.REQ.SERVER.PING.CONNZ r ${headers.length} ${headers.length}\r\n${headers}\r\n`);
+    await system.until((text) => text !== "");
+    const [, body = ""] = /Content-Encoding: gzip\r\n\r\n(.*)\r\n$/s.exec(await system.ask("")) ?? [];
+    assert.equal(JSON.parse(gunzipSync(bytesOf(body)).toString()).data.num_connections, 1);
+  }));
+
+Deno.test("clients and leaf nodes are told their account, and the system account hears of leaf nodes", () => {
+  const options = { ...WITH_SYSTEM_USER, ...hubOptions({ authorization: WITH_SYSTEM_USER.authorization ?? {} }) };
+  return withEmbedded(options, async (server) => {
+    const system = await RawNatsClient.connect(server.address.port);
+    await system.ask(`${quietConnect({ protocol: 1, user: "sys" })}SUB $SYS.ACCOUNT.SYS.* 1\r\n`);
+    const login = /^INFO .*"connect_info":true,"remote_account":"SYS","acc_is_sys":true/;
+    assert.match(await system.ask(""), login);
+    const leaf = await RawNatsClient.connect(leafPort(server));
+    assert.match(await leaf.ask('CONNECT {"user":"sys","name":"edge"}\r\n'), login);
+    await leaf.close();
+    const events = await system.until((text) => text.includes('"reason"'));
+    assert.match(events, /SYS\.CONNECT .*"name":"edge".*"kind":"Leafnode".*SYS\.DISCONNECT .*"kind":"Leafnode"/s);
+  });
+});

@@ -1,8 +1,7 @@
 /** One server's report on one message, in nats-server's format. Strings have one character per byte. */
+import { encoded } from "../content_encoding.ts";
 import { type ByteText, byteText } from "../../../protocol/byte_text.ts";
-import { gzipSync } from "node:zlib";
 import type { Clock } from "../../../ports/clock.ts";
-import { encodeChunks, STREAM_IDENTIFIER } from "../../../protocol/s2_stream.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
 import { setHeaders } from "../imports/mod.ts";
@@ -72,17 +71,9 @@ export class TraceReport {
       utf8(JSON.stringify(server))
     },"request":${request},${hops}"events":${events}}` as ByteText;
     if (this.request.encoding === "") return textMessage(destination, text);
-    const [encoding, body] = encoded(text, this.request.encoding);
-    const message = textMessage(destination, body);
+    const [encoding, body] = encoded(latin1Bytes(text), this.request.encoding);
+    const message = textMessage(destination, textOf(body, 0, body.length));
     setHeaders(message, ["NATS/1.0", `Content-Encoding: ${encoding}`].map(utf8));
     return message;
   }
-}
-
-function encoded(text: ByteText, accepted: string): readonly [encoding: string, body: ByteText] {
-  const asText = (bytes: Uint8Array): ByteText => textOf(bytes, 0, bytes.length);
-  if (/snappy|s2/i.test(accepted)) {
-    return ["snappy", byteText`${asText(STREAM_IDENTIFIER)}${asText(encodeChunks(latin1Bytes(text), true))}`];
-  }
-  return /gzip/i.test(accepted) ? ["gzip", asText(gzipSync(latin1Bytes(text)))] : ["identity", text];
 }
