@@ -168,8 +168,7 @@ export class InProcessBus implements MessageBus, Target {
   }
 
   isHeard(subject: Uint8Array): boolean {
-    const { locals, remotes, groups } = this.#account.cache.find(subject, 0, subject.length);
-    return locals.length > 0 || remotes.length > 0 || groups.length > 0;
+    return this.#account.isHeard(subject);
   }
 
   hasLiteralSubscriber(subject: Uint8Array, queue: string): boolean {

@@ -1,4 +1,4 @@
-/** Streams whose messages come from other accounts. */
+/** Streams whose messages come from other accounts, or go there. */
 import assert from "node:assert/strict";
 import { eventually } from "../../support/deadline.ts";
 import { scenario } from "../../support/scenario.ts";
@@ -104,4 +104,28 @@ scenario("a stream stores a publish from another account without the description
   assert.equal((await b.request("S.x", "data")).seq, 1);
   const { message } = await a.request("$JS.API.STREAM.MSG.GET.S", JSON.stringify({ seq: 1 }));
   assert.deepEqual([message.hdrs, atob(message.data)], [undefined, "data"]);
+});
+
+scenario("a pull from another account takes no message once its client has gone", async (fixture) => {
+  const pulls = "$JS.API.CONSUMER.MSG.NEXT.S.c";
+  const { server } = await serverInProcess(
+    fixture,
+    accounts(
+      account("A", "enabled", `exports: [{ service: "${pulls}", response: stream }]`),
+      account("B", "enabled", `imports: [{ service: { account: A, subject: "${pulls}" }, to: pull }]`),
+    ),
+  );
+  const [a, b] = await Promise.all([
+    Tenant.connect(fixture, server.url, "A"),
+    Tenant.connect(fixture, server.url, "B"),
+  ]);
+  await a.addStream("S");
+  await a.addConsumer("S", "c", { ack_policy: "none" });
+  const inbox = b.connection.subscribe("inbox");
+  b.connection.publish("pull", "10", { reply: "inbox" });
+  await eventually(async () => (await a.api("CONSUMER.INFO.S.c")).num_waiting === 1 || undefined, "the pull");
+  await inbox.drain();
+  for (const data of ["one", "two"]) await a.request("S.x", data);
+  const { num_waiting: waiting, num_pending: pending } = await a.api("CONSUMER.INFO.S.c");
+  assert.deepEqual({ waiting, pending }, { waiting: 0, pending: 2 });
 });

@@ -119,6 +119,12 @@ export class Account {
     this.connectionsChanged?.(this);
   }
 
+  /** Whether a message on this subject would have a recipient. */
+  isHeard(subject: Uint8Array): boolean {
+    const { locals, remotes, groups } = this.cache.find(subject, 0, subject.length);
+    return remotes.length > 0 || groups.length > 0 || locals.some(({ target }) => target.leadsOn?.(subject) ?? true);
+  }
+
   add(subscription: NatsSubscription): void {
     this.tree.insert(subscription);
     this.#tell(subscription, subscription.place!, 1);

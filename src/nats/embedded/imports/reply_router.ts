@@ -3,7 +3,7 @@ import type { AccountExport } from "../../../protocol/imports_exports.ts";
 import { fastBatchTokens } from "../../../protocol/jetstream/batches.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import { latin1Bytes } from "../../wire/frames.ts";
+import { latin1Bytes, textOf } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
@@ -84,6 +84,13 @@ export class ReplyRouter implements Target {
     const measured = this.#waiting.get(subject)?.measured;
     if (measured !== undefined) this.#reports!.failed(measured, "nobody there");
     this.#waiting.delete(subject);
+  }
+
+  /** A consumer must not take its messages for sent when the requester has gone, or its reply subject has expired. */
+  leadsOn(subject: Uint8Array): boolean {
+    const waiting = this.#waiting.get(textOf(subject, 0, subject.length));
+    return waiting !== undefined && waiting.until > this.#host.clock.now() &&
+      this.#asker.isHeard(latin1Bytes(waiting.reply));
   }
 
   deliver(_subscription: NatsSubscription, message: Message): boolean {

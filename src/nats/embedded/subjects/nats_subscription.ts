@@ -8,6 +8,8 @@ import type { Message } from "../message.ts";
 export interface Target {
   /** Delivers a message. Returns `false` if the target is closed or declines it, so that another member may get it. */
   deliver(subscription: NatsSubscription, message: Message): boolean;
+  /** Whether a message on a subject would find a recipient beyond this target. Without this method it always does. */
+  leadsOn?(subject: Uint8Array): boolean;
 }
 
 export class NatsSubscription extends Interest {
