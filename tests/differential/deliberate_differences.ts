@@ -31,6 +31,26 @@ export const DELIBERATE_DIFFERENCES: readonly KnownDifference[] = [
       return at(ours, "duplicate") === true && at(oracle, "error.err_code") === 10071;
     },
   },
+  // nats-server has it in every other stream info.
+  {
+    name: "the reply to a stream's creation names the domain",
+    matches: ({ step, path, expected }) =>
+      step.kind === "create stream" && path === "received.reply.0.domain" && expected === undefined,
+  },
+  // A consumer of another domain may have the same ack subject, and its confirmation must not follow a refusal.
+  {
+    name: "with a domain, an ack that no consumer takes gets no reply instead of no responders",
+    matches: ({ step, path, expected, actual, ours }) =>
+      step.kind === "ack" && /^received\.inbox\d+$/.test(path) && at(ours, "stream.domain") !== undefined &&
+      actual === undefined && at(expected, "0.status") === "503",
+  },
+  // It reports version 2.9, whose status has no headers.
+  {
+    name: "no responders from a server without JetStream does not name the subject",
+    matches: ({ path, actual, ours }) =>
+      /^received\.reply\.\d+\.error\.headers$/.test(path) && actual === undefined &&
+      at(ours, "stream.domain") !== undefined,
+  },
   // nats-server evicts acknowledged messages although the stream is within its limits after the rollup.
   {
     name: "a rollup frees its space before the stream's limits evict anything",

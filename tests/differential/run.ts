@@ -1,11 +1,12 @@
 /** Compares this server with nats-server on seeded random histories. See README.md in this folder. */
+import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { Scenario } from "../support/scenario.ts";
 import { FEATURES } from "./features.ts";
 import type { History } from "./history.ts";
 import { KNOWN_DIFFERENCES } from "./known_differences.ts";
 import { compare, type Comparison, type Mismatch, type Outcome, signature } from "./lockstep.ts";
-import { findOracle, startOracle, startOurs } from "./servers.ts";
+import { findOracle, startHubAndLeaf, startOracle, startOurs } from "./servers.ts";
 import { shrink } from "./shrink.ts";
 
 const USAGE = `usage: deno task test:differential [options]
@@ -15,7 +16,8 @@ const USAGE = `usage: deno task test:differential [options]
   --seed N,N    only these seeds
   --steps N     the steps of a history (50)
   --nodes 1|3   run this server standalone or as a cluster (1)
-  --grace MS    how long a difference must last (1000)
+  --leaf        run both servers as a hub and a leaf node with two accounts
+  --grace MS    how long a difference must last (1000; 3000 with --leaf)
   --shrink N    shrink at most N distinct mismatches (5)
   --streams     leave out the steps of consumers
   --strict      tolerate no known difference
@@ -26,6 +28,7 @@ interface Options {
   readonly seeds: readonly number[];
   readonly steps: number;
   readonly nodes: 1 | 3;
+  readonly leaf: boolean;
   readonly grace: number;
   readonly shrink: number;
   readonly streams: boolean;
@@ -36,7 +39,7 @@ interface Options {
 function parseOptions(args: string[]): Options {
   const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
   const numbers = { from: text, count: text, steps: text, nodes: text, grace: text, shrink: text };
-  const flags = { streams: flag, strict: flag, self: flag };
+  const flags = { leaf: flag, streams: flag, strict: flag, self: flag };
   const { values } = parseArgs({
     args,
     options: { ...numbers, ...flags, seed: text, feature: text },
@@ -48,6 +51,7 @@ function parseOptions(args: string[]): Options {
   };
   const nodes = number("nodes", 1);
   if (nodes !== 1 && nodes !== 3) throw new Error(`--nodes ${nodes} is neither 1 nor 3`);
+  if (nodes === 3 && values.leaf) throw new Error("--leaf needs --nodes 1");
   if (!/^\d+(,\d+)*$/.test(values.seed ?? "1")) throw new Error(`--seed ${values.seed} is not a list of integers`);
   const features = values.feature === "all" ? [...FEATURES.keys()] : (values.feature ?? "core").split(",");
   if (!features.every((name) => FEATURES.has(name))) throw new Error(`--feature ${values.feature} is unknown`);
@@ -57,7 +61,9 @@ function parseOptions(args: string[]): Options {
       Array.from({ length: number("count", 100) }, (_, i) => number("from", 1) + i),
     steps: number("steps", 50),
     nodes,
-    grace: number("grace", 1000),
+    leaf: values.leaf ?? false,
+    // With leaf nodes, nats-server keeps an abandoned pull request for two seconds.
+    grace: number("grace", values.leaf ? 3000 : 1000),
     shrink: number("shrink", 5, 0),
     streams: values.streams ?? false,
     strict: values.strict ?? false,
@@ -65,18 +71,38 @@ function parseOptions(args: string[]): Options {
   };
 }
 
+/** Returns the client URLs of nats-server, and of the server that is compared with it. */
+function startServers(
+  scenario: Scenario,
+  oracle: string,
+  { leaf, self, nodes }: Options,
+): Promise<[string[], string[]]> {
+  const theirs = async (name: string): Promise<string[]> =>
+    leaf ? await startHubAndLeaf(scenario, name, oracle) : [await startOracle(scenario, oracle, name)];
+  const ours = () => leaf ? startHubAndLeaf(scenario, "ours") : startOurs(scenario, nodes);
+  return Promise.all([theirs("oracle"), self ? theirs("twin") : ours()]);
+}
+
+function pick(urls: readonly string[], seed: number): string {
+  const url = urls[seed % urls.length];
+  assert(url !== undefined);
+  return url;
+}
+
 /** Returns the number of histories that failed. */
 async function runSeeds(scenario: Scenario, oracle: string, options: Options): Promise<number> {
-  const [expectedUrl, urls] = await Promise.all([
-    startOracle(scenario, oracle, "oracle"),
-    options.self ? startOracle(scenario, oracle, "twin").then((url) => [url]) : startOurs(scenario, options.nodes),
-  ]);
+  const [expectedUrls, urls] = await startServers(scenario, oracle, options);
   const known = options.strict || options.self ? [] : KNOWN_DIFFERENCES;
   const sightings = new Map(known.map((entry) => [entry, 0]));
   const failures = new Map<string, number[]>();
   let [steps, failed] = [0, 0];
   for (const [feature, seed] of options.features.flatMap((name) => options.seeds.map((n) => [name, n] as const))) {
-    const comparison = { expectedUrl, actualUrl: urls[seed % urls.length]!, known, graceMs: options.grace };
+    const comparison = {
+      expectedUrl: pick(expectedUrls, seed),
+      actualUrl: pick(urls, seed),
+      known,
+      graceMs: options.grace,
+    };
     const history = FEATURES.get(feature)!(seed, options.steps).filter((step) =>
       !(options.streams && "consumer" in step)
     );

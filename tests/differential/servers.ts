@@ -1,11 +1,13 @@
 /** Starts the servers under comparison. They serve all histories of a run and end with the scenario. */
-import { connect } from "@nats-io/transport-node";
+import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { configuration } from "../../scripts/cluster.ts";
 import { STEADY } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePort } from "../support/ports.ts";
 import { findProgram } from "../support/programs.ts";
 import type { Scenario } from "../support/scenario.ts";
+import type { LaunchOptions } from "../support/server_process.ts";
+import { startLeafTopology } from "./leaf_topology.ts";
 
 export const ORACLE_VERSION = "2.14.3";
 
@@ -20,11 +22,27 @@ export function findOracle(): string | undefined {
   });
 }
 
+/** With one thread, goroutines run in nearly the same order every time. */
+function oracleOptions(path: string): LaunchOptions {
+  return { command: [path], env: { GOMAXPROCS: "1" } };
+}
+
+/** The URL may have a user and a password. */
+export function connectTo(url: string): Promise<NatsConnection> {
+  const { host, username: user, password: pass } = new URL(url);
+  return connect({ servers: host, ...user === "" ? {} : { user, pass }, reconnect: false, timeout: 120_000 });
+}
+
+/** Starts a hub and a leaf node: nats-server at `oracle`, or this server. Returns the URL of each entry. */
+export async function startHubAndLeaf(scenario: Scenario, name: string, oracle?: string): Promise<string[]> {
+  const urls = await startLeafTopology(scenario, name, oracle === undefined ? {} : oracleOptions(oracle));
+  for (const url of urls) await waitForJetStream(url);
+  return urls;
+}
+
 /** Returns the client URL. */
 export async function startOracle(scenario: Scenario, path: string, name: string): Promise<string> {
-  // With one thread, goroutines run in nearly the same order every time.
-  const options = { command: [path], env: { GOMAXPROCS: "1" } };
-  const server = scenario.launch(["-js", "-sd", name, "-a", "127.0.0.1", "-p", "-1"], options);
+  const server = scenario.launch(["-js", "-sd", name, "-a", "127.0.0.1", "-p", "-1"], oracleOptions(path));
   await server.line(/Server is ready$/);
   return server.natsUrl();
 }
@@ -43,7 +61,7 @@ export async function startOurs(scenario: Scenario, nodes: 1 | 3): Promise<strin
 }
 
 async function waitForJetStream(url: string): Promise<void> {
-  const connection = await connect({ servers: url, timeout: 120_000 });
+  const connection = await connectTo(url);
   try {
     await eventually(async () => {
       const reply = await connection.request("$JS.API.STREAM.NAMES").catch(() => undefined);

@@ -1,16 +1,10 @@
 /** One client connection that runs a history against one server and records what the server sends. */
-import {
-  connect,
-  headers,
-  type Msg,
-  type MsgHdrs,
-  type NatsConnection,
-  type Subscription,
-} from "@nats-io/transport-node";
+import { headers, type Msg, type MsgHdrs, type NatsConnection, type Subscription } from "@nats-io/transport-node";
 import { matches } from "../../src/protocol/subjects.ts";
 import { type Fields, type Json, type Message, originOf, type Step } from "./history.ts";
 import { describeMessage, normalize } from "./observation.ts";
 import { DUE_SCHEDULE } from "./schedule_generator.ts";
+import { connectTo } from "./servers.ts";
 
 const REPLY_TIMEOUT_MS = 60_000;
 /** The wait for the no-responders status of a publish that the stream does not capture. */
@@ -71,7 +65,7 @@ export class Session {
    * the subjects of the history.
    */
   static async open(url: string, stream: string, prefix = ""): Promise<Session> {
-    return new Session(await connect({ servers: url, reconnect: false, timeout: 120_000 }), stream, prefix);
+    return new Session(await connectTo(url), stream, prefix);
   }
 
   /** Returns a session that continues this one's history on a server that has the stream. It has no subscriptions. */
