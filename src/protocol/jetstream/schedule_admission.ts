@@ -32,7 +32,7 @@ export function readScheduleOption(fields: JsonFields) {
   return { ...implied, allow_msg_schedules: true as const };
 }
 
-/** Returns why a stream with this configuration cannot have schedules. `given` is the request. */
+/** Returns why a stream with this configuration cannot have schedules. `given` is the unread request. */
 export function scheduleOptionProblem(config: StreamConfig, given: JsonFields): ApiError | undefined {
   if (config.allow_msg_schedules !== true) return undefined;
   if (config.discard === "new" && !config.sealed) return invalidStream("message scheduling cannot use discard new");

@@ -51,7 +51,8 @@ export function* readStreamConfigInSteps(
     if (config.max_msg_size >= 2 ** 31) throw new WrongField("max_msg_size");
     return identityProblem(config) ?? replicasProblem(config, surroundings) ??
       (isPedantic ? pedanticProblem(new JsonFields(request), config) : undefined) ??
-      retentionProblem(config) ?? publishOptionsProblem(config) ?? scheduleOptionProblem(config, fields) ??
+      retentionProblem(config) ?? publishOptionsProblem(config) ??
+      scheduleOptionProblem(config, new JsonFields(request)) ??
       mirrorProblem(config) ?? unsupportedOption(fields) ??
       (yield* subjectsProblem(config, surroundings)) ??
       transformProblem(config) ?? republishProblem(config) ?? placementProblem(request, config, surroundings) ?? config;
