@@ -130,6 +130,10 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     this.write(this.mesh.hello(this));
   }
 
+  override get pingable(): boolean {
+    return !this.#mustSayWho;
+  }
+
   override ping(): void {
     this.sendInfo();
     super.ping();
