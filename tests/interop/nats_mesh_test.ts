@@ -1,4 +1,5 @@
 /** Checks the route protocol line by line in a mesh with every installed version of nats-server. */
+import { utf8 } from "../../src/nats/wire/frames.ts";
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { closeAll, collect, routePort, serve, startMember } from "../support/mesh.ts";
@@ -104,7 +105,7 @@ for (const version of Object.keys(versions)) {
 
   Deno.test(`a group with members split 1:3 shares messages 1:3, from either side (${version})`, async () => {
     await tapped(version, async (ours, theirs) => {
-      const weightOf = (subject: string) => ours.globalAccount.tree.match(subject).groups[0]?.remoteWeight;
+      const weightOf = (subject: string) => ours.globalAccount.tree.match(utf8(subject)).groups[0]?.remoteWeight;
       for (const [here, there] of [[ours, theirs], [theirs, ours]] as const) {
         const subject = here === ours ? "jobs.a" : "jobs.b";
         const [one, three] = [await client(here), await client(there)];
@@ -176,7 +177,10 @@ for (const version of Object.keys(versions)) {
       }, "the service here");
       await there.ask(`PUB from.theirs ${String(round).length}\r\n${round}\r\n`);
       await eventually(() => got.length === round + 1 || undefined, "the message");
-      await eventually(() => ours.globalAccount.tree.match("at.theirs").remotes.length === 1 || undefined, "interest");
+      await eventually(
+        () => ours.globalAccount.tree.match(utf8("at.theirs")).remotes.length === 1 || undefined,
+        "interest",
+      );
       await theirs.stop();
       await routed(ours, 0);
       assert.equal(ours.globalAccount.tree.remoteCount, 0);

@@ -1,4 +1,5 @@
 /** The Go streaming server's own NATS server in a mesh with ours. */
+import { utf8 } from "../../src/nats/wire/frames.ts";
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { closeAll, routePort, startMember } from "../support/mesh.ts";
@@ -27,7 +28,7 @@ for (const dialing of ["ours", "theirs"]) {
       await eventually(() => ours.routes.list().length === 1 || undefined, "the route");
       // The streaming part subscribes a moment after its NATS server is up.
       await eventually(
-        () => ours.globalAccount.tree.match("_STAN.discover.test-cluster").remotes.length > 0 || undefined,
+        () => ours.globalAccount.tree.match(utf8("_STAN.discover.test-cluster")).remotes.length > 0 || undefined,
         "its interest",
       );
       const client = await StanClient.connect(ours.url, "me");

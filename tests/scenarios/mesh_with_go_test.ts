@@ -1,4 +1,5 @@
 /** Meshes with the real `nats-server`; newer ones where they are found. */
+import { utf8 } from "../../src/nats/wire/frames.ts";
 import assert from "node:assert/strict";
 import { authority, certificatePath, serverIdentity } from "../support/certificates.ts";
 import { eventually } from "../support/deadline.ts";
@@ -43,7 +44,7 @@ for (const [version, path] of Object.entries(versions)) {
       await sharesGroups(
         ours.address.port,
         [ours.address.port, theirs.port],
-        () => tree.match("jobs").groups.some((group) => group.remoteWeight === 1),
+        () => tree.match(utf8("jobs")).groups.some((group) => group.remoteWeight === 1),
       );
       await closeAll(ours);
       await theirs.stop();
@@ -60,7 +61,7 @@ Deno.test({ name: "a mesh of ours and real ones, found by gossip", ignore }, asy
   await routed(seed, 3);
   await routed(other, 3);
   for (const ours of [seed, other]) for (const theirs of [go1, go2]) await talks(ours, theirs);
-  const weight = () => seed.globalAccount.tree.match("jobs").groups[0]?.remoteWeight;
+  const weight = () => seed.globalAccount.tree.match(utf8("jobs")).groups[0]?.remoteWeight;
   await sharesGroups(seed.address.port, [go1.port, go2.port, other.address.port], () => weight() === 3);
   await closeAll(seed, other);
   await Promise.all([go1.stop(), go2.stop()]);

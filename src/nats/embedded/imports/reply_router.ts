@@ -1,5 +1,5 @@
 /** Routes replies from the account that exports a service back to the account that sent the request. */
-import { type ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { AccountExport } from "../../../protocol/imports_exports.ts";
 import { fastBatchTokens } from "../../../protocol/jetstream/batches.ts";
 import type { Cancel } from "../../../ports/clock.ts";
