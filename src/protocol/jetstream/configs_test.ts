@@ -71,6 +71,12 @@ Deno.test("unsupported stream options are refused by name", () => {
   assert.match(refused({ name: "a/b" }), /^10128 /);
   assert.match(refused({ persist_mode: "later" }), /^10025 /);
   assert.match(refused({ pedantic: true, max_msgs: -2 }), /^10157 .*max_msgs/);
+  assert.match(refused({ pedantic: true, allow_msg_schedules: true }), /^10052 .*roll-ups are disabled/);
+  const markers = { subject_delete_marker_ttl: 1e9, allow_msg_ttl: true, allow_rollup_hdrs: true };
+  assert.match(refused({ pedantic: true, ...markers, deny_purge: true }), /^10052 .*purge permission/);
+  const origin = { name: "o", filter_subject: "a", subject_transforms: [{ src: "a", dest: "b" }] };
+  assert.match(refused({ sources: [origin] }), /^10144 source with/);
+  assert.match(refused({ mirror: origin }), /^10150 mirror with/);
   assert.match(refused({ extra: [null, { a: 1 }] }), /^10052 .*"extra"/);
 });
 

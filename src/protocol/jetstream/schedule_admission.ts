@@ -32,13 +32,10 @@ export function readScheduleOption(fields: JsonFields) {
   return { ...implied, allow_msg_schedules: true as const };
 }
 
-/** Returns why a stream with this configuration cannot have schedules. `given` is the request. */
-export function scheduleOptionProblem(config: StreamConfig, given: JsonFields): ApiError | undefined {
+/** Returns why a stream with this configuration cannot have schedules. */
+export function scheduleOptionProblem(config: StreamConfig): ApiError | undefined {
   if (config.allow_msg_schedules !== true) return undefined;
   if (config.discard === "new" && !config.sealed) return invalidStream("message scheduling cannot use discard new");
-  if (given.flag("pedantic") && !given.flag("allow_rollup_hdrs")) {
-    return invalidStream("message scheduling cannot be set if roll-ups are disabled");
-  }
   if (config.mirror !== undefined) return ScheduleErrors.mirror;
   return config.sources === undefined ? undefined : ScheduleErrors.sources;
 }

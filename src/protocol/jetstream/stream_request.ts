@@ -51,7 +51,7 @@ export function* readStreamConfigInSteps(
     if (config.max_msg_size >= 2 ** 31) throw new WrongField("max_msg_size");
     return identityProblem(config) ?? replicasProblem(config, surroundings) ??
       (isPedantic ? pedanticProblem(new JsonFields(request), config) : undefined) ??
-      retentionProblem(config) ?? publishOptionsProblem(config) ?? scheduleOptionProblem(config, fields) ??
+      retentionProblem(config) ?? publishOptionsProblem(config) ?? scheduleOptionProblem(config) ??
       mirrorProblem(config) ?? unsupportedOption(fields) ??
       (yield* subjectsProblem(config, surroundings)) ??
       transformProblem(config) ?? republishProblem(config) ?? placementProblem(request, config, surroundings) ?? config;
@@ -155,11 +155,16 @@ function pedanticProblem(given: JsonFields, config: StreamConfig): ApiError | un
   if (!given.whole("duplicate_window") && !hasOrigin && config.duplicate_window < defaultDuplicateWindow(0)) {
     return pedantic("duplicate window cannot be bigger than max age");
   }
+  const allowsRollups = given.flag("allow_rollup_hdrs");
   // A TTL that is too short is refused for that.
   if ((config.subject_delete_marker_ttl ?? 0) >= SECOND) {
     const refuse = (what: string) => invalidStream(`subject delete marker cannot be set if ${what} are disabled`);
     if (!given.flag("allow_msg_ttl")) return refuse("message TTLs");
-    if (!given.flag("allow_rollup_hdrs")) return refuse("roll-ups");
+    if (!allowsRollups) return refuse("roll-ups");
+    if (given.flag("deny_purge")) return invalidStream("roll-ups require the purge permission");
+  }
+  if (config.allow_msg_schedules === true && !allowsRollups) {
+    return invalidStream("message scheduling cannot be set if roll-ups are disabled");
   }
   return config.republish?.src === "" ? pedantic("republish source can not be empty") : undefined;
 }
