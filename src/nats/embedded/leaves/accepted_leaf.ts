@@ -194,8 +194,8 @@ export class AcceptedLeaf extends Leaf {
     });
   }
 
-  override send(account: string, message: Message, queues: readonly string[]): boolean {
-    const isSent = super.send(account, message, queues);
+  override send(account: string, message: Message, queues: readonly string[], isTraced = false): boolean {
+    const isSent = super.send(account, message, queues, isTraced);
     if (isSent) this.#permissions?.received(message);
     return isSent;
   }

@@ -3,7 +3,7 @@ import { gunzipSync } from "node:zlib";
 import { optionsFrom } from "../../../../tests/support/configured_nats.ts";
 import { eventually } from "../../../../tests/support/deadline.ts";
 import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafPort } from "../../../../tests/support/leaves.ts";
+import { hubOptions, leafOptions, leafPort } from "../../../../tests/support/leaves.ts";
 import { bytes, closeAll, meshed, routePort, startMember } from "../../../../tests/support/mesh.ts";
 import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
 import { readable, textOf, utf8 } from "../../wire/frames.ts";
@@ -215,6 +215,19 @@ Deno.test("a leaf node traces only if it says that it can, and only to subjects 
       await leaf.close();
       await eventually(() => server.leaves.list().length === 0 || undefined, "the end of the connection");
     }
+  });
+});
+
+Deno.test("a hub's trace continues on its leaf node", async () => {
+  await withEmbedded({ ...hubOptions(), serverName: "hub" }, async (hub) => {
+    await withEmbedded({ ...leafOptions(leafPort(hub)), serverName: "edge" }, async (leaf) => {
+      const [above, below] = [await open(hub, "above", "traces"), await open(leaf, "below", "foo")];
+      await eventually(() => hub.globalAccount.isHeard(bytes("foo")) || undefined, "the interest");
+      await above.send(frame("foo", ONLY));
+      const response = await above.until((text) => reportsIn(text).length === 2);
+      assert.deepEqual(eventsIn(response), [["in above $G foo", "eg edge 1"], ["in hub $G foo", "eg below foo"]]);
+      assert.equal(await below.ask(""), "");
+    });
   });
 });
 
