@@ -11,6 +11,7 @@
 import { freePort } from "../support/ports.ts";
 import type { Scenario } from "../support/scenario.ts";
 import type { LaunchOptions } from "../support/server_process.ts";
+import type { Step } from "./history.ts";
 
 /** Where a client connects, and as which account's user. */
 const ENTRIES = [["leaf", "app"], ["hub", "app"], ["leaf", "store"]] as const;
@@ -53,6 +54,12 @@ function leafConfiguration(leafPort: number): string {
     leafnodes {
       remotes: [${both((user, account) => `{ url: "nats://${user}:p@127.0.0.1:${leafPort}", account: ${account} }`)}]
     }`;
+}
+
+/** On nats-server, an empty message ends the replies to an imported pull, and the rest of its batch is lost. */
+export function withoutEmptyMessages(step: Step): Step {
+  if (step.kind !== "publish") return step;
+  return { ...step, messages: step.messages.map((message) => ({ ...message, size: message.size || 1 })) };
 }
 
 /** Returns the URL of each entry. */

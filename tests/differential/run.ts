@@ -5,6 +5,7 @@ import { Scenario } from "../support/scenario.ts";
 import { FEATURES } from "./features.ts";
 import type { History } from "./history.ts";
 import { KNOWN_DIFFERENCES } from "./known_differences.ts";
+import { withoutEmptyMessages } from "./leaf_topology.ts";
 import { compare, type Comparison, type Mismatch, type Outcome, signature } from "./lockstep.ts";
 import { findOracle, startHubAndLeaf, startOracle, startOurs } from "./servers.ts";
 import { shrink } from "./shrink.ts";
@@ -103,9 +104,9 @@ async function runSeeds(scenario: Scenario, oracle: string, options: Options): P
       known,
       graceMs: options.grace,
     };
-    const history = FEATURES.get(feature)!(seed, options.steps).filter((step) =>
-      !(options.streams && "consumer" in step)
-    );
+    const history = FEATURES.get(feature)!(seed, options.steps)
+      .filter((step) => !(options.streams && "consumer" in step))
+      .map((step) => options.leaf ? withoutEmptyMessages(step) : step);
     const outcome = await runSeed(seed, history, comparison);
     steps += outcome.steps;
     for (const entry of outcome.known) sightings.set(entry, sightings.get(entry)! + 1);

@@ -106,7 +106,7 @@ scenario("a stream stores a publish from another account without the description
   assert.deepEqual([message.hdrs, atob(message.data)], [undefined, "data"]);
 });
 
-scenario("a pull from another account takes no message once its client has gone", async (fixture) => {
+scenario("a pull from another account survives empty messages, and ends when its client has gone", async (fixture) => {
   const pulls = "$JS.API.CONSUMER.MSG.NEXT.S.c";
   const { server } = await serverInProcess(
     fixture,
@@ -124,6 +124,8 @@ scenario("a pull from another account takes no message once its client has gone"
   const inbox = b.connection.subscribe("inbox");
   b.connection.publish("pull", "10", { reply: "inbox" });
   await eventually(async () => (await a.api("CONSUMER.INFO.S.c")).num_waiting === 1 || undefined, "the pull");
+  for (const data of ["", ""]) await a.request("S.x", data);
+  await eventually(() => inbox.getReceived() === 2 || undefined, "the empty messages");
   await inbox.drain();
   for (const data of ["one", "two"]) await a.request("S.x", data);
   const { num_waiting: waiting, num_pending: pending } = await a.api("CONSUMER.INFO.S.c");

@@ -104,7 +104,8 @@ export class ReplyRouter implements Target {
     }
     this.#waiting.delete(subject);
     this.#back ??= message.hasReply ? new ReplyRouter(this.#host, this.#asker, this.#asked) : undefined;
-    const reply = message.hasReply && !message.replyText.startsWith("$JS.ACK.") ? this.#back!.open(message) : undefined;
+    const isDelivery = message.hasReply && message.replyText.startsWith("$JS.ACK.");
+    const reply = message.hasReply && !isDelivery ? this.#back!.open(message) : undefined;
     const response = readdressed(message, latin1Bytes(waiting.reply), reply);
     response.crossed = true;
     const { name, cache } = this.#asker;
@@ -114,7 +115,8 @@ export class ReplyRouter implements Target {
       if (delivered) this.#reports!.replied(waiting.measured, message);
       else this.#reports!.failed(waiting.measured, "the asker has gone");
     }
-    if (delivered && this.#rules.manyReplies === true && message.size > 0) {
+    // A consumer's delivery has an ack subject, and may be empty without being the last.
+    if (delivered && this.#rules.manyReplies === true && (message.size > 0 || isDelivery)) {
       this.#waiting.set(subject, { reply: waiting.reply, until: now + this.#threshold, measured: undefined });
     }
     return delivered;
