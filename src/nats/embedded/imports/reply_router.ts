@@ -39,6 +39,8 @@ export class ReplyRouter implements Target {
   #nextLook: Cancel | undefined;
   /** For replies that have a reply subject themselves. */
   #back: ReplyRouter | undefined;
+  /** Set while a reply is passed on. Leaf nodes can chain reply subjects to any length, which would overflow the stack. */
+  #busy = false;
 
   constructor(
     host: ServiceHost,
@@ -89,15 +91,18 @@ export class ReplyRouter implements Target {
   /** A consumer must not take its messages for sent when the requester has gone, or its reply subject has expired. */
   leadsOn(subject: Uint8Array): boolean {
     const waiting = this.#waiting.get(textOf(subject, 0, subject.length));
-    return waiting !== undefined && waiting.until > this.#host.clock.now() &&
-      this.#asker.isHeard(latin1Bytes(waiting.reply));
+    if (waiting === undefined || waiting.until <= this.#host.clock.now() || this.#busy) return false;
+    this.#busy = true;
+    const isHeard = this.#asker.isHeard(latin1Bytes(waiting.reply));
+    this.#busy = false;
+    return isHeard;
   }
 
   deliver(_subscription: NatsSubscription, message: Message): boolean {
     const subject = message.subjectText;
     const waiting = this.#waiting.get(subject);
     const now = this.#host.clock.now();
-    if (waiting === undefined) return false;
+    if (waiting === undefined || this.#busy) return false;
     if (waiting.until <= now) {
       this.#forgetExpired(now);
       return false;
@@ -110,7 +115,9 @@ export class ReplyRouter implements Target {
     response.crossed = true;
     const { name, cache } = this.#asker;
     const interested = cache.find(response.buffer, 0, response.subjectEnd);
+    this.#busy = true;
     const delivered = this.#host.delivery.fromClient(name, interested, response);
+    this.#busy = false;
     if (waiting.measured !== undefined) {
       if (delivered) this.#reports!.replied(waiting.measured, message);
       else this.#reports!.failed(waiting.measured, "the asker has gone");
