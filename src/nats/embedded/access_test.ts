@@ -207,3 +207,19 @@ Deno.test("the system account hears of clients of the global account, whatever t
     assert.deepEqual(subjectsIn(await system.ask("")), ["$SYS.ACCOUNT.$G.CONNECT"]);
   });
 });
+
+Deno.test("a denied ack is denied in the form that names the domain too", async () => {
+  const config = `jetstream { domain: hub }
+    authorization { users: [
+      { user: admin, password: p }
+      { user: a, password: p, permissions: { publish: { deny: ["$JS.ACK.S.>", "$JS.ACK.T.c.*.*.*.*.*"] } } }
+    ] }`;
+  await withEmbedded(hubFrom(config), async (server) => {
+    const watcher = await open(server, "admin", "SUB $JS.ACK.> 1\r\n");
+    const acks = ["S", "T", "U"].map((stream) => `$JS.ACK.hub._.${stream}.c.1.1.1.1.0.x`);
+    for (const [sender, verb] of [[await open(server, "a"), "PUB"], [await openLeaf(server, "a"), "LMSG"]] as const) {
+      await sender.ask(acks.map((subject) => `${verb} ${subject} 0\r\n\r\n`).join(""));
+      assert.deepEqual(subjectsIn(await watcher.ask("")), acks.slice(2), verb);
+    }
+  });
+});

@@ -7,7 +7,7 @@ import type { SubjectRules } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
 import type { ClusterView } from "../cluster_view.ts";
 import { DenyList } from "../security/mod.ts";
-import { JETSTREAM_API, splitEntry, wireEntries } from "../subjects/mod.ts";
+import { ACKS, acksInDomain, JETSTREAM_API, splitEntry, wireEntries } from "../subjects/mod.ts";
 
 /** The number of cached results. */
 const MAX_REMEMBERED = 256;
@@ -29,14 +29,18 @@ export function ownSubjects({ name }: Pick<ClusterView, "name">, sharesJetStream
 }
 
 /**
- * Returns the denied JetStream requests in the form that a leaf node sends them in, with this server's domain. Denying all
+ * Returns the denied JetStream requests and acks in the form that a leaf node sends them in, with this server's domain. Denying all
  * of `$JS.API.>` is the usual way to separate two domains, so that entry does not extend to the domain.
  */
 export function deniedInDomain(rules: SubjectRules | undefined, domainPrefix: ByteText): readonly string[] {
-  const requests = (rules?.deny ?? []).filter((entry) =>
-    entry.startsWith(JETSTREAM_API) && entry !== `${JETSTREAM_API}>`
-  );
-  return domainPrefix === "" ? [] : requests.map((entry) => readable(domainPrefix) + entry.slice(JETSTREAM_API.length));
+  if (domainPrefix === "") return [];
+  return (rules?.deny ?? []).flatMap((entry) => {
+    if (entry.startsWith(ACKS)) {
+      return readable(acksInDomain(domainPrefix)) + entry.slice(ACKS.length) + (entry.endsWith(".>") ? "" : ".*");
+    }
+    const isRequest = entry.startsWith(JETSTREAM_API) && entry !== `${JETSTREAM_API}>`;
+    return isRequest ? readable(domainPrefix) + entry.slice(JETSTREAM_API.length) : [];
+  });
 }
 
 export class SubjectFilter {

@@ -8,6 +8,8 @@ export { isSingleField, publishable } from "./publishable.ts";
 export { SubjectCache } from "./subject_cache.ts";
 export { covers } from "../../../protocol/subjects.ts";
 export {
+  ACKS,
+  acksInDomain,
   BUCKETS,
   CALLOUT_INBOX,
   CALLOUT_SUBJECT,

@@ -15,9 +15,22 @@ export const JETSTREAM_API = byteText`$JS.API.`;
 /** KV and object store subjects, which clients prefix with the domain as they do API requests. */
 export const BUCKETS = /^\$(KV|OBJ)\./;
 
-/** Returns the form that a request or a bucket's subject has without a domain; `undefined` if it lacks the prefix. */
+export const ACKS = byteText`$JS.ACK.`;
+const TOKENS_IN_DOMAIN = 12;
+
+/** Returns the beginning of the ack subjects that name a domain. They also have one more token at their end. */
+export function acksInDomain(domainPrefix: ByteText): ByteText {
+  return byteText`${ACKS}${sliceBytes(domainPrefix, "$JS.".length, -".API.".length)}._.`;
+}
+
+/** Returns the form that a request, an ack or a bucket's subject has without the domain; `undefined` if it names none. */
 export function withoutDomain(subject: ByteText, domainPrefix: ByteText): ByteText | undefined {
-  if (domainPrefix === "" || !subject.startsWith(domainPrefix)) return undefined;
+  if (domainPrefix === "") return undefined;
+  const acks = acksInDomain(domainPrefix);
+  if (subject.startsWith(acks) && subject.split(".").length === TOKENS_IN_DOMAIN) {
+    return byteText`${ACKS}${sliceBytes(subject, acks.length, subject.lastIndexOf("."))}`;
+  }
+  if (!subject.startsWith(domainPrefix)) return undefined;
   const rest = sliceBytes(subject, domainPrefix.length);
   return BUCKETS.test(rest) ? rest : byteText`${JETSTREAM_API}${rest}`;
 }
