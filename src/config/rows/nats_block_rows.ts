@@ -13,6 +13,12 @@ const CLUSTER_AUTHORIZATION = { group: "nats.cluster.authorization", kind: "spec
 const authorizationRows: readonly OptionRow[] = [
   {
     ...AUTHORIZATION,
+    keys: ["proxy_required"],
+    help: "Must be false: trusted proxies are not supported",
+    defaultText: "false",
+  },
+  {
+    ...AUTHORIZATION,
     field: "nats.authTimeout",
     keys: ["timeout"],
     help: "Seconds that a client has to authenticate",
@@ -106,6 +112,7 @@ const accountRows: readonly OptionRow[] = [
     type: "list",
     more:
       "`accounts` restricts the importers; `account_token_position` is the token that must equal the importer's name. Services also take " +
+      "`allow_trace`, which lets the importers' message traces continue in this account, " +
       "`response_type` (single, stream, chunked), `response_threshold` (2m) and `latency`: a subject for latency " +
       "reports, or a map with `subject` and `sampling` (a percentage, or `headers`).",
   },
@@ -115,7 +122,16 @@ const accountRows: readonly OptionRow[] = [
     help: "Imports: maps with `stream` or `service`, each a map with `account` and `subject`",
     type: "list",
     more:
-      "`to` is the local subject, with `$1` for the first wildcard; streams also take `prefix`. `share` gives a service more information about the requester.",
+      "`to` is the local subject, with `$1` for the first wildcard; streams also take `prefix`. `share` gives a service more information about the requester. " +
+      "With `allow_trace` on a stream import, the exporter's message traces show this account's subscribers.",
+  },
+  {
+    ...ACCOUNTS,
+    keys: ["msg_trace", "trace_dest"],
+    help: "Subject for the traces of messages with a sampled `traceparent` header, or a map with `dest` and `sampling`",
+    type: "string or map",
+    more:
+      "`sampling` is the percentage of those messages that are traced (100). Their publishers must be allowed to publish to the subject.",
   },
   { ...ACCOUNTS, keys: ["mappings", "maps"], help: "Subject mappings, as at the top level", type: "map" },
   {
@@ -223,6 +239,23 @@ const jetstreamRows: readonly OptionRow[] = [
 const tlsRows: readonly OptionRow[] = [
   { ...TLS, keys: ["cert_file"], help: "Certificate file", defaultText: "none" },
   { ...TLS, keys: ["key_file"], help: "Private key file", defaultText: "none" },
+  {
+    ...TLS,
+    keys: ["certs", "certificates"],
+    help: "Several pairs of `cert_file` and `key_file`, instead of those keys",
+    type: "list",
+    more: "A peer gets the first certificate that is valid for the host name that it asks for, or else the first. " +
+      "Outgoing connections and the monitoring port use the first.",
+    defaultText: "none",
+  },
+  { ...TLS, keys: ["min_version"], help: 'Oldest accepted version: `"1.2"` or `"1.3"`', defaultText: '"1.2"' },
+  {
+    ...TLS,
+    keys: ["allow_insecure_cipher_suites"],
+    help: "No effect: the runtime offers no insecure suite",
+    defaultText: "false",
+  },
+  { ...TLS, keys: ["ocsp_peer"], help: "Must be false: OCSP is not supported", defaultText: "false" },
   { ...TLS, keys: ["ca_file"], help: "CA certificates that verify the peer", defaultText: "the system's root CAs" },
   { ...TLS, keys: ["verify"], help: "Require a client certificate", defaultText: "false" },
   { ...TLS, keys: ["verify_and_map"], help: "Require a client certificate and map it to a user", defaultText: "false" },
@@ -411,5 +444,4 @@ export const UNSUPPORTED_NATS_KEYS: readonly string[] = [
   "mqtt",
   "ocsp",
   "ocsp_cache",
-  "default_js_domain",
 ];

@@ -1,11 +1,13 @@
-/** The subjects that may cross a leaf connection in one direction. Strings have one character per byte. */
+/** The subjects that may cross a leaf connection in one direction. */
+import { readable } from "../../wire/frames.ts";
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import { hasWildcard, matches, overlap } from "../../../protocol/subjects.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
 import type { SubjectRules } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
 import type { ClusterView } from "../cluster_view.ts";
 import { DenyList } from "../security/mod.ts";
-import { JETSTREAM_API, splitEntry, wireEntries } from "../subjects/mod.ts";
+import { ACKS, acksInDomain, JETSTREAM_API, splitEntry, wireEntries } from "../subjects/mod.ts";
 
 /** The number of cached results. */
 const MAX_REMEMBERED = 256;
@@ -22,23 +24,27 @@ const OWN_NODES: readonly string[] = ["n.>", "who", "join", "bootstrap"].map((ea
  * Returns the subjects that never cross. The streaming clusters on both sides may have the same default id, and would
  * otherwise merge or refuse each other.
  */
-export function ownSubjects({ name }: Pick<ClusterView, "name">): readonly string[] {
-  return name === undefined ? OWN_JETSTREAM : [...OWN_JETSTREAM, ...OWN_NODES];
+export function ownSubjects({ name }: Pick<ClusterView, "name">, sharesJetStream = false): readonly string[] {
+  return [...sharesJetStream ? [] : OWN_JETSTREAM, ...name === undefined ? [] : OWN_NODES];
 }
 
 /**
- * Returns the denied JetStream requests in the form that a leaf node sends them in, with this server's domain. Denying all
+ * Returns the denied JetStream requests and acks in the form that a leaf node sends them in, with this server's domain. Denying all
  * of `$JS.API.>` is the usual way to separate two domains, so that entry does not extend to the domain.
  */
-export function deniedInDomain(rules: SubjectRules | undefined, domainPrefix: string): readonly string[] {
-  const requests = (rules?.deny ?? []).filter((entry) =>
-    entry.startsWith(JETSTREAM_API) && entry !== `${JETSTREAM_API}>`
-  );
-  return domainPrefix === "" ? [] : requests.map((entry) => domainPrefix + entry.slice(JETSTREAM_API.length));
+export function deniedInDomain(rules: SubjectRules | undefined, domainPrefix: ByteText): readonly string[] {
+  if (domainPrefix === "") return [];
+  return (rules?.deny ?? []).flatMap((entry) => {
+    if (entry.startsWith(ACKS)) {
+      return readable(acksInDomain(domainPrefix)) + entry.slice(ACKS.length) + (entry.endsWith(".>") ? "" : ".*");
+    }
+    const isRequest = entry.startsWith(JETSTREAM_API) && entry !== `${JETSTREAM_API}>`;
+    return isRequest ? readable(domainPrefix) + entry.slice(JETSTREAM_API.length) : [];
+  });
 }
 
 export class SubjectFilter {
-  readonly #allow: readonly string[];
+  readonly #allow: readonly ByteText[];
   readonly #deny: DenyList;
   /**
    * True if there is no allow list and every denied entry begins with `$` or `_S`, so most subjects need no matching.
@@ -78,13 +84,13 @@ export class SubjectFilter {
   }
 
   /** Whether any subject that matches the pattern is allowed. */
-  admitsSome(pattern: string): boolean {
+  admitsSome(pattern: ByteText): boolean {
     if (!hasWildcard(pattern)) return this.#admitsSubject(pattern);
     return (this.#allow.length === 0 || this.#allow.some((entry) => overlap(entry, pattern))) &&
       !this.#deny.covers(pattern);
   }
 
-  #admitsSubject(subject: string): boolean {
+  #admitsSubject(subject: ByteText): boolean {
     const known = this.#verdicts.get(subject);
     if (known !== undefined) return known;
     const isAdmitted = (this.#allow.length === 0 || this.#allow.some((entry) => matches(entry, subject))) &&

@@ -1,4 +1,6 @@
 /** A route to another server: its identity, its interest, and the delivery of messages to it. */
+import { accountOnRoute } from "./account_names.ts";
+import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { yieldToInput } from "../../../ports/clock.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
@@ -11,6 +13,7 @@ import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, writePeerMessage } from "../peers/mod.ts";
 import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
 import type { Interest } from "../subjects/mod.ts";
+import { untraced } from "../trace_headers.ts";
 import type { RouteHost } from "./route_host.ts";
 import { type PeerConnect, type PeerInfo, receivedLine, UNKNOWN_ROUTE } from "./route_info.ts";
 import { announceAll, interestLine } from "./route_interest.ts";
@@ -46,7 +49,7 @@ export interface RouteMesh {
 
 export abstract class Route extends Session<RouteHost> implements ServerLink, RouteView {
   readonly relation = "member";
-  readonly leafCluster = "";
+  readonly leafCluster = NO_BYTES;
   readonly mesh: RouteMesh;
   readonly stream: RouteStream;
   /** Where it was dialed; `undefined` when the other server did. */
@@ -127,6 +130,10 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     this.write(this.mesh.hello(this));
   }
 
+  override get pingable(): boolean {
+    return !this.#mustSayWho;
+  }
+
   override ping(): void {
     this.sendInfo();
     super.ping();
@@ -195,15 +202,18 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
       await yieldToInput(clock);
       return !this.closed;
     };
-    const { permissions } = this.mesh;
-    const listener = { permissions, namesLeafClusters: this.peer!.namesLeafClusters };
-    void announceAll(accounts.values(), listener, (bytes) => this.write(bytes), pause);
+    void announceAll(
+      accounts.values(),
+      { ...this.peer!, permissions: this.mesh.permissions },
+      (bytes) => this.write(bytes),
+      pause,
+    );
   }
 
   /** Sends one change of interest to the peer. */
   announceChange(account: Account, interest: OwnInterest): void {
     if (!this.mesh.permissions.mayTell(interest.subject)) return;
-    const line = interestLine(account, interest, this.peer!.namesLeafClusters);
+    const line = interestLine(account, interest, this.peer!);
     if (line !== "") this.write(latin1Bytes(line));
   }
 
@@ -211,7 +221,12 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     return this.mesh.permissions.mayExport(message);
   }
 
-  send(account: string, message: Message, queues: readonly string[]): boolean {
+  get traces(): boolean {
+    return this.peer?.traces === true && this.peer.headers;
+  }
+
+  send(account: string, message: Message, queues: readonly string[], isTraced = false): boolean {
+    if (message.headerSize > 0 && !isTraced) message = untraced(message);
     if (this.closed || !this.permits(message)) return false;
     if (this.outbox.pending > MAX_PENDING) {
       this.server.log.warn(`${this} - Slow Consumer Detected: MaxPending of ${MAX_PENDING} Exceeded`);
@@ -239,15 +254,15 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     return this.#mustSayWho;
   }
 
-  #verbsFor(account: string, leafCluster: string): MessageVerbs {
+  #verbsFor(account: string, leafCluster: ByteText): MessageVerbs {
     const isNamed = leafCluster !== "" && this.peer!.knowsLeafClusters;
     const key = isNamed ? `${leafCluster} ${account}` : account;
     let verbs = this.#verbs.get(key);
     if (verbs === undefined) {
-      const [plain, withHeader] = (isNamed ? ["LMSG", "LMSG"] : ["RMSG", "HMSG"]).map((verb) =>
-        latin1Bytes(`${verb} ${key} `)
-      );
-      this.#verbs.set(key, verbs = { plain: plain!, withHeader: withHeader!, isExplicit: isNamed });
+      const name = accountOnRoute(account, this.peer!.sameKind);
+      const plain = latin1Bytes(isNamed ? byteText`LMSG ${leafCluster} ${name} ` : byteText`RMSG ${name} `);
+      const withHeader = isNamed ? plain : latin1Bytes(byteText`HMSG ${name} `);
+      this.#verbs.set(key, verbs = { plain, withHeader, isExplicit: isNamed });
     }
     return verbs;
   }

@@ -1,4 +1,5 @@
 /** Authenticates the users in the configuration, and determines their account and rights. */
+import { byteTextOf } from "../../../protocol/byte_text.ts";
 import type { Account } from "../delivery/mod.ts";
 import {
   type Admission,
@@ -14,7 +15,7 @@ import type { PasswordHasher } from "../../../ports/password_hasher.ts";
 import type { PeerCertificate } from "../../../ports/network.ts";
 import { isHash, samePassword } from "./passwords.ts";
 import { Permissions } from "./permissions.ts";
-import { sameName } from "./distinguished_names.ts";
+import { bestName } from "./distinguished_names.ts";
 import { signed } from "./nkeys.ts";
 import { overlap } from "../../../protocol/subjects.ts";
 import { covers } from "../subjects/mod.ts";
@@ -107,14 +108,14 @@ export class Authorization implements Authenticator {
     if (everybody.length === 0) return account === this.#deps.account(undefined);
     return everybody.some((user) => {
       if (user.barred === true || this.#deps.account(user.account) !== account) return false;
-      return this.#admit(user, "").permissions?.mayPublishTo(subject) ?? true;
+      return this.#admit(user, "").permissions?.mayPublishTo(byteTextOf(subject)) ?? true;
     });
   }
 
   get #guest(): UserOptions | undefined {
     const name = this.#options.noAuthUser;
-    const user = name === undefined ? undefined : this.#users.get(name);
-    return user?.barred === true ? undefined : user;
+    const user = name === undefined ? undefined : this.#users.get(name) ?? this.#nkeys.get(name);
+    return name === undefined || user === undefined || user.barred === true ? undefined : { ...user, user: name };
   }
 
   async #checkNkey({ request, nonce }: LoginAttempt): Promise<Admission | undefined> {
@@ -137,8 +138,8 @@ export class Authorization implements Authenticator {
       const user = this.#users.get(name);
       if (user !== undefined) return user;
     }
-    for (const user of this.#users.values()) if (sameName(user.user, certificate.subject)) return user;
-    return undefined;
+    const name = bestName([...this.#users.keys()], certificate);
+    return name === undefined ? undefined : this.#users.get(name);
   }
 
   #checkPassword(configured: string, given: string, user: UserOptions): Awaitable<Admission | undefined> {

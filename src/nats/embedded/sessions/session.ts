@@ -1,6 +1,7 @@
 /** The NATS protocol on a connection of any kind: its parser, pings, login timeout and errors. */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Connection } from "../../../ports/network.ts";
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
 import { errorFrame, PING, readable } from "../../wire/frames.ts";
 import { parseFault } from "../../wire/parse_fault.ts";
@@ -96,7 +97,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> extends Tr
   }
 
   /** Sends `-ERR` and closes. Monitoring shows `reason`, and the log gets `logged`. */
-  fail(text: string, reason: string, logged = readable(text)): void {
+  fail(text: string, reason: string, logged = readable(text as ByteText)): void {
     if (this.closed) return;
     this.logFailure(reason, logged);
     this.outbox.write(errorFrame(text));
