@@ -11,7 +11,7 @@ Deno.test("a long chain of reply subjects between two accounts is not followed",
     const host = { delivery, clock, random, measures, uniqueId: () => server.uniqueId(), requesterOf: () => undefined };
     const [a, b] = [server.account("A"), server.account("B")];
     const routers = [new ReplyRouter(host, b, a), new ReplyRouter(host, a, b)];
-    let reply = latin1Bytes("inbox");
+    let reply: Uint8Array = latin1Bytes("inbox");
     for (let i = 0; i < 5_000; i++) {
       for (const router of routers) reply = router.open(readdressed(textMessage("s", ""), latin1Bytes("s"), reply));
     }
