@@ -91,7 +91,7 @@ Deno.test("INFO on a route has what other servers need, and nothing that newer o
       server_id: server.serverId,
       server_name: "us",
       version: "2.9.24",
-      proto: 2,
+      proto: 3,
       go: "deno",
       host: "127.0.0.1",
       port,
