@@ -148,4 +148,4 @@ export {
   SnapshotWriter,
   type StateSnapshot,
 } from "./snapshot/mod.ts";
-export { counterBefore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";
+export { counterBefore, isLeftByRestore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";

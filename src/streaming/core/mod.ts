@@ -80,6 +80,7 @@ export {
   type QueueGroup,
   rebuildProblem,
   removesAcked,
+  type RestoreMark,
   type State,
   type Stream,
   type StreamChannel,

@@ -166,6 +166,8 @@ interface ChannelFields {
   readonly consumers: Map<string, Consumer>;
   /** The highest id ever given. */
   lastSubscriptionId: number;
+  /** Set until the restore that has created the channel ends. */
+  restoreMark: RestoreMark | undefined;
   /** Leader only: last publish, or creation (monotonic). */
   lastActivity: Millis;
   /** Leader only: its deletion has been proposed. */
@@ -180,6 +182,13 @@ interface ChannelFields {
    */
   deadLetters: number;
   givenUp: number;
+}
+
+/** The restore `job` has written no message after the sequence `last` or the timestamp `time`. */
+export interface RestoreMark {
+  readonly job: string;
+  readonly last: Sequence;
+  readonly time: Nanos;
 }
 
 /**

@@ -7,6 +7,7 @@ import {
   addChannel,
   channelLimits,
   newChannel,
+  recoverRestoreMark,
   restoreDeleted,
   restoreOrigins,
   restoreStream,
@@ -89,6 +90,7 @@ function recoverChannel(work: Work, stored: StoredChannel): void {
   addChannel(work.state, channel);
   const { notes: metadata = NO_METADATA } = stored;
   if (metadata.has(STREAM_KEY)) recoverStream(work.state, channel, metadata);
+  recoverRestoreMark(channel, metadata);
   channel.limits = channelLimits(work.state, channel);
   const groups = new Map<string, Stored[]>();
   for (const each of [...stored.subscriptions].sort((a, b) => a.state.id - b.state.id)) {
