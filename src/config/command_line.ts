@@ -20,7 +20,7 @@ import type { Options } from "./options.ts";
 import { ignoredSecurityKeys } from "./security_keys.ts";
 import { settingOf } from "./rows/mod.ts";
 import { parseSignalRequest, type SignalRequest } from "./signal_request.ts";
-import { tlsUsage, usage } from "./usage.ts";
+import { briefUsage, tlsUsage, usage } from "./usage.ts";
 import { ownVersionText } from "./version.ts";
 
 /** What a command line asks for. */
@@ -34,6 +34,8 @@ export interface RunRequest {
   readonly warnings: readonly string[];
   /** To be printed verbatim on stderr before the start; often empty. */
   readonly stderr: string;
+  /** Set by `-check`: the options are only to be validated. */
+  readonly isCheck?: true;
 }
 
 /** Print and exit. */
@@ -55,7 +57,11 @@ export interface CommandLineIo extends ConfigIo {
 /** Reads a command line with its files. Never throws: every mistake is a result with the exact texts and exit code. */
 export function parseCommandLine(args: readonly string[], io: CommandLineIo): CommandLineResult {
   const flags = parseFlags(args);
-  if ("mistake" in flags) return { kind: "exit", code: 0, stdout: usage(io.stores), stderr: `${flags.mistake}\n` };
+  if ("mistake" in flags) {
+    // The Go server exits with 0 here, but a script takes that for the success of a check.
+    const code = args.some((each) => /^--?check(=|$)/.test(each)) ? 1 : 0;
+    return { kind: "exit", code, stdout: briefUsage(), stderr: `${flags.mistake}\n` };
+  }
   const result = handleInfoFlags(flags, io);
   if (result !== undefined) return result;
   const parsed: ParsedOptions = { options: defaultOptions(), warnings: lostBytes(flags), stderr: "" };
@@ -76,7 +82,8 @@ export function parseCommandLine(args: readonly string[], io: CommandLineIo): Co
     if (refusal !== undefined) return refuse(1, `${refusal}\n`, ignored);
     const unused = [...unusedFolder(options, io.stores), ...unusedKey(options, io.env, io.stores)];
     const warnings = [...parsed.warnings, ...unused];
-    return { kind: "run", options, warnings, stderr: parsed.stderr };
+    const isCheck = givenValue(flags, "flag.check") === true;
+    return { kind: "run", options, warnings, stderr: parsed.stderr, ...(isCheck && { isCheck }) };
   } catch (cause) {
     if (!(cause instanceof ConfigError)) throw cause;
     return refuse(1, "", `${cause.message}\n`);
@@ -89,11 +96,14 @@ const OF_ONE_NODE = new Set([
   ...["server_name", "server_tags", "routes", "advertise", "client_advertise", "cluster_advertise"],
 ]);
 
+/** Flags that ask the program for something other than a server. */
+const REQUESTS = ["flag.version", "flag.help-all", "flag.help_tls", "flag.signal", "flag.check"];
+
 /** Reads the options of running servers, for a command that connects to them. Throws {@link ConfigError}. */
 export function optionsOfServers(args: readonly string[], io: ConfigIo): Options {
   const flags = parseFlags(args);
   if ("mistake" in flags) throw new ConfigError(flags.mistake);
-  const odd = flags.given.find(({ row }) => ["flag.version", "flag.help_tls", "flag.signal"].includes(settingOf(row)));
+  const odd = flags.given.find(({ row }) => REQUESTS.includes(settingOf(row)));
   if (odd !== undefined) throw new ConfigError(`-${odd.name} does not say which servers are meant`);
   const parsed: ParsedOptions = { options: defaultOptions(), warnings: [], stderr: "", lenient: true };
   parseOptions(flags, { ...io, startsNothing: true, isOptional: (key) => OF_ONE_NODE.has(key) }, parsed);
@@ -117,12 +127,13 @@ function handleInfoFlags(
   const print = (stdout: string): ExitRequest => ({ kind: "exit", code: 0, stdout, stderr: "" });
   const version = () => print(ownVersionText(sourceCommit, givenValue(flags, "nats.jetstream") === true));
   if (givenValue(flags, "flag.version") === true) return version();
-  if (givenValue(flags, "flag.help") === true) return print(usage(stores));
+  if (givenValue(flags, "flag.help-all") === true) return print(usage(stores));
+  if (givenValue(flags, "flag.help") === true) return print(briefUsage());
   if (givenValue(flags, "flag.help_tls") === true) return print(tlsUsage());
   const [word] = flags.rest;
   if (word === undefined) return undefined;
   if (word.toLowerCase() === "version") return version();
-  if (word.toLowerCase() === "help") return print(usage(stores));
+  if (word.toLowerCase() === "help") return print(briefUsage());
   return { kind: "exit", code: 1, stdout: "", stderr: `unrecognized command: ${quoted(word)}\n` };
 }
 

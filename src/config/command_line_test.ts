@@ -5,7 +5,7 @@ import { checkStart } from "./start_checks.ts";
 import { fixture, optionsOf, parse } from "../../tests/support/command_lines.ts";
 import { parseCommandLine } from "./command_line.ts";
 import type { Options } from "./options.ts";
-import { usage } from "./usage.ts";
+import { briefUsage } from "./usage.ts";
 import { ownVersionText } from "./version.ts";
 
 function exits(args: readonly string[], code: number, stderr: string, stdout = "", io = fixture()): void {
@@ -39,8 +39,7 @@ const syntaxMistakes: readonly [args: string, stderr: string][] = [
 ];
 
 for (const [args, stderr] of syntaxMistakes) {
-  Deno.test(`${args} is a mistake: help on stdout, exit code 0`, () =>
-    exits(args.split(" "), 0, stderr, usage(STORES)));
+  Deno.test(`${args} is a mistake: help on stdout, exit code 0`, () => exits(args.split(" "), 0, stderr, briefUsage()));
 }
 
 Deno.test("a boolean flag takes no separate value argument", () => {
@@ -68,12 +67,12 @@ Deno.test("a directory without a file store warns that nothing is stored there",
 
 Deno.test("positional arguments and the end of flags", () => {
   assert.equal(parse("--").kind, "run");
-  exits(["--", "help"], 0, "", usage(STORES));
-  exits(["HELP"], 0, "", usage(STORES));
+  exits(["--", "help"], 0, "", briefUsage());
+  exits(["HELP"], 0, "", briefUsage());
   exits(["version"], 0, "", ownVersionText(() => ""));
   exits(["-v"], 0, "", ownVersionText(() => ""));
   exits(["-help", "-version"], 0, "", ownVersionText(() => ""));
-  exits(["-help_tls", "-h"], 0, "", usage(STORES));
+  exits(["-help_tls", "-h"], 0, "", briefUsage());
   exits(["-"], 1, 'unrecognized command: "-"\n');
 });
 

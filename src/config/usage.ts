@@ -1,4 +1,4 @@
-/** The texts of `-help` and `-help_tls`, made from the rows. */
+/** The texts of `-help`, `--help-all` and `-help_tls`, made from the rows. */
 import { CIPHER_SUITES, CURVES } from "./nats/mod.ts";
 import { defaultOptions } from "./defaults.ts";
 import { NATS_FILLED_IN } from "./effective_options.ts";
@@ -24,39 +24,40 @@ Usage: nats-streaming-server [options]
        nats-streaming-server <command> [arguments]
 
 Commands (each has its own -h):
-    pub, read                      Publish to a channel; print its messages
-    channel, sub, client, cluster  Manage a running server
-    backup, restore                Back up channels and streams to a file; restore them
-    bench                          Measure a running server's throughput and latency
-    jetstream                      Migrate channels and durables to another JetStream server
-    inspect, export-go             Check a stopped server's data; convert it for the Go server
+    local-cluster                  Run a three-node cluster on this machine
+    doctor                         Explain stuck consumers and check a cluster's health
+    backup, restore                Back up streams and channels to a file; restore them
+    cluster, channel, sub, client  Manage nodes; manage STAN channels, subscriptions and clients
+    pub, read, bench               Publish to a channel; print its messages; measure a server
+    jetstream, inspect, export-go  Copy to nats-server; check stored data; convert it for Go
     completion                     Print a shell completion script
 
 Examples:
-    # One server for JetStream and STAN clients, with data in ./data and a status page on port 8222
-    nats-streaming-server -js -sd data -m 8222
-
-    # The first node of a three-node cluster
-    nats-streaming-server -js -sd data -server_name n1 -cluster_name c1 \\
-        -cluster nats://0.0.0.0:6222 -routes nats://host2:6222,nats://host3:6222
-
-    # Take over from a Go server, with its configuration file and its data
-    nats-streaming-server -c stan.conf
-
-Options take one dash or two. Disable a boolean with =false, e.g. -administration=false.
+    nats-streaming-server -js -sd data -m 8222    # JetStream, data in ./data, status page on 8222
+    nats-streaming-server -c server.conf          # a file of nats-server or of the Go STAN server
+    nats-streaming-server -c server.conf -check   # validate it and exit
 `;
+
+/** The text of `-help`, with its final line feed. It fits a terminal of 24 lines. */
+export function briefUsage(): string {
+  return `${INTRODUCTION}
+-p sets the client port (default: 4222), and -v shows the version. --help-all lists every option.
+`;
+}
+
+const SYNTAX = "Options take one dash or two. Disable a boolean with =false, e.g. -administration=false.";
 
 const WIDTH = 100;
 /** The column at which the descriptions of options start. */
 const MARGIN = 40;
 
-/** The text of `-help`, with its final line feed. */
+/** The text of `--help-all`, with its final line feed. */
 export function usage(stores?: readonly StoreType[]): string {
   const sections = HELP_SECTIONS.map((section) => {
     const rows = OPTION_ROWS.filter((row) => row.section === section && row.flags !== undefined && row.idle !== true);
     return `${section}:\n${rows.map((row) => usageLines(row, stores)).join("")}`;
   });
-  return `${INTRODUCTION}\n${sections.join("\n")}\n`;
+  return `${INTRODUCTION}\n${SYNTAX}\n\n${sections.join("\n")}\n`;
 }
 
 /** Wraps the description at the right margin. Names that are too wide for their column get a line of their own. */

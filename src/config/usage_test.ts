@@ -5,7 +5,7 @@ import { parseCommandLine } from "./command_line.ts";
 import { HELP_SECTIONS } from "./rows/option_row.ts";
 import { OPTION_ROWS, serverFlags } from "./rows/option_rows.ts";
 import { checkStart } from "./start_checks.ts";
-import { tlsUsage, usage } from "./usage.ts";
+import { briefUsage, tlsUsage, usage } from "./usage.ts";
 import { RELEASE, versionText } from "./version.ts";
 
 /** The long names that the Go server's help lists, by section. */
@@ -36,17 +36,28 @@ Deno.test("help starts with one sentence, the commands and three examples, and f
   assert.match(text, /^\n[^\n]+\.\n\nUsage: nats-streaming-server \[options\]\n[^]+\nCommands[^]+\nExamples:\n/);
   assert.deepEqual([...text.matchAll(/^(\S.* Options):$/gm)].map((match) => match[1]), HELP_SECTIONS);
   assert.deepEqual(text.split("\n").filter((line) => line.length > 100), []);
-  const examples = [...text.replaceAll(/\\\n +/g, "").matchAll(/^ {4}nats-streaming-server (-.*)$/gm)];
-  const clustered = examples.map(({ 1: line = "" }) => {
+  const examples = [...text.replaceAll(/\\\n +/g, "").matchAll(/^ {4}nats-streaming-server (-.*?) +#/gm)];
+  const checks = examples.map(({ 1: line = "" }) => {
     const parsed = parseCommandLine(line.split(" "), { read: () => "port: 4222", env: () => undefined });
     assert.ok(parsed.kind === "run" && checkStart(parsed.options, STORES) === undefined, line);
-    return parsed.options.streaming.cluster.clustered;
+    return parsed.isCheck === true;
   });
-  assert.deepEqual(clustered, [false, true, false]);
+  assert.deepEqual(checks, [false, false, true]);
+});
+
+Deno.test("-h fits on a screen, and --help-all has the rest", () => {
+  const printed = (flag: string) => {
+    const parsed = parseCommandLine([flag], { read: () => "", env: () => undefined, stores: STORES });
+    return parsed.kind === "exit" ? parsed.stdout : "";
+  };
+  const lines = printed("-h").split("\n");
+  assert.ok(lines.length <= 24 && lines.every(({ length }) => length <= 100));
+  assert.match(briefUsage(), /--help-all/);
+  for (const flag of ["--help-all", "-help_all"]) assert.equal(printed(flag), usage(STORES));
 });
 
 Deno.test("help lists every flag, and the Go server's in their sections", () => {
-  const namesIn = (text: string) => [...text.matchAll(/^ {4}(?:-\w+, *| {6})--?(\w+)/gm)].map((match) => match[1]);
+  const namesIn = (text: string) => [...text.matchAll(/^ {4}(?:-\w+, *| {6})--?([\w-]+)/gm)].map((match) => match[1]);
   assert.deepEqual(namesIn(usage()).toSorted(), serverFlags().toSorted());
   for (const [section, flags] of Object.entries(listed)) {
     const names = namesIn(usage().split(`\n${section}:\n`)[1]!.split("\n\n")[0]!);

@@ -5,7 +5,8 @@ import { StartFailed } from "../protocol/errors.ts";
 /** Flags that do something other than run a server. */
 export const COMMAND_FLAGS: readonly string[] = [
   ...["sl", "signal"],
-  ...["h", "help", "help_tls"],
+  ...["h", "help", "help_all", "help-all", "help_tls"],
+  "check",
   ...["v", "version"],
   "cluster_force_members",
 ];

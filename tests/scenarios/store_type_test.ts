@@ -55,7 +55,7 @@ scenario("a new type of store is one file and one row", async (fixture) => {
   };
   Deno.writeTextFileSync(`${fixture.folder}/tape.conf`, 'streaming { store: "tape" }\n');
   assert.match(await run("-c", "tape.conf", "-clustered"), /clustering mode not supported with TAPE store type/);
-  assert.match(await run("-help"), /Store type: TAPE, MEMORY, FILE or SQL/);
+  assert.match(await run("--help-all"), /Store type: TAPE, MEMORY, FILE or SQL/);
   Deno.writeTextFileSync(
     `${fixture.folder}/program.ts`,
     `import { startServer } from "./project/mod.ts";

@@ -25,6 +25,13 @@ export const processRows: readonly OptionRow[] = [
     section: "Common Options",
   },
   {
+    kind: "bool",
+    section: "Common Options",
+    flags: ["check"],
+    help: "Validate the flags and the configuration file, and exit; any warning is an error",
+    defaultText: "false",
+  },
+  {
     kind: "string",
     section: "Streaming Server Options",
     flags: ["sl", "signal"],
@@ -32,7 +39,20 @@ export const processRows: readonly OptionRow[] = [
     help: "Send a signal to a running server: stop, quit, reopen, reload, term, ldm",
     defaultText: "none",
   },
-  { kind: "bool", section: "Common Options", flags: ["h", "help"], help: "Show this message", defaultText: "false" },
+  {
+    kind: "bool",
+    section: "Common Options",
+    flags: ["h", "help"],
+    help: "Show the commands and the common options",
+    defaultText: "false",
+  },
+  {
+    kind: "bool",
+    section: "Common Options",
+    flags: ["help_all", "help-all"],
+    help: "Show every option",
+    defaultText: "false",
+  },
   {
     kind: "bool",
     section: "Common Options",
