@@ -1,7 +1,7 @@
 /** The command: arguments → options → a server, until a signal ends it. What `deno compile` compiles. */
 import { runCommand } from "./src/commands/mod.ts";
 import { STORES } from "./src/compose/mod.ts";
-import { runProcess, signalServer, systemWith } from "./src/process/mod.ts";
+import { configurationProblems, runProcess, signalServer, systemWith } from "./src/process/mod.ts";
 import { type Options, parseCommandLine, reloadOptions } from "./src/config/mod.ts";
 import {
   applyRuntimeEnvironment,
@@ -19,6 +19,7 @@ import {
   readText,
   silenceDeprecations,
   sourceCommit,
+  startOwnProgram,
   systemFiles,
   writeBytes,
 } from "./src/system/mod.ts";
@@ -40,6 +41,7 @@ async function main(): Promise<number> {
     read: readText,
     files: systemFiles(),
     systemWith,
+    startOwnProgram,
   };
   const command = runCommand(processArguments, commandIo);
   if (command !== undefined) return await command;
@@ -54,6 +56,12 @@ async function main(): Promise<number> {
     const failure = signalServer(parsed);
     if (failure !== undefined) printError(`${failure}\n`);
     return failure === undefined ? 0 : 1;
+  }
+  if (parsed.isCheck) {
+    const problems = await configurationProblems(parsed, readText);
+    for (const problem of problems) printError(`${problem}\n`);
+    if (problems.length === 0) print("The configuration is valid.\n");
+    return problems.length === 0 ? 0 : 1;
   }
   printError(parsed.stderr);
   const reread = (inUse: Options) => reloadOptions(processArguments, inUse, io);

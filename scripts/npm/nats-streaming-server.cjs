@@ -50,6 +50,9 @@ process.env.DENO_TOKIO_EVENT_INTERVAL ??= "2";
 process.env.DENO_TOKIO_GLOBAL_QUEUE_INTERVAL ??= "1";
 process.env.DENO_TOKIO_MAX_IO_EVENTS_PER_TICK ??= "64";
 
+// `local-cluster` starts its nodes with this command (src/system/own_program.ts).
+process.env.NATS_STREAMING_LAUNCHER = JSON.stringify([process.execPath, __filename]);
+
 // With execve the server replaces this process, so it keeps the process ID and receives every signal.
 if (process.execve !== undefined && process.platform !== "win32") process.execve(deno(), [name, ...args]);
 

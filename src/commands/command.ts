@@ -24,6 +24,16 @@ export interface CommandIo {
   readonly files: Files;
   /** Returns the system's ports with the given file system. */
   systemWith(files: Files): System;
+  /** Runs this program in another process, which ends with this one. `onLine` gets each line that it prints. */
+  readonly startOwnProgram?: (args: readonly string[], onLine: (line: string) => void) => OwnProcess;
+}
+
+export interface OwnProcess {
+  readonly pid: number;
+  /** Resolves with the signal or the exit code, in words. */
+  readonly ended: Promise<string>;
+  /** Asks the process to shut down. Does nothing if it has ended. */
+  stop(): void;
 }
 
 export interface Command {

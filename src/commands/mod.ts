@@ -11,6 +11,8 @@ export type { CommandIo } from "./command.ts";
 
 /** Loaded lazily, because a server's start needs none of them. */
 const commands: ReadonlyMap<string, () => Promise<Command>> = new Map<string, () => Promise<Command>>([
+  ["local-cluster", async () => (await import("./local_cluster.ts")).localCluster],
+  ["doctor", async () => (await import("./operator/mod.ts")).doctor],
   ["inspect", async () => (await import("./inspect.ts")).inspect],
   ["export-go", async () => (await import("./export_go.ts")).exportGo],
   ["backup", async () => (await import("./operator/mod.ts")).backup],
@@ -32,7 +34,7 @@ function loadAll(): Promise<Command[]> {
 
 const HELP = ["-h", "-help", "--help"];
 /** Flags that the program handles itself, whatever follows them. */
-const REQUESTS = [...HELP, "-v", "-version", "--version", "-help_tls", "--help_tls"];
+const REQUESTS = /^--?(h|help|help[-_]all|help_tls|v|version)$/;
 
 export const commandNames: readonly string[] = [...commands.keys()];
 
@@ -42,7 +44,7 @@ export const commandNames: readonly string[] = [...commands.keys()];
 export function runCommand(args: readonly string[], io: CommandIo): Promise<number> | undefined {
   const at = firstWord(args, ADMIN_OPTIONS);
   const load = commands.get(args[at] ?? "");
-  if (load === undefined || args.slice(0, at).some((each) => REQUESTS.includes(each))) return undefined;
+  if (load === undefined || args.slice(0, at).some((each) => REQUESTS.test(each))) return undefined;
   return load().then((command) => run(command, args.toSpliced(at, 1), io));
 }
 

@@ -29,6 +29,7 @@ export * from "./process.ts";
 export { sourceCommit } from "./source_commit.ts";
 export { applyRuntimeEnvironment } from "./runtime_environment.ts";
 export { raiseFileLimit } from "./file_limit.ts";
+export { startOwnProgram } from "./own_program.ts";
 export { endWithWrapper } from "./wrapper_process.ts";
 export { platformProtections, type Protections } from "./protections.ts";
 export { promoteStartupObjects, returnIdleMemory } from "./idle_memory.ts";

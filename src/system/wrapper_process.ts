@@ -4,8 +4,8 @@
  */
 import type { Millis } from "../protocol/units.ts";
 
-/** Holds the ID of the wrapper process. Set by `scripts/npm/nats-streaming-server.cjs`. */
-const WRAPPER = "NATS_STREAMING_WRAPPER_PID";
+/** Holds the ID of the wrapper process. Set by `scripts/npm/nats-streaming-server.cjs` and `own_program.ts`. */
+export const WRAPPER = "NATS_STREAMING_WRAPPER_PID";
 const CHECK_INTERVAL: Millis = 250;
 
 /** Kills this process when its wrapper has been killed. Does nothing without a wrapper. */

@@ -1,76 +1,59 @@
-/** `deno task cluster`: three processes from three configuration files, meshed by routes, and no other NATS server. */
+/** `local-cluster` and `doctor`, as a new user tries them. */
 import assert from "node:assert/strict";
-import { portsFrom } from "../../scripts/cluster.ts";
-import { eventually } from "../support/deadline.ts";
-import { isOwnServer, ServerProcess } from "../support/server_process.ts";
-import { claim, isFree } from "../support/ports.ts";
-import { type Scenario, scenario } from "../support/scenario.ts";
+import { jetstream, jetstreamManager } from "@nats-io/jetstream";
+import { connect } from "@nats-io/transport-node";
+import { order } from "../support/admin_client.ts";
+import { eventually, TEST_TIMEOUT } from "../support/deadline.ts";
+import { freeClusterPort } from "../support/ports.ts";
+import { scenario } from "../support/scenario.ts";
+import { isOwnServer } from "../support/server_process.ts";
 
-const script = decodeURIComponent(new URL("../../scripts/cluster.ts", import.meta.url).pathname);
+const ignore = !isOwnServer;
 
-scenario(
-  "clients on any of the three nodes see the same messages, and an interrupt ends all three",
-  async (fixture) => {
-    const first = freeRange();
-    const ports = portsFrom(first);
-    const command = [Deno.execPath(), "run", "-A", "--no-check", script];
-    const process = new ServerProcess([String(first), `${fixture.folder}/cluster`], { command });
-    fixture.servers.push(process);
-    try {
-      await useCluster(fixture, ports);
-    } finally {
-      // Killing the script would leave its nodes behind.
-      await process.terminate("SIGINT");
-    }
-    const output = await process.output;
-    for (const name of ["a", "b", "c"]) assert.match(output, new RegExp(`^${name} \\| ended with (0|143)$`, "m"));
-  },
-  { ignore: !isOwnServer },
-);
-
-async function useCluster(fixture: Scenario, ports: ReturnType<typeof portsFrom>): Promise<void> {
-  const roles = await eventually(
-    async () => {
-      const pages = await Promise.all(ports.map(({ monitor }) => page(monitor)));
-      return pages.some((one) => one?.role === "Leader") && pages.every((one) => one !== undefined) ? pages : undefined;
-    },
-    "a leader among three nodes",
-  );
-  assert.deepEqual(roles.map((one) => one!.node_id), ["a", "b", "c"]);
-
-  const clients = await Promise.all(
-    ports.map(({ client }, i) => fixture.client(`nats://127.0.0.1:${client}`, `client-${i}`)),
-  );
-  const subscriptions = await Promise.all(clients.map((client) => client.subscribe("foo", { start: "first" })));
-  for (const [i, client] of clients.entries()) await client.publish("foo", `from ${i}`);
-  for (const subscription of subscriptions) {
-    const messages = await subscription.takeDistinct(3);
-    assert.deepEqual(messages.map(({ sequence, text }) => [sequence, text]), [[1, "from 0"], [2, "from 1"], [
-      3,
-      "from 2",
-    ]]);
+scenario("three local nodes survive one kill, and doctor follows the failures", async (fixture) => {
+  const port = freeClusterPort();
+  const cluster = fixture.launch(["local-cluster", "--port", `${port}`]);
+  const pids: number[] = [];
+  for (const name of ["n1", "n2", "n3"]) {
+    pids.push(Number((await cluster.line(new RegExp(`^ {2}${name} .* process (\\d+)$`)))[1]));
   }
-  for (const client of clients) await client.close();
-}
+  const [first = 0, second = 0, third = 0] = pids;
+  const servers = `127.0.0.1:${port + 2}`;
+  const doctor = (...args: string[]) => order(["doctor", "-s", servers, ...args]);
+  await using nc = await connect({ servers });
+  const manager = await jetstreamManager(nc, { timeout: TEST_TIMEOUT });
+  await manager.streams.add({ name: "ORDERS", subjects: ["orders.>"], num_replicas: 3 });
+  await manager.consumers.add("ORDERS", { durable_name: "billing", ack_policy: "explicit" });
+  const healthy = await doctor();
+  assert.deepEqual([healthy.code, healthy.output], [0, "Examined 3 nodes, 1 stream, 1 consumer: no problems.\n"]);
 
-interface Page {
-  readonly role: string;
-  readonly node_id: string;
-}
+  Deno.kill(first, "SIGKILL");
+  await cluster.line(/^ {2}nats-streaming-server -js -sd cluster-data\/n1 /);
+  await jetstream(nc, { timeout: TEST_TIMEOUT }).publish("orders.new");
+  const { code, output } = await eventually(async () => {
+    const result = await doctor("--wait", "30s");
+    return result.output.includes('node "n1"') ? result : undefined;
+  }, "a finding about n1");
+  assert.equal(code, 3);
+  assert.match(output, /^WARNING: node "n1"\n {2}Cause: {2}It has not responded .*\n {2}Remedy: Start it/m);
+  assert.match(output, /^NOTICE: consumer "billing" of stream "ORDERS"\n {2}Cause: {2}No pull request/m);
 
-async function page(port: number): Promise<Page | undefined> {
-  try {
-    const response = await fetch(`http://127.0.0.1:${port}/streaming/serverz`, { signal: AbortSignal.timeout(2000) });
-    const text = await response.text();
-    return response.ok ? JSON.parse(text) as Page : undefined;
-  } catch {
-    return undefined;
-  }
-}
+  Deno.kill(second, "SIGKILL");
+  const lost = await eventually(async () => {
+    const result = await doctor("--wait", "300ms", "--json");
+    return result.code === 2 ? result : undefined;
+  }, "the loss of the leader");
+  assert.equal(lost.json.findings[0].code, "no_leader");
 
-/** Returns a base port for which all ports that the script derives are free, and outside other test modules' ranges. */
-function freeRange(): number {
-  const wanted = (first: number) => portsFrom(first).flatMap(({ client, monitor, route }) => [client, monitor, route]);
-  for (let first = 8_000; first < 10_000; first += 10) if (claim(first) && wanted(first).every(isFree)) return first;
-  throw new Error("no ports for the script");
-}
+  await nc.close();
+  assert.equal(await cluster.terminate("SIGINT"), 0);
+  assert.throws(() => Deno.kill(third, "SIGCONT"), "the last node has ended");
+}, { ignore });
+
+scenario("a local cluster whose port is taken ends, and says why", async (fixture) => {
+  const port = freeClusterPort();
+  using _taken = Deno.listen({ hostname: "127.0.0.1", port: port + 1 });
+  const cluster = fixture.launch(["local-cluster", `--port=${port}`]);
+  assert.equal(await cluster.exit(), 1);
+  assert.match(cluster.lines.join("\n"), /^n2 \| .*address already in use[^]*^local-cluster: n2 did not start/m);
+}, { ignore });

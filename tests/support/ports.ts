@@ -54,3 +54,10 @@ function takeBlock(): number {
   }
   throw new Error("there are more test modules at work than ports for them");
 }
+
+/** Returns a first port for `local-cluster`. All nine ports that it derives are free, and outside other modules' ranges. */
+export function freeClusterPort(): number {
+  const wanted = (first: number) => [0, 2_000, 4_000].flatMap((offset) => [0, 1, 2].map((i) => first + offset + i));
+  for (let first = 8_000; first < 10_000; first += 10) if (claim(first) && wanted(first).every(isFree)) return first;
+  throw new Error("no ports for a local cluster");
+}
