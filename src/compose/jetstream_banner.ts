@@ -17,7 +17,7 @@ export function jetStreamLines({ nats, streaming }: Options, accounts: readonly 
     `  Replication:      ${streaming.cluster.clustered ? "every stream on every node" : "none"}`,
     `  Max file store:   ${limit(file)}`,
     `  Max memory store: ${limit(memory)}`,
-    "  Each stream has its own limits; the message, byte and age limits above apply to channels only",
+    "  Each stream has its own limits; those below apply to STAN channels only",
   ];
 }
 

@@ -1,8 +1,11 @@
 /** Serves one server's monitoring pages, including those of the embedded NATS server, from start-up to shutdown. */
-import { BUILD, type Options, VERSION } from "../config/mod.ts";
+import { BUILD, type Options, RELEASE, VERSION } from "../config/mod.ts";
+import type { Diagnosis, DiagnosisScope } from "../protocol/diagnosis.ts";
+import type { Refusal } from "../protocol/outcomes.ts";
 import { jsonPage, jsonPieces, type Page } from "../protocol/json_page.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import {
+  diagnose,
   errorPage,
   healthOf,
   MessageTimes,
@@ -70,6 +73,10 @@ export class Monitoring {
     return readable === undefined
       ? this.#streamingPage(path, query)
       : readable.then(() => this.#streamingPage(path, query));
+  }
+
+  diagnose(scope: DiagnosisScope): Promise<Diagnosis | Refusal> {
+    return diagnose(this.#monitored(), scope, this.#host.system.clock);
   }
 
   /** The embedded NATS server's index page, with links relative to the root; empty with an external server. */
@@ -192,6 +199,8 @@ export class Monitoring {
       clusterId: server === undefined ? "" : streaming.clusterId,
       serverId,
       version: VERSION,
+      release: RELEASE,
+      account: server?.info.account ?? "",
       runtime: this.#host.runtime,
       build: BUILD,
       state,

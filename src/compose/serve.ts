@@ -2,7 +2,7 @@
  * Assembles a server from options and plugins. Start-up opens the store, then NATS, then monitoring, and then
  * recovers. Shutdown closes the server and its store first, and NATS last.
  */
-import { BUILD, type Options, VERSION } from "../config/mod.ts";
+import { BUILD, type Options, RELEASE, VERSION } from "../config/mod.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Seal } from "../ports/seal.ts";
 import type { Store } from "../ports/store.ts";
@@ -121,14 +121,8 @@ class Serving implements RunningServer {
     const { streaming } = this.#options;
     const { system, runtime } = this.#host;
     const { log } = system;
-    const identity = {
-      clusterId: streaming.clusterId,
-      version: VERSION,
-      serverId: this.serverId,
-      runtime,
-      build: BUILD,
-    };
-    for (const line of identityLines(identity)) log.notice(line);
+    const identity = { clusterId: streaming.clusterId, serverId: this.serverId, runtime, build: BUILD };
+    for (const line of identityLines({ ...identity, release: RELEASE, version: VERSION })) log.notice(line);
     this.#report("security", "error", this.#options.process.securityErrors ?? []);
     this.#journal.check(this.#options);
     await this.#leaveCluster();
@@ -262,8 +256,8 @@ class Serving implements RunningServer {
       ...(cluster.clustered ? clusterLines({ nodeId, logPath }, cluster.peers) : []),
       `Message store is ${store.name}`,
       ...(dir === "" ? [] : [`Store location: ${dir}`]),
-      ...limitsTable({ ...configuredLimits(limits), names, resolved: machineLimits(this.#options) }),
       ...(jetstream === undefined ? [] : jetStreamLines(this.#options, [...accounts?.names() ?? [info.account ?? ""]])),
+      ...limitsTable({ ...configuredLimits(limits), names, resolved: machineLimits(this.#options) }),
     ];
   }
 
@@ -344,6 +338,7 @@ class Serving implements RunningServer {
         bus,
         ...(this.#partitions === undefined ? {} : { partitions: this.#partitions }),
         ...(streaming.administration ? { administration: () => import("../server/admin/mod.ts") } : {}),
+        diagnose: (scope) => this.#monitoring.diagnose(scope),
         ...await this.#jetstream.load(nats),
         claimStore: async (recovered) => {
           await nats.serveOwner?.(ownerOf(recovered, this.#lifecycle));

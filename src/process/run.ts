@@ -6,6 +6,7 @@ import {
   ConfigError,
   defaultStoreDir,
   type Options,
+  RELEASE,
   type ReloadResult,
   type StartRefusal,
   VERSION,
@@ -140,7 +141,7 @@ function warnOfFewFiles(limit: number, log: Log): void {
 async function refuse({ line, hint }: StartRefusal, options: Options, log: ServerLog): Promise<number> {
   const { clusterId } = options.streaming;
   const serverId = new Nuid(systemRandom()).next();
-  const identity = { clusterId, version: VERSION, serverId, runtime: runtimeVersion, build: BUILD };
+  const identity = { clusterId, release: RELEASE, version: VERSION, serverId, runtime: runtimeVersion, build: BUILD };
   for (const line of identityLines(identity)) log.streaming.notice(line);
   for (const error of options.process.securityErrors ?? []) log.streaming.error(error);
   if (hint !== undefined) log.streaming.warn(hint);

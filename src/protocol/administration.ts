@@ -25,6 +25,7 @@ export const ADMIN_COMMANDS = [
   "cluster.add",
   "cluster.remove",
   "cluster.transfer",
+  "doctor.info",
   "backup.state",
   "backup.read",
   "backup.ids",

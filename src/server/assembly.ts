@@ -124,6 +124,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     },
     {
       ...commands,
+      diagnose: deps.diagnose,
       loaders: async () =>
         jetstream?.loaderOf.bind(jetstream) ??
           await (detached ??= import("./jetstream/mod.ts").then(({ detachedLoaders }) => detachedLoaders(commands))),

@@ -5,6 +5,7 @@
  */
 export {
   clusterLines,
+  diagnose,
   errorPage,
   healthOf,
   identityLines,

@@ -14,6 +14,8 @@ import type { MachineSettings } from "../streaming/mod.ts";
 import type { AdminModule } from "./admin_endpoint.ts";
 import type { JetStream, JetStreamDependencies } from "./jetstream/mod.ts";
 import type { Partitions } from "./modes/mod.ts";
+import type { Diagnosis, DiagnosisScope } from "../protocol/diagnosis.ts";
+import type { Refusal } from "../protocol/outcomes.ts";
 
 export interface ServerSettings extends MachineSettings {
   readonly clusterId: string;
@@ -35,6 +37,8 @@ export interface ServerDependencies {
   readonly partitions?: Partitions;
   /** Loads the code that executes admin commands; absent if they are disabled. */
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
+  /** Examines this server for the `doctor` command. */
+  readonly diagnose?: (scope: DiagnosisScope) => Promise<Diagnosis | Refusal>;
   /** The NATS account in which admin commands reach the streams of all accounts. */
   readonly systemAccount?: string | undefined;
   /** Creates the JetStream service; absent if JetStream is disabled. */

@@ -58,6 +58,7 @@ import {
   isRetained,
   loadCounter,
   loadSchedule,
+  logStream,
   recordOrigins,
   refusalToCapture,
   restoreStream,
@@ -109,6 +110,7 @@ function begin(context: Context, operation: BeginLoad, index: number): Outcome {
   enableSchedules(context, stream, channel.last);
   context.emit({ kind: "metadata", channel: name, key: STREAM_KEY, text: encodeStreamRecord(stream) });
   channel.limits = channelLimits(state, channel);
+  logStream(context, stream, "has been created, and is being loaded");
   return DONE;
 }
 
@@ -186,6 +188,7 @@ function finish(context: Context, channel: Channel, operation: FinishLoad, now: 
     },
     now,
   );
+  if (!isRefusal(outcome)) logStream(context, stream, "has been loaded");
   if (operation.details !== "") followRetention(context, channel);
   for (const record of context.leading ? records : []) {
     const consumer = channel.consumers.get(record.name);

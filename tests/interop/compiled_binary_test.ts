@@ -194,7 +194,7 @@ for (const [name, program] of [["compiled binary", [built]], ["server from its s
       lines.push(new TextDecoder().decode((await daemon.receive())[0]));
     }
     // Facility "daemon", severity "notice".
-    assert.match(lines[0]!, /^<29>.* nats-streaming-server\[\d+\]: STREAM: Starting nats-streaming-server/);
+    assert.match(lines[0]!, /^<29>.* nats-streaming-server\[\d+\]: STREAM: nats-streaming-deno \d/);
     assert.equal(await server.terminate("SIGINT"), 0);
   }, { ignore: !isolates || (program[0] === built && ignore) });
 }

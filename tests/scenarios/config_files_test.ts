@@ -57,7 +57,7 @@ function copyFixture(fixture: Scenario, name: string): string[] {
 
 /** Lines that differ from start to start, or that a busy machine causes. */
 const varying =
-  /the disk took \d+ ms to sync$|ServerID: |Go version: |Git commit: |Build date: |Starting nats-server$| {2}(?:Version|Git|ID): |unknown streaming option|^\[DBG\] /;
+  /the disk took \d+ ms to sync$|STREAM: nats-streaming-deno |ServerID: |Go version: |Git commit: |Build date: |Starting nats-server$| {2}(?:Version|Git|ID): |unknown streaming option|^\[DBG\] /;
 
 /** Lines without process, time and what differs from start to start. */
 function comparable(lines: readonly string[]): string[] {

@@ -4,7 +4,7 @@ import { ApiClient } from "./backup_samples.ts";
 import type { Scenario } from "./scenario.ts";
 
 const HOUR = 3_600e9;
-export const LOAD_BEGUN = /Channel "\$JS\.big" has been created/;
+export const LOAD_BEGUN = /Stream "big(\.loading)?" has been created/;
 
 /** Backs up a plain channel, an interest stream, and a stream with messages above the default `max_payload`. */
 export async function largeBackup(fixture: Scenario): Promise<{ file: string; streams: object }> {

@@ -1,5 +1,5 @@
 /** The view that the monitoring pages have of an idle standalone server, with a test's overrides. */
-import { VERSION } from "../../src/config/mod.ts";
+import { RELEASE, VERSION } from "../../src/config/mod.ts";
 import type { Monitored } from "../../src/server/mod.ts";
 import { emptyState } from "../../src/streaming/mod.ts";
 
@@ -10,6 +10,8 @@ export function monitoredServer(change: Partial<Monitored> = {}): Monitored {
     clusterId: "cid",
     serverId: "sid",
     version: VERSION,
+    release: RELEASE,
+    account: "",
     build: { commit: "", date: "" },
     runtime: "test",
     state: "STANDALONE",

@@ -8,6 +8,7 @@ export { bench } from "./bench.ts";
 export { channel } from "./channel.ts";
 export { client } from "./client.ts";
 export { cluster } from "./cluster.ts";
+export { doctor } from "./doctor.ts";
 export { jetstream } from "./migrate.ts";
 export { pub } from "./pub.ts";
 export { read } from "./read.ts";

@@ -21,6 +21,8 @@ export interface Verb {
   readonly options?: OptionKinds;
   /** The allowed number of positional arguments. */
   readonly words: readonly [least: number, most: number];
+  /** The default of `--wait`, if it is not {@link WAIT}. */
+  readonly wait?: string;
   /** Rejects with CommandFailed. */
   run(call: Invocation): Promise<void>;
 }
@@ -220,7 +222,7 @@ async function ask(verb: Verb, args: readonly string[], io: CommandIo): Promise<
   const [least, most] = verb.words;
   if (line.words.length < least) throw new CommandFailed("an argument is missing", true);
   if (line.words.length > most) throw new CommandFailed(`${shown(line.words[most]!)} is an unexpected argument`, true);
-  const wait = durationOf(line.given.get("wait") ?? WAIT);
+  const wait = durationOf(line.given.get("wait") ?? verb.wait ?? WAIT);
   const system = io.systemWith(io.files);
   const without = (line.given.get("without") ?? "").split(",").map((id) => id.trim()).filter((id) => id !== "");
   const waitsForNats = line.given.has("wait");

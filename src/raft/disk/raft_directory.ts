@@ -338,7 +338,7 @@ export class RaftDirectory {
   /** Reports how a node without state starts. */
   reportBeginning(): void {
     const { founders } = this.#member;
-    const joins = "this node asks to be taken in by its cluster";
+    const joins = "this node asks to join its cluster";
     this.report.done(founders.length === 0 ? joins : `this node founds a cluster of ${founders.join(", ")}`);
   }
 

@@ -82,7 +82,7 @@ Deno.test("the start report of a new node that joins", async () => {
   assert.deepEqual(report(node), [
     "read: /raft/test: nothing, this node is new (a)",
     "disagreed: nothing",
-    "done: this node asks to be taken in by its cluster",
+    "done: this node asks to join its cluster",
   ]);
 });
 

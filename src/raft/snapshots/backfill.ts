@@ -9,6 +9,7 @@ import { StoreFailed } from "../../ports/store.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { BulkClient } from "./bulk_client.ts";
 import { DIGEST_BYTES, digestOf } from "./message_digest.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 export interface BackfillDependencies {
   readonly client: BulkClient;
@@ -102,7 +103,7 @@ export class Backfill implements MessageSource {
         if (isDeleted(channel, incarnation)) return this.#deleted(channel, to, into);
         if (rounds++ % 20 === 10) {
           this.#deps.log.warn(
-            `channel ${JSON.stringify(channel)}: no node that is up holds messages ${next} to ${to}, still trying`,
+            `${channelLabel(channel)}: no node that is up holds messages ${next} to ${to}, still trying`,
           );
         }
         await sleep(this.#deps.clock, RETRY_INTERVAL);
@@ -135,14 +136,14 @@ export class Backfill implements MessageSource {
   }
 
   #reportLost(channel: string, from: Sequence, to: Sequence): void {
-    const lost = `channel ${JSON.stringify(channel)}: no node holds messages ${from} to ${to} any more`;
+    const lost = `${channelLabel(channel)}: no node holds messages ${from} to ${to} any more`;
     this.#deps.log.warn(lost);
     this.#deps.lost?.(lost);
   }
 
   /** A later entry deletes the channel, so its messages are treated as expired. */
   async #deleted(channel: string, to: Sequence, into: MessageSink): Promise<void> {
-    this.#deps.log.debug(`channel ${JSON.stringify(channel)} was deleted since: its messages are not needed`);
+    this.#deps.log.debug(`${channelLabel(channel)} was deleted since: its messages are not needed`);
     await into.expired(to + 1);
   }
 
@@ -157,7 +158,7 @@ export class Backfill implements MessageSource {
 
   async agrees(channel: string, incarnation: number, first: Sequence, last: Sequence): Promise<boolean> {
     const { log, clock } = this.#deps;
-    const what = `channel ${JSON.stringify(channel)}: what the store holds, ${first} to ${last},`;
+    const what = `${channelLabel(channel)}: what the store holds, ${first} to ${last},`;
     const generation = this.#generation;
     for (let rounds = 0; !this.#isOver(generation); rounds++) {
       const { holders, complete, deleted } = await this.#holders(channel, incarnation);

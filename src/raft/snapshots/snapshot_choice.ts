@@ -4,6 +4,7 @@
  */
 import type { Lack } from "../../ports/journal.ts";
 import type { Snapshot } from "./snapshot_format.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 export interface SnapshotChoice {
   /** `undefined` means that the log is applied from its beginning. */
@@ -55,7 +56,7 @@ export function chooseSnapshot(
 }
 
 function rangeOf({ channel, from, to }: Lack): string {
-  return `channel ${JSON.stringify(channel)}: ${from === to ? `message ${to}` : `messages ${from} to ${to}`}`;
+  return `${channelLabel(channel)}: ${from === to ? `message ${to}` : `messages ${from} to ${to}`}`;
 }
 
 function named(lacks: readonly Lack[]): string {

@@ -9,6 +9,7 @@ import type { RaftDirectory } from "../disk/mod.ts";
 import { InheritedEntry, inheritedMessages } from "../inheritance/mod.ts";
 import { EntryApplier, fullStoreText, Proposals } from "../node/mod.ts";
 import { entryFrom } from "../wire/mod.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 /** The size of one read from the log. */
 const READ_BYTES = 4 * 1024 * 1024;
@@ -61,7 +62,7 @@ export async function applyPredecessor(predecessor: Predecessor, replica: Replic
 function nobody(log: Log): MessageSource {
   return {
     fetch(channel: string, _incarnation: number, from: Sequence, to: Sequence): Promise<void> {
-      log.warn(`channel ${JSON.stringify(channel)}: messages ${from} to ${to} are lost`);
+      log.warn(`${channelLabel(channel)}: messages ${from} to ${to} are lost`);
       return Promise.resolve();
     },
     agrees: () => Promise.resolve(true),

@@ -17,6 +17,7 @@ import { clientCommands } from "./clients.ts";
 import { clusterCommands } from "./cluster.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
 import type { AdminDependencies } from "./dependencies.ts";
+import { doctorCommands, type DoctorDependencies } from "./doctor.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
 import { deadLetterCommands } from "./letters.ts";
 import { moveCommands } from "./moves.ts";
@@ -27,7 +28,7 @@ import { subscriptionCommands } from "./subscriptions.ts";
 import { UnfinishedChannels } from "./unfinished_channels.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
-export interface AdministrationDependencies extends AdminDependencies, RestoreDependencies {
+export interface AdministrationDependencies extends AdminDependencies, DoctorDependencies, RestoreDependencies {
   readonly log: Log;
   readonly serverId: string;
   /** Whether another server can take over when this one cannot commit. */
@@ -67,6 +68,7 @@ export class Administration {
       ...subscriptionCommands(deps),
       ...clientCommands(deps),
       ...clusterCommands(deps),
+      ...doctorCommands(deps),
       ...backupCommands(deps, this.#snapshots),
       "restore.job": (request) => this.#job(request),
       "restore.stream": unfinished.tracking((request) => this.#restores.take(request)),
@@ -138,7 +140,7 @@ export class Administration {
       }
       if (error instanceof BadAdminRequest) return { kind: "refused", text: error.message };
       if (!(error instanceof NotCommitted || error instanceof StoreFailed)) return this.#bug(command, error);
-      log.error(`Order ${command} failed: ${error.message}`);
+      log.error(`Admin command ${command} failed: ${error.message}`);
       return { kind: "refused", text: error.message };
     }
   }
@@ -146,8 +148,8 @@ export class Administration {
   /** Logs and refuses instead of throwing: an admin command must not be able to crash the server. */
   #bug(command: string, error: unknown): Refusal {
     const what = error instanceof Error ? error.stack ?? error.message : String(error);
-    this.#deps.log.error(`Order ${command} failed. This is a bug, please report it: ${what}`);
-    return { kind: "refused", text: `this order failed in server ${this.#deps.serverId}: its log says more` };
+    this.#deps.log.error(`Admin command ${command} failed. This is a bug, please report it: ${what}`);
+    return { kind: "refused", text: `this command failed in server ${this.#deps.serverId}: its log says more` };
   }
 
   /** Encodes the reply. A result holds no live state, so other work may run meanwhile. */

@@ -51,10 +51,10 @@ Deno.test("a command that throws unexpectedly is refused, and logged with its st
     ]] as const
   ) {
     const { response, log } = await replyFor(command, state);
-    assert.deepEqual(response, { server: "S", part: 0, error: "this order failed in server S: its log says more" });
+    assert.deepEqual(response, { server: "S", part: 0, error: "this command failed in server S: its log says more" });
     assert.match(
       log.lines.join(),
-      new RegExp(`^ERR Order ${command} failed\\. This is a bug, please report it: .*${reason}.*\\n +at `),
+      new RegExp(`^ERR Admin command ${command} failed\\. This is a bug, please report it: .*${reason}.*\\n +at `),
     );
   }
 });

@@ -13,6 +13,7 @@ import { isRefusal } from "../../protocol/outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
 import { packStored, type Recorder, splitStored } from "../replica/mod.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 export interface ReproposalDependencies {
   readonly machine: Machine;
@@ -41,7 +42,7 @@ export async function repropose(
     const known = machine.state.channels.get(name);
     const { first, last } = messages;
     const from = known === undefined ? first : known.last + 1;
-    const what = `channel ${JSON.stringify(name)}: messages ${Math.max(from, first)} to ${last} are in the store, but `;
+    const what = `${channelLabel(name)}: messages ${Math.max(from, first)} to ${last} are in the store, but `;
     if (messages.count === 0 || first > from) {
       log.error(`${what}neither in the log nor are those before them: their numbers are given to the next ones`);
       continue;
@@ -74,7 +75,7 @@ async function reproposeFrom(
       if (next > toldUntil) {
         const which = to === next ? `message ${next}` : `messages ${next} to ${to}`;
         const end = time === undefined ? "" : ". Later ones are kept";
-        deps.log.error(`channel ${JSON.stringify(channel)}: ${which} cannot be read: ${error.message}${end}`);
+        deps.log.error(`${channelLabel(channel)}: ${which} cannot be read: ${error.message}${end}`);
         toldUntil = to;
       }
     }

@@ -1,6 +1,6 @@
 /** Read-only access to the JetStream state that the status page cannot derive from the state machine. */
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
-import type { Channel, Consumer } from "../../streaming/mod.ts";
+import type { Channel, Consumer, StorageBytes } from "../../streaming/mod.ts";
 import type { Usage } from "./limits/account_quota.ts";
 import type { ConsumerDependencies } from "./api/consumer_commits.ts";
 import { contentsOf } from "./read/contents.ts";
@@ -25,6 +25,8 @@ export interface StreamInspector {
   hasStream(name: string): boolean;
   /** Waiting pull requests; `undefined` on followers. */
   waitingPulls(consumer: Consumer): number | undefined;
+  /** Whether a push consumer's deliver subject has a subscriber; `false` on followers. */
+  hasSubscriber(consumer: Consumer): boolean;
 }
 
 export interface AccountUsage extends Usage {
@@ -35,6 +37,7 @@ export interface AccountUsage extends Usage {
 
 /** The inspector of all accounts. Names are looked up in the given account. */
 export interface ServerInspector extends Omit<StreamInspector, "hasStream" | "hasConsumer"> {
+  readonly storeLimits: Readonly<StorageBytes> | undefined;
   /** The accounts that have streams. */
   accounts(): readonly AccountUsage[];
   hasStream(account: string, name: string): boolean;
@@ -60,5 +63,6 @@ export function streamInspector(
     },
     hasStream: (name) => machine.state.streams.has(name),
     waitingPulls: (consumer) => outbound.leading ? useOf(consumer).waiting : undefined,
+    hasSubscriber: (consumer) => outbound.leading && useOf(consumer).isBound === true,
   };
 }

@@ -193,6 +193,8 @@ export class JetStream {
       contents: (channel) => of(channel).contents(channel),
       sources: (channel) => of(channel).sources(channel),
       waitingPulls: (consumer) => of(consumer.sub.channel).waitingPulls(consumer),
+      hasSubscriber: (consumer) => of(consumer.sub.channel).hasSubscriber(consumer),
+      storeLimits: this.#deps.storeLimits,
       accounts: () =>
         this.#shownAccounts().map(({ name, limits, deps }) => ({
           ...{ name, limits },

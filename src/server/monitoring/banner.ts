@@ -10,10 +10,14 @@ const LAST = "-".repeat(34);
 const VALUE_WIDTH = 13;
 const TITLE = " List of Channels ";
 
-/** The first lines of every start, even a failed one. `runtime` takes the place of the Go server's Go version. */
+/**
+ * The first lines of every start, even a failed one. All but the first are the Go server's, which scripts may wait for.
+ * `runtime` takes the place of its Go version.
+ */
 export function identityLines(
-  { clusterId, version, serverId, runtime, build }: {
+  { clusterId, release, version, serverId, runtime, build }: {
     readonly clusterId: string;
+    readonly release: string;
     readonly version: string;
     readonly serverId: string;
     readonly runtime: string;
@@ -21,6 +25,7 @@ export function identityLines(
   },
 ): string[] {
   return [
+    `nats-streaming-deno ${release}, compatible with nats-server's JetStream and with NATS Streaming ${version}`,
     `Starting nats-streaming-server[${clusterId}] version ${version}`,
     `ServerID: ${serverId}`,
     `Go version: ${runtime}`,

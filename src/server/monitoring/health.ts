@@ -1,6 +1,8 @@
 /** Summarizes the health of a server and its cluster in one line. */
+import type { Finding } from "../../protocol/diagnosis.ts";
 import type { Client } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
+import { capitalized, NEAR } from "./wording.ts";
 
 export interface Health {
   /** `error`: clients are not served. `warning`: something needs an operator's attention. */
@@ -8,38 +10,55 @@ export interface Health {
   readonly text: string;
 }
 
-/** The share of a limit at which a warning appears. */
-const NEAR = 0.9;
+export interface HealthProblem extends Pick<Finding, "code" | "remedy"> {
+  readonly text: string;
+}
+
+const SEE_LOG = "Remove the stated cause. The log has the details, and docs/troubleshooting.md explains its lines.";
 
 export function healthOf(server: Monitored): Health {
   const failure = failureOf(server);
-  if (failure !== undefined) return { level: "error", text: failure };
+  if (failure !== undefined) return { level: "error", text: failure.text };
   const warnings = warningsOf(server);
-  if (warnings.length > 0) return { level: "warning", text: sentence(warnings.join("; ")) };
+  if (warnings.length > 0) return { level: "warning", text: capitalized(warnings.map(({ text }) => text).join("; ")) };
   return { level: "ok", text: healthyText(server) };
 }
 
-function failureOf({ state, leader, cluster, problems }: Monitored): string | undefined {
-  if (state === "FAILED") return "This server has failed: see the last [FTL] line of its log";
-  if (state === "SHUTDOWN") return "This server is shutting down";
-  if (cluster !== undefined && leader === "unknown") return "The cluster has no leader: clients are not served";
+/** Returns why clients are not served. */
+export function failureOf({ state, leader, cluster, problems }: Monitored): HealthProblem | undefined {
+  const notServing = (text: string): HealthProblem => ({ code: "not_serving", text, remedy: SEE_LOG });
+  if (state === "FAILED") return notServing("This server has failed: see the last [FTL] line of its log");
+  if (state === "SHUTDOWN") return notServing("This server is shutting down");
+  if (cluster !== undefined && leader === "unknown") {
+    const text = "The cluster has no leader: clients are not served";
+    return { code: "no_leader", text, remedy: "Start the stopped nodes, or repair the routes between them." };
+  }
   const { failure = "" } = cluster ?? problems;
-  return failure === "" ? undefined : sentence(failure);
+  return failure === "" ? undefined : notServing(capitalized(failure));
 }
 
-function warningsOf({ cluster, problems, streaming, limits, files, losses }: Monitored): string[] {
+export function warningsOf({ cluster, problems, streaming, limits, files, losses }: Monitored): HealthProblem[] {
   // Streams do not count towards `max_channels`.
   const size = streaming.channels.size - streaming.streams.size;
   const silent = [...streaming.clients.values()].filter(({ missedHeartbeats }) => missedHeartbeats > 0);
-  return [
-    ...(cluster?.alarms ?? problems.warnings),
-    ...(losses.length === 0 ? [] : [lossesText(losses)]),
-    ...(limits.max_channels > 0 && size > NEAR * limits.max_channels
-      ? [`${size} of ${limits.max_channels} channels are in use`]
-      : []),
-    ...(files.max > 0 && files.open > NEAR * files.max ? [`${files.open} of ${files.max} files are open`] : []),
-    ...(silent.length === 0 ? [] : [silentText(silent)]),
-  ];
+  const warnings: HealthProblem[] = [];
+  const warn = (code: Finding["code"], text: string, remedy: string) => warnings.push({ code, text, remedy });
+  for (const text of cluster?.alarms ?? problems.warnings) warn("alarm", text, SEE_LOG);
+  if (losses.length > 0) {
+    warn("data_lost", lossesText(losses), "Restore a backup under another name to get it back, and check the disk.");
+  }
+  if (limits.max_channels > 0 && size > NEAR * limits.max_channels) {
+    warn(
+      "limit_near",
+      `${size} of ${limits.max_channels} channels are in use`,
+      "Remove channels, or raise max_channels.",
+    );
+  }
+  if (files.max > 0 && files.open > NEAR * files.max) {
+    warn("limit_near", `${files.open} of ${files.max} files are open`, "Raise the open file limit, and restart.");
+  }
+  if (silent.length > 0) warn("client_silent", silentText(silent), 'Restart the client, or run "client evict".');
+  return warnings;
 }
 
 function silentText([first, ...others]: readonly Client[]): string {
@@ -57,8 +76,4 @@ function healthyText({ state, cluster }: Monitored): string {
   if (cluster === undefined) return "All is well";
   const voters = cluster.members.filter(({ voter }) => voter).length;
   return `All is well: ${cluster.leader} leads ${voters === 1 ? "1 node" : `${voters} nodes`}`;
-}
-
-function sentence(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }

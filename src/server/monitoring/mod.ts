@@ -1,9 +1,10 @@
 /**
- * Monitoring: the status page, the `/streaming` pages, metrics, and the start-up log lines.
+ * Monitoring: the status page, the `/streaming` pages, metrics, the diagnosis, and the start-up log lines.
  * Knows the streaming state and the stores, and only reads them.
  * Must not know request handling or consensus; the caller passes in the leadership state.
  */
 export { clusterLines, identityLines, limitsTable, subjectLines } from "./banner.ts";
+export { diagnose } from "./diagnosis.ts";
 export { healthOf } from "./health.ts";
 export { MessageTimes } from "./message_times.ts";
 export { metricsPage } from "./metrics.ts";

@@ -24,7 +24,12 @@ import { findSubscriptions } from "./subscription_list.ts";
 export interface Monitored {
   readonly clusterId: string;
   readonly serverId: string;
+  /** The Go server's version that this one is compatible with. */
   readonly version: string;
+  /** This project's own version. */
+  readonly release: string;
+  /** The streaming account; empty if it is unknown. */
+  readonly account: string;
   /** Reported in the field where the Go server has its Go version. */
   readonly runtime: string;
   /** Both fields are empty unless this is a release build. */

@@ -1,5 +1,6 @@
 /** Builds `/streaming/statusz`: an overview of the server and its cluster, and one page of one list. */
 import { Pauses } from "../../ports/clock.ts";
+import { bySeverity } from "../../protocol/diagnosis.ts";
 import { jsonPage, type Page, uptimeText } from "../../protocol/json_page.ts";
 import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
@@ -19,6 +20,8 @@ export interface StatusMemory {
 /** The default and the maximum number of rows in a response. */
 const ROWS = 50;
 const ROWS_MAX = 200;
+/** The findings below the headline, which counts all of them. */
+const FINDINGS_MAX = 10;
 
 /** The rate counter for deliveries. It cannot collide with a channel's counter, because channel names have no slash. */
 const SENT = "/out";
@@ -105,11 +108,13 @@ function overview(server: Monitored, summary: Summary, rateOf: RateOf): object {
     cluster_id: server.clusterId,
     server_id: server.serverId,
     version: server.version,
+    release: server.release,
     state: server.state,
     now: Number(server.now / 1_000_000n),
     uptime: uptimeText(server.now - server.startTime),
     health: headlineOf(server, summary),
     startup_problems: server.startupProblems,
+    findings: summary.findings.toSorted(bySeverity).slice(0, FINDINGS_MAX),
     in_rate: received,
     // Followers deliver nothing.
     ...(server.leader === "elsewhere" ? {} : { out_rate: rateOf(SENT) }),

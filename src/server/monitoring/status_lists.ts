@@ -17,6 +17,7 @@ import {
   type Subscription,
   undeliveredTo,
 } from "../../streaming/mod.ts";
+import { diagnoseSubscription } from "./consumer_diagnosis.ts";
 import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
 import { byBytes, highestFirst, sortedPage } from "./paging.ts";
@@ -134,14 +135,22 @@ export async function subscriptionRows(
     const { channel } = subscription;
     const first = stores.get(channel.name)?.messages.first ?? 0;
     const condition = conditionOf(subscription, first, leader);
-    return { subscription, channel, lag, condition, oldest: condition.oldest[0] ?? nextFor(subscription, first) };
+    const oldest = condition.oldest[0] ?? nextFor(subscription, first);
+    return {
+      subscription,
+      channel,
+      lag,
+      condition,
+      oldest,
+      findings: diagnoseSubscription(server, subscription, condition),
+    };
   });
   const oldest = await times.ofOldest(shown, stores);
   return {
     total: found.length,
     states,
     rows: shown.map((each) => {
-      const { subscription, channel, lag, condition } = each;
+      const { subscription, channel, lag, condition, findings } = each;
       return {
         channel: channel.name,
         id: subscription.id,
@@ -156,6 +165,7 @@ export async function subscriptionRows(
         max_inflight: subscription.maxInFlight,
         redelivered: subscription.redelivered,
         ...conditionPage(condition, monotonic),
+        findings,
       };
     }),
   };

@@ -2,7 +2,7 @@
 import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
-import { type Channel, type Consumer, isIndexed } from "../../streaming/mod.ts";
+import { type Channel, type Consumer, isIndexed, type StorageBytes } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 import { byBytes, highestFirst, sortedPage } from "./paging.ts";
 import type { RateOf } from "./rates.ts";
@@ -19,6 +19,9 @@ export interface JetStreamState {
     readonly error?: { readonly description: string };
   }[];
   waitingPulls(consumer: Consumer): number | undefined;
+  hasSubscriber(consumer: Consumer): boolean;
+  /** `max_file_store` and `max_memory_store`; negative if unlimited. */
+  readonly storeLimits: Readonly<StorageBytes> | undefined;
   /** The accounts that have streams. `limits` is `undefined` if one has lost JetStream. */
   accounts(): readonly {
     readonly name: string;
@@ -33,9 +36,11 @@ export interface JetStreamState {
 export const STREAM_KINDS = ["streams", "buckets", "objects"] as const;
 export type StreamKind = typeof STREAM_KINDS[number];
 
-/** Clients recognise buckets and object stores by the stream's name, and so does the page. */
-export function kindOf({ name }: StreamConfig): StreamKind {
-  return /^KV_./.test(name) ? "buckets" : /^OBJ_./.test(name) ? "objects" : "streams";
+/** A bucket or object store has its prefix in both its name and its subjects. Its mirror has no subjects. */
+export function kindOf({ name, subjects }: StreamConfig): StreamKind {
+  const captures = (prefix: string) => subjects.length === 0 || subjects.some((each) => each.startsWith(prefix));
+  if (/^KV_./.test(name) && captures("$KV.")) return "buckets";
+  return /^OBJ_./.test(name) && captures("$O.") ? "objects" : "streams";
 }
 
 /** Subjects and sources in a row of a list, and in the details of one stream. */

@@ -1,9 +1,12 @@
 /** The status page's totals and its headline. */
+import type { Finding, FindingCode } from "../../protocol/diagnosis.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
 import { conditionNameOf, isIndexed, isStalled } from "../../streaming/mod.ts";
 import { type Health, healthOf } from "./health.ts";
 import type { Monitored } from "./pages.ts";
+import { diagnoseAccounts, diagnoseNodes, diagnoseStorage } from "./server_diagnosis.ts";
 import { kindOf, type StreamKind } from "./status_streams.ts";
+import { diagnoseStream } from "./stream_diagnosis.ts";
 
 export interface Summary {
   /** Streams count with the size that `STREAM.INFO` reports. */
@@ -17,14 +20,17 @@ export interface Summary {
   readonly stalled: Record<"consumers" | "subscriptions", number>;
   /** Consumers that have undelivered messages and no client that requests them, but are not stalled. */
   unattended: number;
-  /** Streams whose mirror or source reports an error. */
-  failingSources: number;
+  /** Consumers that have given up on a message. */
+  exhausted: number;
+  /** The findings about nodes, limits and streams. Those about a consumer are in its row. */
+  readonly findings: Finding[];
 }
 
 export function summarize(server: Monitored): Summary {
   const { streaming, stores, jetstream, leader, now } = server;
   const summary: Summary = {
-    ...{ msgs: 0, bytes: 0, unattended: 0, failingSources: 0 },
+    ...{ msgs: 0, bytes: 0, unattended: 0, exhausted: 0 },
+    findings: [...diagnoseNodes(server), ...diagnoseStorage(server), ...diagnoseAccounts(server, () => true)],
     tabs: {
       ...{ streams: 0, buckets: 0, objects: 0, consumers: 0 },
       ...{ channels: 0, stream_channels: 0, subscriptions: 0, clients: streaming.clients.size },
@@ -41,12 +47,13 @@ export function summarize(server: Monitored): Summary {
     if (stream !== undefined) {
       if (!isIndexed(channel)) summary.tabs.stream_channels++;
       summary.tabs[kindOf(stream.config)]++;
-      if (jetstream!.sources(channel).some(({ error }) => error !== undefined)) summary.failingSources++;
+      for (const finding of diagnoseStream(server, channel)) summary.findings.push(finding);
     }
     for (const subscription of channel.subscriptions.values()) {
       const { consumer } = subscription;
       const tab = consumer === undefined ? "subscriptions" : "consumers";
       summary.tabs[tab]++;
+      if ((consumer?.dispatch.undeliverable.size ?? 0) > 0) summary.exhausted++;
       if (consumer !== undefined && pauseLeft(consumer.config, now) > 0n) continue;
       const state = conditionNameOf(subscription, log?.first ?? 0, leader);
       if (isStalled(subscription, state)) summary.stalled[tab]++;
@@ -57,14 +64,25 @@ export function summarize(server: Monitored): Summary {
 }
 
 /** Extends {@link healthOf} with problems that do not keep the server from serving clients. */
-export function headlineOf(server: Monitored, { tabs, stalled, unattended, failingSources }: Summary): Health {
+export function headlineOf(server: Monitored, { tabs, stalled, unattended, exhausted, findings }: Summary): Health {
   const health = healthOf(server);
   if (health.level === "error") return health;
+  const affected = (wanted: FindingCode) =>
+    new Set(findings.filter(({ code, level }) => code === wanted && level !== "notice").map(({ about }) => about)).size;
   const warnings = [
     ...(health.level === "warning" ? [health.text] : []),
     ...counted(stalled.consumers, "consumer is stalled", "consumers are stalled"),
     ...counted(stalled.subscriptions, "subscription is stalled", "subscriptions are stalled"),
-    ...counted(failingSources, "stream cannot replicate its source", "streams cannot replicate their sources"),
+    ...counted(exhausted, "consumer has exhausted deliveries", "consumers have exhausted deliveries"),
+    ...counted(affected("exhausted"), "stream keeps exhausted messages", "streams keep exhausted messages"),
+    ...counted(
+      affected("source_failing"),
+      "stream cannot replicate its source",
+      "streams cannot replicate their sources",
+    ),
+    ...counted(affected("source_lagging"), "stream lags its source", "streams lag their sources"),
+    ...counted(affected("limit_near"), "limit is near", "limits are near"),
+    ...counted(affected("node_behind"), "node is behind", "nodes are behind"),
     ...counted(server.startupProblems?.length ?? 0, "problem was found at start-up", "problems were found at start-up"),
   ];
   if (warnings.length > 0) return { level: "warning", text: warnings.join("; ") };

@@ -18,6 +18,7 @@ import { compressFields, decompressMessage, isCompressed } from "../../protocol/
 import { STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/mod.ts";
 import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 /** STAN channels are left alone, because the Go server must be able to read their files. */
 export function withCompression(store: ChannelStore): ChannelStore {
@@ -97,7 +98,7 @@ export class CompressedLog implements MessageLog {
     });
     const finish = (reached: Sequence) => {
       if (failure === undefined || visited > 0) return stoppedAt ?? reached;
-      const problem = `${failure.message} (channel "${this.#channel}", message ${stoppedAt})`;
+      const problem = `${failure.message} (${channelLabel(this.#channel)}, message ${stoppedAt})`;
       throw new MessagesUnreadable(stoppedAt!, stoppedAt!, problem, { cause: failure });
     };
     return isLater(next) ? next.then(finish) : finish(next);

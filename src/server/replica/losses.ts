@@ -1,6 +1,7 @@
 /** Tracks stored data that this server can no longer read, and reports it to operators while it is missing. */
 import type { ChannelStore, Loss } from "../../ports/store.ts";
 import type { Sequence } from "../../protocol/units.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 /** Further losses are only logged. */
 const MAX_LOSSES = 1_000;
@@ -81,7 +82,7 @@ export class Losses {
 }
 
 export function lossText(lost: LostMessages): string {
-  return `channel ${JSON.stringify(lost.channel)}: ${rangeText(lost)} ${lost.problem}`;
+  return `${channelLabel(lost.channel)}: ${rangeText(lost)} ${lost.problem}`;
 }
 
 export function rangeText({ from, to }: Pick<LostMessages, "from" | "to">): string {

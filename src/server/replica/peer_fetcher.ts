@@ -7,6 +7,7 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { State } from "../../streaming/mod.ts";
 import { type Losses, type LostMessages, rangeText } from "./losses.ts";
 import { splitStored } from "./stored_message.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 const READ_BYTES = 256 * 1024;
 /** The delay before a failed repair is retried. */
@@ -105,7 +106,7 @@ export class PeerFetcher {
       }
       const { channel } = each;
       if (this.#losses.isMissing(channel, each.from, each.to)) continue;
-      const which = `channel ${JSON.stringify(channel)}: ${rangeText(each)}`;
+      const which = `${channelLabel(channel)}: ${rangeText(each)}`;
       this.#log.notice(`${which} can be read again, as other nodes have it`);
     }
   }

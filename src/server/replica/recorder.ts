@@ -21,6 +21,7 @@ import { StorePins } from "./store_pins.ts";
 import { type Committed, firstDifference } from "./stored_comparison.ts";
 import { isFatal, type PolicyDependencies, WritePolicy } from "./write_policy.ts";
 import { ChannelRecords, ClientRecords } from "./record_sources.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 export type RecorderDependencies = Omit<PolicyDependencies, "reserve"> & { readonly clustered?: boolean };
 
@@ -157,7 +158,7 @@ export class Recorder {
 
   /** The store's first messages were lost, not evicted. It is emptied, and stores the channel again from `from` on. */
   storeAgain({ name, messages }: ChannelStore, from: Sequence): Awaitable<void> {
-    const channel = `channel ${JSON.stringify(name)}`;
+    const channel = channelLabel(name);
     this.#deps.log.warn(
       `${channel}: the store lacks the messages before ${messages.first}: it is set aside and rebuilt`,
     );
@@ -170,7 +171,7 @@ export class Recorder {
     if (messages.mayLackBeginning && committed.first < messages.first) return this.storeAgain(store, committed.first);
     const cut = (from: Sequence | undefined) => {
       if (from === undefined) return;
-      const which = `channel ${JSON.stringify(name)}: messages ${from} to ${messages.last} in the store`;
+      const which = `${channelLabel(name)}: messages ${from} to ${messages.last} in the store`;
       this.#deps.log.warn(`${which} are not those that were committed: they are dropped`);
       return messages.forgetAfter(from - 1);
     };
@@ -235,7 +236,7 @@ export class Recorder {
       try {
         await store.messages.erase(sequence);
       } catch (error) {
-        this.policy.failedInBackground(error, `erase the deleted message ${sequence} of channel "${channel}"`);
+        this.policy.failedInBackground(error, `erase the deleted message ${sequence} of ${channelLabel(channel)}`);
       }
     });
   }

@@ -8,6 +8,7 @@ import { serverInfo } from "../../protocol/subjects.ts";
 import { emptyState, recoverState, type State } from "../../streaming/mod.ts";
 import { recoveredWithCompression } from "./compressed_log.ts";
 import type { Recorder } from "./recorder.ts";
+import { indexedStreamLabel } from "../../protocol/channel_labels.ts";
 
 export interface RecoverySettings {
   readonly clusterId: string;
@@ -27,7 +28,10 @@ export async function readStore(
     log.notice("No recovered state");
     return { recovered, info: fresh };
   }
-  log.notice(`Recovered ${recovered.channels.size} channel(s)`);
+  const streams = [...recovered.channels.keys()].filter((name) => indexedStreamLabel(name) !== undefined).length;
+  const channels = recovered.channels.size - streams;
+  if (streams > 0) log.notice(`Recovered ${streams} stream(s)`);
+  if (channels > 0 || streams === 0) log.notice(`Recovered ${channels} channel(s)`);
   const { info } = recovered;
   // The server record is corrupt, but the cluster's log has the same data.
   if (info === undefined) return { recovered, info: fresh };

@@ -5,6 +5,7 @@ import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import type { Channel, Machine } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 const MIB = 1024 * 1024;
 /** The dead bytes that a stream may have besides half of its live bytes: at rest, and under load. */
@@ -118,7 +119,7 @@ export class StreamCompactor {
       const delay = footprint < footprintBefore ? 0 : DELAY_AFTER_NO_GAIN;
       this.#histories.set(messages, { footprint, residue, delay });
     } catch (error) {
-      if (!this.#isStopped) recorder.policy.failedInBackground(error, `compact channel ${JSON.stringify(name)}`);
+      if (!this.#isStopped) recorder.policy.failedInBackground(error, `compact ${channelLabel(name)}`);
     } finally {
       this.#isRunning = false;
       this.resume();

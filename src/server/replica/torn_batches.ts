@@ -8,6 +8,7 @@ import { type MessageLog, MessagesUnreadable, type RecoveredState } from "../../
 import { type PublishConditions, readBatchSequence, readPublishConditions } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { mayEndInTornBatch } from "../../streaming/mod.ts";
+import { channelTitle } from "../../protocol/channel_labels.ts";
 
 /** Must be called before the streams are recovered. Rejects with StoreFailed. */
 export async function removeTornBatches({ channels }: RecoveredState, log: Log): Promise<void> {
@@ -17,7 +18,7 @@ export async function removeTornBatches({ channels }: RecoveredState, log: Log):
     const count = Math.min(readBatchSequence(batchSequence) ?? 0, messages.last - messages.first + 1);
     if (batch === undefined || batchCommit !== undefined || count === 0) continue;
     await messages.forgetAfter(messages.last - count);
-    log.notice(`Channel "${name}": removed ${count} message(s) of an atomic batch that was not completely stored`);
+    log.notice(`${channelTitle(name)}: removed ${count} message(s) of an atomic batch that was not completely stored`);
   }
 }
 

@@ -17,6 +17,7 @@ import type { Log } from "../../ports/log.ts";
 import { type SpaceReserve, StoreFailed } from "../../ports/store.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { type Awaitable, handled, isLater, type Millis } from "../../protocol/units.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 /** How long the records of deliveries and unconfirmed acks may stay unflushed. A crash redelivers these messages. */
 const FLUSH_DELAY: Millis = 50;
@@ -265,5 +266,5 @@ export function isFatal({ code }: StoreFailed): boolean {
 }
 
 function describe({ name }: RecordSource): string {
-  return name === "" ? "the clients" : `channel ${JSON.stringify(name)}`;
+  return name === "" ? "the clients" : channelLabel(name);
 }

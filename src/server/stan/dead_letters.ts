@@ -31,6 +31,7 @@ import {
   splitStored,
 } from "../replica/mod.ts";
 import { commit, type Publisher, type StreamWrite } from "../publish/mod.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 type Letter = Extract<Effect, { kind: "dead letter" }>;
 
@@ -200,7 +201,7 @@ export class DeadLetters {
     const done = publishes.filter((_, i) => reasons[i] === undefined);
     for (const [to, copies] of Map.groupBy(done, ({ channel }) => channel)) {
       const originals = copies.map(({ original }) => `${JSON.stringify(original!.channel)} ${original!.sequence}`);
-      this.#deps.log.notice(`Dead letters in channel ${JSON.stringify(to)} now: ${originals.join(", ")}`);
+      this.#deps.log.notice(`Dead letters in ${channelLabel(to)} now: ${originals.join(", ")}`);
     }
   }
 
@@ -212,8 +213,10 @@ export class DeadLetters {
 
   #failed({ subscription, sequence }: Letter, reason: string): void {
     const { clock, log } = this.#deps;
-    const [from, to] = [subscription.channel.name, subjectOf(subscription) ?? ""].map((name) => JSON.stringify(name));
-    const text = `message ${sequence} of channel ${from} cannot become a dead letter in channel ${to} yet: ${reason}`;
+    const isOwn = subscription.group?.consumer?.config.dead_letter !== undefined;
+    const to = `${isOwn ? "on subject" : "in channel"} ${JSON.stringify(subjectOf(subscription) ?? "")}`;
+    const from = channelLabel(subscription.channel.name);
+    const text = `message ${sequence} of ${from} cannot become a dead letter ${to} yet: ${reason}`;
     if (text !== this.problem) log.error(`${text}. It is tried again`);
     this.#problem = { at: clock.now(), text };
   }

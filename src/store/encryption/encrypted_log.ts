@@ -14,6 +14,7 @@ import { Malformed } from "../../protocol/varint.ts";
 import { encryptedSummary } from "./encrypted_summary.ts";
 import type { MessageCipher } from "./message_cipher.ts";
 import { SealBroken } from "./sealer.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 export class EncryptedLog implements MessageLog {
   readonly summary?: MessageSummary;
@@ -86,7 +87,7 @@ export class EncryptedLog implements MessageLog {
   }
 
   #unreadable(sequence: Sequence, error: SealBroken | Malformed): MessagesUnreadable {
-    const problem = `${error.message} (channel "${this.#channel}", message ${sequence})`;
+    const problem = `${error.message} (${channelLabel(this.#channel)}, message ${sequence})`;
     return new MessagesUnreadable(sequence, sequence, problem, { cause: error });
   }
 

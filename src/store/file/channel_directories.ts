@@ -5,6 +5,7 @@ import { holdsChannel, listChannelFolders, readNameFile } from "./channel_folder
 import { join } from "./context.ts";
 import { diskFailure } from "./disk/mod.ts";
 import { channelOfFolder, escapedFolder, isHashedFolder, mayStayUnescaped, nameProblem } from "./folder_names.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 /** Characters that some file systems refuse or normalize, also on Linux and macOS (SMB shares, exFAT, HFS+). */
 const UNPORTABLE = /[^ -~]|[\\:?*"<>|]| $/;
@@ -35,7 +36,7 @@ export class ChannelDirectories {
       const channel = isHashedFolder(folder) ? this.#hashedChannel(folder) : channelOfFolder(folder);
       const other = found.get(channel);
       if (other !== undefined) {
-        const problem = `channel ${JSON.stringify(channel)} has two folders, "${other}" and "${path}"`;
+        const problem = `${channelLabel(channel)} has two folders, "${other}" and "${path}"`;
         throw new StoreFailed("refused", `${problem}: move the one whose messages you do not need out of the store`);
       }
       found.set(channel, path);
@@ -135,5 +136,5 @@ function refusalOf(channel: string, findProblem: () => string | undefined): stri
     if (!(error instanceof FileFailed)) throw error;
     problem = error.message;
   }
-  return problem === undefined ? undefined : `channel ${JSON.stringify(channel)} cannot be stored: ${problem}`;
+  return problem === undefined ? undefined : `${channelLabel(channel)} cannot be stored: ${problem}`;
 }

@@ -3,6 +3,7 @@ import { StoreFailed } from "../../ports/store.ts";
 import { markDeleted, removeChannelFolder, removeFolderNow, whatStays } from "./channel_folder.ts";
 import type { FileContext } from "./context.ts";
 import { diskFailure, Slots } from "./disk/mod.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 /** The maximum number of concurrent removals. */
 const REMOVALS_AT_ONCE = 8;
@@ -44,7 +45,7 @@ export class ChannelRemoval {
       const failure = diskFailure(error);
       if (!(failure instanceof StoreFailed) || failure.code !== "full") throw failure;
       this.#left.add(name);
-      const what = `Folder "${directory}" of the deleted channel ${JSON.stringify(name)}`;
+      const what = `Folder "${directory}" of the deleted ${channelLabel(name)}`;
       log.error(`${what} cannot be removed yet: ${failure.message}`);
     }
   }

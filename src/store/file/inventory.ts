@@ -8,6 +8,7 @@ import { type Loss, StoreFailed } from "../../ports/store.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { type FileContext, join } from "./context.ts";
 import { encodeRecord, RecordScanner } from "./format/mod.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 const NAME = ".inventory";
 const CLIENTS = "clients.dat";
@@ -115,8 +116,7 @@ export class Inventory {
       if (found.has(name) || files.exists(folder) || (slices.length === 0 && subscriptions === 0)) continue;
       const [first] = slices;
       const messages = first === undefined ? "no messages" : `messages ${first.first} to ${slices.at(-1)!.last}`;
-      const problem =
-        `channel ${JSON.stringify(name)} is missing, with ${messages} and ${subscriptionCount(subscriptions)}: ` +
+      const problem = `${channelLabel(name)} is missing, with ${messages} and ${subscriptionCount(subscriptions)}: ` +
         `there is no folder "${folder}" any more. Put it back while the server is stopped, unless it was removed on purpose`;
       losses.push({ problem });
     }

@@ -19,6 +19,7 @@ import { RecentMessages } from "./recent_messages.ts";
 import { RowBatch } from "./row_batch.ts";
 import { type SizesMark, StoredSizes } from "./stored_sizes.ts";
 import { TimeSearch } from "./time_search.ts";
+import { channelTitle } from "../../protocol/channel_labels.ts";
 
 /** The rows deleted per statement. More would delay other statements. */
 const DELETED_AT_ONCE = 5000;
@@ -286,7 +287,7 @@ export class SqlMessageLog implements MessageLog, LogView {
       return true;
     } catch (error) {
       if (!(error instanceof StoreFailed)) throw error;
-      this.#context.log.warn(`Channel "${this.channel}" will be compacted later: ${error.message}`);
+      this.#context.log.warn(`${channelTitle(this.channel)} will be compacted later: ${error.message}`);
       return false;
     }
   }

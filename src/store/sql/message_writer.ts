@@ -10,6 +10,7 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import { REPLY_TIMEOUT } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 import { RowBatch } from "./row_batch.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 /** Messages of one channel. */
 export interface Part {
@@ -171,7 +172,7 @@ function failureOf(error: unknown, { name, rows }: Part): unknown {
     const failure = new StoreFailed("full", `sql: ${error.message}`, { cause: error });
     return error.code === "away" && !(error instanceof NotExecuted) ? new OutcomeUnknown(failure) : failure;
   }
-  const text = `message ${rows.sequences[0]} of channel ${JSON.stringify(name)} is in the database already: another ` +
+  const text = `message ${rows.sequences[0]} of ${channelLabel(name)} is in the database already: another ` +
     `server uses it; stop one of them (${error.message})`;
   return new StoreFailed("io", text, { cause: error });
 }

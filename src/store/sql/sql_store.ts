@@ -27,6 +27,7 @@ import { StoreLock } from "./store_lock.ts";
 import { type Metadata, MetadataTable, SqlMetadataLog } from "./metadata_log.ts";
 import { SqlSubscriptionLog } from "./subscription_log.ts";
 import { SubscriptionWriter } from "./subscription_writer.ts";
+import { channelTitle } from "../../protocol/channel_labels.ts";
 
 export interface SqlStoreOptions {
   readonly limits?: StoreLimits;
@@ -189,7 +190,7 @@ class SqlStore implements Store {
       await this.#markDeleted();
     } catch (error) {
       if (!(error instanceof StoreFailed && error.code === "full")) throw error;
-      this.#context.log.warn(`Channel "${name}" will be removed from the database later: ${error.message}`);
+      this.#context.log.warn(`${channelTitle(name)} will be removed from the database later: ${error.message}`);
     }
     await channel.messages.close();
     this.#remove(id);

@@ -6,6 +6,7 @@ import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import type { Channel, Stream } from "./state.ts";
+import { channelTitle } from "../../protocol/channel_labels.ts";
 
 /** The newest timestamp may be this far ahead of the clock before it is considered wrong. */
 const MAX_AHEAD: Nanos = 60_000_000_000n;
@@ -73,7 +74,7 @@ export function correctTime(context: Context, { channel: name, time }: CorrectTi
     const ahead = (channel.lastTimestamp - time) / 1_000_000_000n;
     context.log(
       "warn",
-      `Channel "${name}": a clock was ${ahead} s ahead when its newest message came; it is right again`,
+      `${channelTitle(name)}: a clock was ${ahead} s ahead when its newest message came; it is right again`,
     );
     channel.lastTimestamp = time;
   }

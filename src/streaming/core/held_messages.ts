@@ -54,6 +54,12 @@ export class HeldMessages {
     if (this.#source.positions.length > 0 && held.overflow === 0) this.#enqueue(held, sequence);
   }
 
+  /** Whether the key has a held message. With token positions, that message may have left the stream. */
+  has(held: HeldOfKey): boolean {
+    if (this.#source.positions.length === 0) return this.#nextInChain(held) > 0;
+    return held.queueStart < held.queue.length || held.overflow > 0;
+  }
+
   /** Removes and returns the key's first held message; 0 if there is none. */
   take(held: HeldOfKey): Sequence {
     const next = this.#source.positions.length === 0 ? this.#nextInChain(held) : this.#nextInQueue(held);

@@ -82,6 +82,14 @@ export class KeyOrder {
     return this.#current.count + this.unsent.size;
   }
 
+  /** Returns the heads that are sent and that later messages of their keys wait for. */
+  blockingHeads(): Sequence[] {
+    const held = this.#current;
+    if (held.count === 0) return [];
+    return this.#byPending.entries().filter(([sequence, key]) => !this.unsent.has(sequence) && held.has(key))
+      .map(([sequence]) => sequence).toArray();
+  }
+
   /** Whether a release waits for {@link beginCommit}, or for its end. */
   get needsCommit(): boolean {
     return this.#uncommitted.size > 0 || this.awaitsFirstCommit;

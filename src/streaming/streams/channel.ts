@@ -1,4 +1,5 @@
 /** The channel lifecycle: creation, sequences, expiry, inactivity and deletion. */
+import { streamLabel } from "../../protocol/channel_labels.ts";
 import { capturedBy, caseConflict, Text } from "../../protocol/errors.ts";
 import { areSameLimits, type ChannelLimits, limitsOf } from "../../protocol/limits.ts";
 import { STREAM_CHANNEL_PREFIX, streamLimits } from "../../protocol/jetstream/mod.ts";
@@ -24,6 +25,7 @@ import {
   countUsage,
   isIndexed,
   type State,
+  type Stream,
   timestampsOf,
   unregisterStream,
   unregisterSubjects,
@@ -111,10 +113,18 @@ export function createChannel(context: Context, operation: CreateChannel, index:
     const { last = 0 } = operation;
     if (last > 0) channel.expiredBefore = (channel.last = last) + 1;
     addChannel(state, channel);
-    context.log("notice", `Channel "${channel.name}" has been created`);
+    // An indexed stream is logged when it gets its configuration.
+    if (!channel.name.startsWith(STREAM_CHANNEL_PREFIX)) {
+      context.log("notice", `Channel "${channel.name}" has been created`);
+    }
     startIdling(context, channel, now);
   }
   return { kind: "channel created", incarnation: channel.incarnation };
+}
+
+/** Logs an event in the life of a stream. */
+export function logStream(context: Context, { account, config }: Stream, event: string): void {
+  context.log("notice", `${streamLabel(account, config.name).replace(/^s/, "S")} ${event}`);
 }
 
 /** Returns a channel's limits. A stream has its own, and is never deleted for inactivity. */
@@ -215,8 +225,11 @@ export function deleteChannel(context: Context, operation: DeleteChannel, now: M
     unregisterStream(state, channel, context.withoutSubjects.has(operation) ? [] : undefined);
     for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer deleted", consumer });
     context.emit({ kind: "stream changed", channel: channel.name });
+    logStream(context, channel.stream, "has been deleted");
   }
-  context.log("notice", `Channel "${channel.name}" has been deleted`);
+  if (channel.stream === undefined || !channel.name.startsWith(STREAM_CHANNEL_PREFIX)) {
+    context.log("notice", `Channel "${channel.name}" has been deleted`);
+  }
   return { kind: "channel deleted" };
 }
 

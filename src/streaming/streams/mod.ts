@@ -11,6 +11,7 @@ export {
   expire,
   idled,
   keepChannel,
+  logStream,
   newChannel,
   planChannel,
   prepareDeleteChannel,

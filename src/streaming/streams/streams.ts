@@ -21,7 +21,7 @@ import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import { accountOfChannel, isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
-import { limitChannel } from "./channel.ts";
+import { limitChannel, logStream } from "./channel.ts";
 import { ChannelContents, DeletedSequences, MessageIds, MessageSchedules, SubjectIndex } from "../contents/mod.ts";
 import {
   type Channel,
@@ -47,8 +47,10 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   context.streamChanges.delete(operation);
   if ("kind" in change) return change;
   const { config, version } = change;
-  if (channel.stream === undefined) channel.stream = createStream(channel, config, operation.created, version);
-  else {
+  if (channel.stream === undefined) {
+    channel.stream = createStream(channel, config, operation.created, version);
+    logStream(context, channel.stream, "has been created");
+  } else {
     if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
     runAtOnce(unregisterSubjects(state, channel.stream, change.removedSubjects));
     // The bytes are counted again after the operation, under the new configuration.

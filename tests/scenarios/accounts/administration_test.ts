@@ -47,6 +47,18 @@ scenario("admin commands reach another account's streams only from the system ac
   assert.deepEqual(await (await login("B")).streamNames(), []);
 });
 
+scenario("doctor reports another account's consumers and limits only to the system account", async (fixture) => {
+  const { run, login } = await startWithStreams(fixture);
+  await (await login("B")).request("S.a", "x".repeat(860));
+  const aboutOf = async (user: string, ...args: string[]) =>
+    (await run(user, "doctor", "--json", ...args)).json.findings.map(({ about }: { about: string }) => about);
+  const [own, other] = ['consumer "ofA" of stream "S"', 'consumer "ofB" of stream "S" of account "B"'];
+  assert.deepEqual(await aboutOf("A"), [own]);
+  assert.deepEqual(await aboutOf("sys"), ['account "B"', own, other]);
+  assert.deepEqual(await aboutOf("sys", "B/S"), ['account "B"', other]);
+  for (const name of ["B/S", "$JS.@B.S"]) assert.match((await run("A", "doctor", name)).errors, /there is no stream/);
+});
+
 scenario(
   "the system account gets no admin commands while only the streaming account has JetStream",
   async (fixture) => {

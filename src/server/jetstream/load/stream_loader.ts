@@ -27,6 +27,7 @@ import { refusalToReserve } from "../limits/stream_capacity.ts";
 import { channelNameFor } from "../api/stream_channel_name.ts";
 import { type LoadDependencies, type LoadOptions, storedAs, StreamLoad } from "./stream_load.ts";
 import type { StreamDependencies } from "../api/streams.ts";
+import { channelLabel } from "../../../protocol/channel_labels.ts";
 
 export type LoaderDependencies = LoadDependencies & Partial<Pick<StreamDependencies, "advisories" | "whenSubscribed">>;
 
@@ -65,7 +66,7 @@ export class StreamLoader {
     if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
     const channel = state.channels.get(name);
     if (channel !== undefined && !this.#isUnused(channel)) {
-      return restoreFailed(`channel "${name}" has messages or subscriptions: remove it, or name other subjects`);
+      return restoreFailed(`${channelLabel(name)} has messages or subscriptions: remove it, or name other subjects`);
     }
     const obstacle = channel === undefined ? recorder.obstacleTo(name) : undefined;
     if (obstacle !== undefined) return invalidStream(obstacle);
@@ -162,7 +163,7 @@ export class StreamLoader {
   async #deleteAll(channels: readonly Channel[]): Promise<void> {
     try {
       for (const channel of channels) {
-        this.#deps.log.warn(`Deleting channel "${channel.name}": the stream in it was not loaded completely`);
+        this.#deps.log.warn(`Deleting ${channelLabel(channel.name)}: the stream in it was not loaded completely`);
         await this.#delete(channel);
       }
     } catch (error) {

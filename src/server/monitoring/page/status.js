@@ -1,6 +1,15 @@
 /** The status page: polls the server and renders the response. Names are only ever set as text. */
 
-import { channelFacts, COLUMNS, defaultSort, displayName, rowKey, stateName, streamFacts } from "./status_columns.js";
+import {
+  channelFacts,
+  COLUMNS,
+  defaultSort,
+  displayName,
+  findingText,
+  rowKey,
+  stateName,
+  streamFacts,
+} from "./status_columns.js";
 import { refresh } from "./status_console.js";
 import { byId, count, make, rate, size, whole, words } from "./status_text.js";
 
@@ -114,7 +123,9 @@ function showFilters(list, query, states = {}) {
   filters.replaceChildren(
     ...chosen,
     ...names.map((name) =>
-      filter(`${stateName(name)} ${count(states[name] ?? 0)}`, name === state, { state: name === state ? "" : name })
+      filter(`${stateName(name, list === "consumers")} ${count(states[name] ?? 0)}`, name === state, {
+        state: name === state ? "" : name,
+      })
     ),
   );
 }
@@ -166,14 +177,15 @@ function showTabs({ tabs, stalled, jetstream, stream }, list) {
   byId("search").hidden = list === "connections" || stream !== undefined;
 }
 
-function showStartupProblems({ startup_problems: problems = [] }) {
+function showProblems({ startup_problems: startup = [], findings = [] }) {
+  const problems = [...startup, ...findings.map((each) => ({ ...each, text: `${each.about}: ${findingText(each)}` }))];
   const list = byId("problems");
   list.hidden = problems.length === 0;
   const seen = JSON.stringify(problems);
   if (list.seen === seen) return;
   list.seen = seen;
   list.replaceChildren(...problems.map(({ level, text }) => {
-    const item = make("li", `${level === "error" ? "Error" : "Warning"}: ${text}`);
+    const item = make("li", `${level[0].toUpperCase()}${level.slice(1)}: ${text}`);
     item.dataset.level = level;
     return item;
   }));
@@ -284,16 +296,16 @@ function showHealth(level, text) {
 }
 
 function render(status, query) {
-  const { list, health, cluster_id, node_id, state, version, uptime, now, rows } = status;
+  const { list, health, cluster_id, node_id, state, release, uptime, now, rows } = status;
   shownList = list;
   document.body.classList.remove("stale");
   document.body.classList.toggle("follower", status.leader === "elsewhere");
   showHealth(health.level, health.text);
-  const name = cluster_id === "" ? "NATS Streaming" : cluster_id;
+  const name = cluster_id === "" ? "nats-streaming-deno" : cluster_id;
   setText(byId("cluster"), name);
   document.title = node_id === undefined ? name : `${node_id} · ${name}`;
   const node = node_id === undefined ? words(state).toLowerCase() : `node ${node_id}`;
-  setText(byId("server"), `${node} · version ${version} · up ${uptime}`);
+  setText(byId("server"), `${node} · nats-streaming-deno ${release} · up ${uptime}`);
   for (const id of ["figures", "lists"]) byId(id).hidden = false;
   setText(byId("in"), rate(status.in_rate));
   setText(byId("out"), rate(status.out_rate));
@@ -306,7 +318,7 @@ function render(status, query) {
   showNodes(status);
   showHint(status);
   byId("out").parentElement.hidden = status.leader === "elsewhere";
-  showStartupProblems(status);
+  showProblems(status);
   showTabs(status, list);
   showDetails(status);
   const sort = query.get("sort") ?? defaultSort(list);

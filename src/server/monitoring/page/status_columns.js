@@ -11,15 +11,20 @@ const STATE_NAMES = new Map([["unasked", "no requests"], ["full", "in-flight lim
   "redelivery_due",
   "redelivering",
 ]]);
-export const stateName = (state) => STATE_NAMES.get(state) ?? words(state);
+export const stateName = (state, isConsumer) =>
+  isConsumer && state === "full" ? "max ack pending" : STATE_NAMES.get(state) ?? words(state);
 
-function stateCell({ state, reason, stalled, missed, paused_until: pausedUntil }) {
-  if (pausedUntil !== undefined) return noted("paused", `until ${pausedUntil}`, "");
-  if (["leader_changing", "send_failed", "client_silent"].includes(state)) {
-    return noted(stateName(state), reason, "error");
-  }
+export const findingText = ({ cause, remedy }) => `${cause} ${remedy}`;
+
+function stateCell({ state, reason, stalled, missed, findings, consumer, paused_until: pausedUntil }) {
+  const name = stateName(state, consumer !== undefined);
+  const diagnosis = findings.map(findingText).join(" ");
+  if (pausedUntil !== undefined) return noted("paused", diagnosis || `until ${pausedUntil}`, "");
+  const note = diagnosis || reason;
+  if (["leader_changing", "send_failed", "client_silent"].includes(state)) return noted(name, note, "error");
   const isHealthy = ["idle", "delivering", "waiting_for_acks"].includes(state);
-  return noted(stateName(state), reason, stalled || missed ? "warning" : isHealthy ? "ok" : "");
+  const isWarning = stalled || missed || findings.some(({ level }) => level === "warning");
+  return noted(name, note, isWarning ? "warning" : isHealthy ? "ok" : "");
 }
 
 function subscriberName({ durable, group }) {

@@ -10,6 +10,7 @@ import type { ReadCache } from "./read_cache.ts";
 import type { Slice } from "./slice.ts";
 import type { SparseMark } from "./sparse_mark.ts";
 import type { Tail } from "./tail.ts";
+import { channelTitle } from "../../../protocol/channel_labels.ts";
 
 export interface CompactorDependencies {
   readonly channel: string;
@@ -46,7 +47,9 @@ export class LogCompactor {
     return this.#running ??= this.#compact(request).then(() => true, (error: unknown) => {
       if (!(error instanceof FileFailed || error instanceof StoreFailed)) throw error;
       const { channel, context } = this.#log;
-      if (!this.#isAborted) context.ports.log.error(`Channel ${channel}: compaction failed: ${error.message}`);
+      if (!this.#isAborted) {
+        context.ports.log.error(`${channelTitle(channel, channel)}: compaction failed: ${error.message}`);
+      }
       return false;
     }).finally(() => {
       this.#running = undefined;

@@ -9,6 +9,7 @@ import type { ReadCache } from "./read_cache.ts";
 import { type Extent, type Slice, unflushedBytes } from "./slice.ts";
 import { SliceCleanup } from "./slice_cleanup.ts";
 import { SYNCED_AT_ONCE, type Tail } from "./tail.ts";
+import { channelTitle } from "../../../protocol/channel_labels.ts";
 
 /** The most slices removed in one blocking step. The rest follow with the next flush or maintenance run. */
 const REMOVED_AT_ONCE = 16;
@@ -206,7 +207,7 @@ export class LogFlusher implements Flushable {
     this.#setDirty();
     if (held.last < last) {
       const lost = `messages ${held.last + 1} to ${last}`;
-      context.ports.log.error(`Channel ${channel}: ${lost} were not stored: ${failure.message}`);
+      context.ports.log.error(`${channelTitle(channel, channel)}: ${lost} were not stored: ${failure.message}`);
     }
     return this.queue.running && last > this.#flushTarget;
   }

@@ -3,6 +3,7 @@ import { StoreFailed } from "../../../ports/store.ts";
 import type { FileContext } from "../context.ts";
 import { diskFailure } from "../disk/mod.ts";
 import type { Slice } from "./slice.ts";
+import { channelTitle } from "../../../protocol/channel_labels.ts";
 
 export class SliceCleanup {
   readonly #channel: string;
@@ -42,7 +43,9 @@ export class SliceCleanup {
       // An eviction never throws. After an I/O error of the whole disk, the next write fails.
       if (failure.code === "io") this.#context.writer.writeFailed(error);
       if (!this.#hasLoggedFailure) {
-        this.#context.ports.log.error(`Channel ${this.#channel}: old files stay as they are: ${failure.message}`);
+        this.#context.ports.log.error(
+          `${channelTitle(this.#channel, this.#channel)}: old files stay as they are: ${failure.message}`,
+        );
       }
       this.#hasLoggedFailure = true;
     }

@@ -7,6 +7,7 @@ import type { Sequence } from "../../../protocol/units.ts";
 import type { FileContext } from "../context.ts";
 import { type FileMessageLog, setFilesAside, type Slice, sliceFiles } from "../messages/mod.ts";
 import { corruptionText } from "./recovery_failure.ts";
+import { channelLabel } from "../../../protocol/channel_labels.ts";
 
 /** A slice that could not be recovered. `number` is Infinity for a file with an invalid name. */
 export interface BadSlice {
@@ -36,7 +37,7 @@ export function channelCorruption(
       ? `messages ${after + 1} to ${readable[sound.length]!.first - 1} are missing in ${messages.directory}`
       : corruptionText(worst!.refusal));
   return {
-    text: `channel ${JSON.stringify(messages.channel)}: ${what}`,
+    text: `${channelLabel(messages.channel)}: ${what}`,
     refusal: worst?.refusal,
     setAside() {
       // Some slices may have been fully evicted and removed since.
@@ -45,7 +46,7 @@ export function channelCorruption(
       const aside = setFilesAside(messages.directory, names, context);
       messages.adopt(kept, context.ports.clock.wall());
       const left = messages.count === 0 ? "nothing" : `messages ${messages.first} to ${messages.last}`;
-      return `${left} of channel ${JSON.stringify(messages.channel)} could be kept, the rest was set aside in ${aside}`;
+      return `${left} of ${channelLabel(messages.channel)} could be kept, the rest was set aside in ${aside}`;
     },
   };
 }

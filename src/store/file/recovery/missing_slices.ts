@@ -10,6 +10,7 @@ import { type FileContext, join } from "../context.ts";
 import { ENTRY_SIZE, ENTRY_WORDS, entrySequence, SIZE, VERSION_SIZE } from "../format/mod.ts";
 import type { KnownSlice } from "../inventory.ts";
 import { type FileMessageLog, OVERHEAD, type Slice } from "../messages/mod.ts";
+import { channelLabel } from "../../../protocol/channel_labels.ts";
 
 /** Messages `first` to `last` of a slice that are not there any more. */
 export interface MissingPart extends KnownSlice {
@@ -114,8 +115,7 @@ export function missingLoss(
   const path = join(directory, `msgs.${number}.dat`);
   const why = isPart ? `file "${path}" ends too early` : `there is no file "${path}" any more`;
   return {
-    problem:
-      `channel ${JSON.stringify(channel)}: ${which} missing: ${why}. Put it back while the server is stopped, or ` +
+    problem: `${channelLabel(channel)}: ${which} missing: ${why}. Put it back while the server is stopped, or ` +
       "start once with -file_truncate_bad_eof to go on without",
   };
 }

@@ -22,6 +22,7 @@ import { findMissing, missingLoss } from "./missing_slices.ts";
 import { replayRecords, Unreadable } from "./record_recovery.ts";
 import { corruptionText, recoveryFailure } from "./recovery_failure.ts";
 import { recoverSlice } from "./slice_recovery.ts";
+import { channelLabel, channelTitle } from "../../../protocol/channel_labels.ts";
 
 /** A channel as it was recovered. */
 export interface ChannelFiles {
@@ -294,7 +295,9 @@ function ascending(slices: Slice[], channel: string, context: FileContext): Slic
     const before = kept.at(-1);
     if (before !== undefined && slice.first <= before.last) {
       context.ports.log.error(
-        `Channel ${channel}: file "${slice.data.path}" holds messages ${slice.first} to ${slice.last}, which ` +
+        `${
+          channelTitle(channel, channel)
+        }: file "${slice.data.path}" holds messages ${slice.first} to ${slice.last}, which ` +
           `"${before.data.path}" has as well; it is not used`,
       );
     } else kept.push(slice);
@@ -309,8 +312,7 @@ function missingSubscriptions({ channel, handle: { path } }: FileSubscriptionsLo
   // The channel may have been about to be deleted when the last run was killed.
   if (replicated || truncateUnexpectedEof || unclean || count === 0 || files.exists(path)) return [];
   const lost = count === undefined ? "its durable subscriptions, if there are any," : subscriptionCount(count);
-  const problem =
-    `channel ${JSON.stringify(channel)}: there is no file "${path}" any more: ${lost} cannot go on. Put it back ` +
+  const problem = `${channelLabel(channel)}: there is no file "${path}" any more: ${lost} cannot go on. Put it back ` +
     "while the server is stopped, before their clients come";
   return [{ problem }];
 }

@@ -1,0 +1,82 @@
+/** `doctor`: prints the problems of a running server or cluster, each with its cause and its remedy. */
+import { bySeverity, type Diagnosis, type Examined, type Finding } from "../../protocol/diagnosis.ts";
+import { CommandFailed } from "../command.ts";
+import { NO_REPLY } from "./admin_client.ts";
+import { type Invocation, singleCommand } from "./operator_command.ts";
+import { shown } from "./table.ts";
+
+/** The exit code if there is an error or a warning. */
+const UNHEALTHY = 3;
+
+export const doctor = singleCommand({
+  name: "doctor",
+  usage: "[<stream or channel> [<consumer or durable>]]",
+  summary: "Explain why consumers are stuck, and check the health of streams, limits and nodes",
+  details: [
+    "",
+    "Each finding has a cause and a remedy. A notice, such as a pause, may be intended.",
+    `The exit code is ${UNHEALTHY} if there is an error or a warning. Without --wait, a missing leader is reported after 5s.`,
+  ],
+  words: [0, 2],
+  wait: "5s",
+  async run(call) {
+    const diagnosis = await examine(call).catch((error: unknown) => {
+      if (error instanceof CommandFailed && error.code === NO_REPLY) {
+        call.tell({ findings: [noReply(call)] }, textOf(noReply(call)));
+      }
+      throw error;
+    });
+    const { findings, omitted, examined } = diagnosis;
+    const problems = findings.filter(({ level }) => level !== "notice").length;
+    const more = omitted === 0 ? [] : [`${omitted} more findings are not shown: name a stream.`];
+    const summary = `Examined ${examinedText(examined)}${problems === 0 ? ": no problems" : ""}.`;
+    call.tell(diagnosis, [...findings.map(textOf), ...more, summary].join("\n\n"));
+    if (problems > 0) throw new CommandFailed(`${counted(problems, "problem")} found`, false, UNHEALTHY);
+  },
+});
+
+/** With partitioning, the diagnoses of all servers are merged. */
+async function examine({ admin, words: [name, consumer] }: Invocation): Promise<Diagnosis> {
+  const replies = name === undefined
+    ? await admin.askAll<Diagnosis>("doctor.info", {})
+    : [await admin.ask<Diagnosis>("doctor.info", { name, consumer })];
+  const sum = (of: (reply: Diagnosis) => number) => replies.reduce((total, reply) => total + of(reply), 0);
+  const total = (key: keyof Examined) => sum(({ examined }) => examined[key]);
+  return {
+    findings: replies.flatMap(({ findings }) => findings).sort(bySeverity),
+    omitted: sum(({ omitted }) => omitted),
+    examined: {
+      ...{ nodes: total("nodes"), streams: total("streams"), consumers: total("consumers") },
+      ...{ channels: total("channels"), subscriptions: total("subscriptions") },
+    },
+  };
+}
+
+/** Only a leader replies to admin commands, so the command itself makes this finding. */
+function noReply({ admin }: Invocation): Finding {
+  return {
+    code: "no_leader",
+    level: "error",
+    about: `cluster ${JSON.stringify(admin.clusterId)}`,
+    cause: "NATS is reachable, but no leader replies. A cluster needs a majority of its nodes.",
+    remedy: "Start the stopped nodes; the log of a running one names them. If all are running, check -cid.",
+  };
+}
+
+function textOf({ level, about, cause, remedy }: Finding): string {
+  return [`${level.toUpperCase()}: ${about}`, `  Cause:  ${cause}`, `  Remedy: ${remedy}`].map(shown).join("\n");
+}
+
+/** Channels and subscriptions are mentioned only where STAN is in use. */
+function examinedText({ nodes, streams, consumers, channels, subscriptions }: Examined): string {
+  const hasStan = channels + subscriptions > 0;
+  return [
+    counted(nodes, "node"),
+    ...streams > 0 || !hasStan ? [counted(streams, "stream"), counted(consumers, "consumer")] : [],
+    ...hasStan ? [counted(channels, "channel"), counted(subscriptions, "subscription")] : [],
+  ].join(", ");
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}

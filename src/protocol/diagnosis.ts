@@ -1,0 +1,76 @@
+/** The findings that the `doctor` command and the status page report. */
+
+export const FINDING_CODES = [
+  // A consumer or a subscription
+  "paused",
+  "max_ack_pending",
+  "no_pull",
+  "no_subscriber",
+  "flow_control",
+  "priority_group",
+  "redelivering",
+  "blocked_key",
+  "exhausted",
+  "missed",
+  "send_failed",
+  "client_silent",
+  "offline",
+  // A stream, an account or the server
+  "source_failing",
+  "source_lagging",
+  "limit_near",
+  // The server or the cluster
+  "no_leader",
+  "not_serving",
+  "node_silent",
+  "node_behind",
+  "data_lost",
+  "alarm",
+  "configuration",
+] as const;
+
+export type FindingCode = typeof FINDING_CODES[number];
+
+/** One problem. Its texts contain no payloads and no subjects of stored messages, so they reveal no keys. */
+export interface Finding {
+  readonly code: FindingCode;
+  /** `error`: clients are not served. `warning`: something needs attention. `notice`: it may be intended. */
+  readonly level: "error" | "warning" | "notice";
+  /** For example `consumer "billing" of stream "ORDERS"`. */
+  readonly about: string;
+  readonly cause: string;
+  readonly remedy: string;
+}
+
+/** What a diagnosis covers. */
+export interface DiagnosisScope {
+  /** A stream or a channel; empty for all. */
+  readonly name: string;
+  /** A consumer, durable or queue group of it; empty for all. */
+  readonly consumer: string;
+  /** Whether the streams of all accounts are included. */
+  readonly isSystem: boolean;
+}
+
+/** What was examined. */
+export interface Examined {
+  readonly nodes: number;
+  readonly streams: number;
+  readonly consumers: number;
+  readonly channels: number;
+  readonly subscriptions: number;
+}
+
+export interface Diagnosis {
+  /** Sorted by level, the most severe first. */
+  readonly findings: readonly Finding[];
+  /** The number of findings that were left out of a long list. */
+  readonly omitted: number;
+  readonly examined: Examined;
+}
+
+const RANKS: Readonly<Record<Finding["level"], number>> = { error: 0, warning: 1, notice: 2 };
+
+export function bySeverity(a: Finding, b: Finding): number {
+  return RANKS[a.level] - RANKS[b.level];
+}

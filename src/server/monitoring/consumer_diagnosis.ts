@@ -1,0 +1,191 @@
+/** Explains why a consumer or a STAN subscription makes no progress, and what to do about it. */
+import type { Finding, FindingCode } from "../../protocol/diagnosis.ts";
+import { pauseLeft } from "../../protocol/jetstream/mod.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import {
+  type Condition,
+  conditionText,
+  type Consumer,
+  isStalled,
+  ownerOf,
+  type Subscription,
+} from "../../streaming/mod.ts";
+import type { Monitored } from "./pages.ts";
+import { counted, placeOf } from "./wording.ts";
+
+/** A finding without its subject. */
+type Cause = Omit<Finding, "about">;
+
+/** The most sequences that a finding names. */
+const NAMED_MAX = 5;
+
+/** `condition` is the subscription's. Returns nothing on a follower, which knows neither receivers nor deadlines. */
+export function diagnoseSubscription(server: Monitored, subscription: Subscription, condition: Condition): Finding[] {
+  if (server.leader !== "here") return [];
+  const { consumer } = subscription;
+  const causes = consumer === undefined ? [stanCause(server, subscription, condition)] : [
+    pauseOf(server, consumer) ?? deliveryCause(server, consumer, condition),
+    blockedKeys(consumer),
+    exhausted(consumer),
+  ];
+  return [...causes, missed(condition)].filter((cause) => cause !== undefined)
+    .map((cause) => ({ ...cause, about: `${nameOf(subscription)} of ${placeOf(subscription.channel)}` }));
+}
+
+function nameOf(subscription: Subscription): string {
+  const { consumer, id } = subscription;
+  if (consumer !== undefined) return `consumer ${JSON.stringify(consumer.name)}`;
+  return `subscription ${id} (client ${JSON.stringify(ownerOf(subscription))})`;
+}
+
+function pauseOf({ now }: Monitored, { config }: Consumer): Cause | undefined {
+  if (pauseLeft(config, now) <= 0n) return undefined;
+  const remedy = 'Wait, or end the pause with "nats consumer resume".';
+  return { code: "paused", level: "notice", cause: `It is paused until ${config.pause_until}.`, remedy };
+}
+
+function deliveryCause(server: Monitored, consumer: Consumer, condition: Condition): Cause | undefined {
+  const { sub, config } = consumer;
+  switch (condition.name) {
+    case "full":
+      return {
+        code: "max_ack_pending",
+        level: "warning",
+        cause: `max_ack_pending (${config.max_ack_pending}) is reached, so no new message is sent. ` +
+          `${oldestText(consumer, condition)}${undeliveredText(condition)}`,
+        remedy: "Make the worker acknowledge or terminate that message, or raise max_ack_pending.",
+      };
+    case "unasked":
+      return { ...receiverCause(server, consumer, condition), level: isStalled(sub, "unasked") ? "warning" : "notice" };
+    case "redelivery_due":
+      return {
+        code: "redelivering",
+        level: "warning",
+        cause: `Acks are late or missing. ${redeliveredText(consumer)}`,
+        remedy: "Fix what makes the worker fail on it. If the work is slow, raise ack_wait or send in-progress acks.",
+      };
+    case "send_failed":
+      return stanCause(server, sub, condition);
+    default:
+      return undefined;
+  }
+}
+
+/** Why no receiver takes the messages that are available. */
+function receiverCause({ jetstream }: Monitored, consumer: Consumer, condition: Condition): Omit<Cause, "level"> {
+  const { deliver_subject: subject = "", deliver_group: group = "", priority_policy: policy } = consumer.config;
+  const backlog = undeliveredText(condition) +
+    (condition.unacknowledged === 0 ? "" : ` ${oldestText(consumer, condition)}`);
+  if (subject !== "" && jetstream?.hasSubscriber(consumer) === true) {
+    const remedy = "Let the client process its backlog. It must reply to flow-control requests.";
+    return {
+      code: "flow_control",
+      cause: `Its subscriber has not replied to a flow-control request.${backlog}`,
+      remedy,
+    };
+  }
+  if (subject !== "") {
+    const where = JSON.stringify(subject) + (group === "" ? "" : ` in the queue group ${JSON.stringify(group)}`);
+    const remedy = "Start the client. It must subscribe to exactly that subject, without wildcards.";
+    return { code: "no_subscriber", cause: `Nothing subscribes to its deliver subject ${where}.${backlog}`, remedy };
+  }
+  if (policy !== undefined && (jetstream?.waitingPulls(consumer) ?? 0) > 0) {
+    return {
+      code: "priority_group",
+      cause: `Pull requests are waiting, but the priority policy ${policy} admits none of them.${backlog}`,
+      remedy: policy === "pinned_client"
+        ? 'Make the pinned client pull, or release it with "nats consumer unpin".'
+        : "Start a worker without thresholds, or lower min_pending and min_ack_pending in the requests.",
+    };
+  }
+  const remedy = "Start a worker. If one is running, it is busy, or it may not publish to $JS.API.CONSUMER.MSG.NEXT.";
+  return { code: "no_pull", cause: `No pull request is waiting.${backlog}`, remedy };
+}
+
+function blockedKeys(consumer: Consumer): Cause | undefined {
+  const { keys, redeliveryQueue } = consumer.dispatch;
+  const heads = keys?.blockingHeads() ?? [];
+  if (keys === undefined || heads.length === 0) return undefined;
+  // A key is also blocked while its worker makes progress. That is a problem only after a missed ack.
+  const late = heads.filter((head) => deliveriesOf(consumer, head) > 1 || redeliveryQueue.has(head));
+  const blocking = late.length > 0 ? late : heads;
+  return {
+    code: "blocked_key",
+    level: late.length > 0 ? "warning" : "notice",
+    cause: `Later messages of the same key wait for the ack of ${sequencesText(blocking, blocking.length)}. ` +
+      `In all, ${counted(keys.undelivered, "message waits", "messages wait")} for an earlier one.`,
+    remedy: 'Acknowledge or terminate the blocking message; "nats stream get" shows it. max_deliver limits the wait.',
+  };
+}
+
+function exhausted({ dispatch: { undeliverable }, config }: Consumer): Cause | undefined {
+  if (undeliverable.size === 0) return undefined;
+  return {
+    code: "exhausted",
+    level: "warning",
+    cause: `max_deliver (${config.max_deliver}) ended the deliveries of ` +
+      `${sequencesText(undeliverable, undeliverable.size)} without an ack.`,
+    remedy: 'Handle each by hand ("nats stream get", then "nats stream rmm"), or reset the consumer. ' +
+      "The metadata key nss.dead_letter moves such messages to another stream.",
+  };
+}
+
+function missed({ missed }: Condition): Cause | undefined {
+  if (missed === 0) return undefined;
+  return {
+    code: "missed",
+    level: "notice",
+    cause: `Limits or a purge removed ${counted(missed, "message", "messages")} before delivery.`,
+    remedy: "Raise the limits, or consume faster.",
+  };
+}
+
+const STAN_REMEDIES = new Map<Condition["name"], readonly [code: FindingCode, remedy: string]>([
+  ["full", ["max_ack_pending", "Make the client acknowledge the oldest message, or raise its MaxInFlight."]],
+  ["redelivery_due", ["redelivering", "Fix what makes the client fail on these messages, or raise its AckWait."]],
+  ["send_failed", ["send_failed", "The server retries. Its log names the message and the error."]],
+  ["client_silent", ["client_silent", 'Restart the client, or close it with "client evict".']],
+  ["offline", ["offline", 'Start the client, or remove the durable with "sub rm".']],
+]);
+
+function stanCause({ monotonic }: Monitored, subscription: Subscription, condition: Condition): Cause | undefined {
+  const { name, undelivered, unacknowledged, moved } = condition;
+  const [code, remedy] = STAN_REMEDIES.get(name) ?? [];
+  const isComplete = name === "offline" && (moved !== undefined || undelivered + unacknowledged === 0);
+  if (code === undefined || remedy === undefined || isComplete) return undefined;
+  const text = conditionText({ ...condition, missed: 0 }, monotonic);
+  const level = isStalled(subscription, name) ? "warning" : "notice";
+  return { code, level, cause: `${text.charAt(0).toUpperCase()}${text.slice(1)}.`, remedy };
+}
+
+function oldestText(consumer: Consumer, { oldest: [oldest] }: Condition): string {
+  if (oldest === undefined) return "Every pending message waits for its first delivery.";
+  return `The oldest unacknowledged message is ${oldest}, delivered ${timesText(deliveriesOf(consumer, oldest))}.`;
+}
+
+function redeliveredText({ group: { redeliveries }, sub }: Consumer): string {
+  let worst = { sequence: 0, repeats: 0 };
+  for (const [sequence, repeats] of redeliveries) {
+    if (repeats > worst.repeats && sub.pending.has(sequence)) worst = { sequence, repeats };
+  }
+  return `Message ${worst.sequence} was delivered ${timesText(worst.repeats + 1)}.`;
+}
+
+function deliveriesOf({ group }: Consumer, sequence: Sequence): number {
+  return (group.redeliveries.get(sequence) ?? 0) + 1;
+}
+
+function timesText(count: number): string {
+  return count === 1 ? "once" : `${count} times`;
+}
+
+function undeliveredText({ undelivered }: Condition): string {
+  return undelivered === 0 ? "" : ` ${counted(undelivered, "message is", "messages are")} undelivered.`;
+}
+
+function sequencesText(sequences: Iterable<Sequence>, count: number): string {
+  const named = Iterator.from(sequences).take(NAMED_MAX).toArray().sort((a, b) => a - b).join(", ");
+  return count === 1
+    ? `message ${named}`
+    : `messages ${named}${count > NAMED_MAX ? ` and ${count - NAMED_MAX} more` : ""}`;
+}

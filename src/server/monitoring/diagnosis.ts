@@ -1,0 +1,72 @@
+/** Examines a server for the `doctor` command. The status page calls the same functions for the rows that it shows. */
+import { type Clock, Pauses } from "../../ports/clock.ts";
+import { bySeverity, type Diagnosis, type DiagnosisScope, type Finding } from "../../protocol/diagnosis.ts";
+import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
+import { type Refusal, refused } from "../../protocol/outcomes.ts";
+import { type Channel, conditionOf, type Subscription } from "../../streaming/mod.ts";
+import { diagnoseSubscription } from "./consumer_diagnosis.ts";
+import type { Monitored } from "./pages.ts";
+import { diagnoseAccounts, diagnoseNodes, diagnoseStorage, reportedProblems } from "./server_diagnosis.ts";
+import { diagnoseStream } from "./stream_diagnosis.ts";
+import { placeOf } from "./wording.ts";
+
+/** The most findings in a diagnosis. */
+const FINDINGS_MAX = 1_000;
+
+/** The server's own findings are always included, because they can be the cause of a consumer's. */
+export async function diagnose(server: Monitored, scope: DiagnosisScope, clock: Clock): Promise<Diagnosis | Refusal> {
+  const channels = channelsIn(server, scope);
+  if (!Array.isArray(channels)) return channels;
+  const findings = serverFindings(server, scope.isSystem);
+  const nodes = server.cluster?.members.length ?? 1;
+  const examined = { nodes, streams: 0, consumers: 0, channels: 0, subscriptions: 0 };
+  const pauses = new Pauses(clock);
+  // Other work runs meanwhile, and may delete what is yet to be examined.
+  const exists = (channel: Channel) => server.streaming.channels.get(channel.name) === channel;
+  for (const channel of channels) {
+    if (pauses.isDue) await pauses.pause();
+    if (!exists(channel)) continue;
+    examined[channel.stream === undefined ? "channels" : "streams"]++;
+    for (const finding of diagnoseStream(server, channel)) findings.push(finding);
+    for (const subscription of [...channel.subscriptions.values()].filter((each) => isIn(each, scope))) {
+      if (pauses.isDue) await pauses.pause();
+      if (!exists(channel) || channel.subscriptions.get(subscription.id) !== subscription) continue;
+      examined[subscription.consumer === undefined ? "subscriptions" : "consumers"]++;
+      const first = server.stores.get(channel.name)?.messages.first ?? 0;
+      findings.push(...diagnoseSubscription(server, subscription, conditionOf(subscription, first, server.leader)));
+    }
+  }
+  const omitted = Math.max(0, findings.length - FINDINGS_MAX);
+  return { findings: findings.sort(bySeverity).slice(0, FINDINGS_MAX), omitted, examined };
+}
+
+function channelsIn({ streaming }: Monitored, scope: DiagnosisScope): Channel[] | Refusal {
+  const { name, consumer, isSystem } = scope;
+  const isVisible = (channel: Channel) => isSystem || !isAccountChannel(channel.name);
+  if (name === "") return [...streaming.channels.values()].filter(isVisible);
+  const channel = streaming.streams.get(name) ?? streaming.channels.get(name);
+  if (channel === undefined || !isVisible(channel)) {
+    return refused(`there is no stream or channel ${JSON.stringify(name)}`);
+  }
+  if (consumer === "" || channel.subscriptions.values().some((each) => isIn(each, scope))) return [channel];
+  const kind = channel.stream === undefined ? "subscription" : "consumer";
+  return refused(`${placeOf(channel)} has no ${kind} ${JSON.stringify(consumer)}`);
+}
+
+function isIn({ id, durableName, group }: Subscription, { consumer: name }: DiagnosisScope): boolean {
+  if (name === "" || name === String(id) || name === durableName) return true;
+  return group !== undefined && (group.consumer?.name === name || group.name.split(":").includes(name));
+}
+
+/** Only the system account learns the names and the usage of other accounts. */
+function serverFindings(server: Monitored, isSystem: boolean): Finding[] {
+  const hidesNames = !isSystem && server.streaming.channels.keys().some(isAccountChannel);
+  const cause =
+    "The details can name other accounts' streams, so only the system account and the status page get them.";
+  return [
+    ...reportedProblems(server).map((finding) => hidesNames ? { ...finding, cause } : finding),
+    ...diagnoseNodes(server),
+    ...diagnoseStorage(server),
+    ...diagnoseAccounts(server, (account) => isSystem || account === server.account),
+  ];
+}

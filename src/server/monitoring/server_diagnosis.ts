@@ -1,0 +1,97 @@
+/** Finds the problems of a server and its cluster: failures, nodes that lag, and storage limits that are near. */
+import type { Finding } from "../../protocol/diagnosis.ts";
+import { ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
+import { formatBytes } from "../../protocol/measures.ts";
+import { failureOf, warningsOf } from "./health.ts";
+import type { Monitored } from "./pages.ts";
+import { capitalized, counted, NEAR } from "./wording.ts";
+
+type Cluster = NonNullable<Monitored["cluster"]>;
+
+/** A healthy follower can have this many log entries in flight. */
+const NODE_LAG_MAX = 100;
+
+/** The problems that the health check and the start have reported. Their texts can name any account's streams. */
+export function reportedProblems(server: Monitored): Finding[] {
+  const about = server.cluster === undefined ? "server" : "cluster";
+  const failure = failureOf(server);
+  // `diagnoseNodes` has a better remedy for these alarms.
+  const silent = (server.cluster?.members ?? []).filter(({ silent }) => silent !== undefined)
+    .map(({ id }) => `node ${JSON.stringify(id)} has been silent`);
+  const warnings = warningsOf(server).filter(({ text }) => !silent.some((start) => text.startsWith(start)));
+  const remedy = "Correct the configuration, and reload or restart the server.";
+  const problems = [
+    ...failure === undefined ? [] : [{ ...failure, level: "error" as const }],
+    ...warnings.map((warning) => ({ ...warning, level: "warning" as const })),
+    ...(server.startupProblems ?? []).map(({ text }) => (
+      { code: "configuration", level: "warning", text, remedy } as const
+    )),
+  ];
+  return problems.map(({ code, level, text, remedy }) => ({ code, level, about, cause: sentence(text), remedy }));
+}
+
+function sentence(text: string): string {
+  // A text can begin with the name of a file.
+  return (/^[a-z]+ /.test(text) ? capitalized(text) : text).replace(/\.?$/, ".");
+}
+
+export function diagnoseNodes({ cluster }: Monitored): Finding[] {
+  return cluster?.members.flatMap((member) => diagnoseNode(cluster, member) ?? []) ?? [];
+}
+
+function diagnoseNode(cluster: Cluster, { id, voter, match, silent }: Cluster["members"][number]): Finding | undefined {
+  const about = `node ${JSON.stringify(id)}`;
+  const lag = match === undefined || id === cluster.node_id ? 0 : Math.max(0, cluster.commit - match);
+  const lacks = `lacks ${counted(lag, "log entry", "log entries")}`;
+  if (silent !== undefined) {
+    const voters = cluster.members.filter(({ voter }) => voter);
+    const spare = voters.filter(({ silent }) => silent === undefined).length - Math.floor(voters.length / 2) - 1;
+    return {
+      ...{ code: "node_silent", level: "warning", about },
+      cause: `It has not responded for ${silent} s${lag === 0 ? "" : `, and ${lacks}`}.` +
+        (spare === 0 ? " One more failure stops the cluster." : ""),
+      remedy: 'Start it, or repair its routes. If it is gone for good, replace it and run "cluster remove".',
+    };
+  }
+  if (voter && lag <= NODE_LAG_MAX) return undefined;
+  return {
+    ...{ code: "node_behind", level: voter ? "warning" : "notice", about },
+    cause: voter ? `It ${lacks}.` : "It is a learner, and votes once it has caught up.",
+    remedy: "Wait if its lag shrinks. Otherwise check its disk, its network and its log.",
+  };
+}
+
+export function diagnoseStorage({ jetstream, streaming }: Monitored): Finding[] {
+  const { file = -1, memory = -1 } = jetstream?.storeLimits ?? {};
+  return [
+    ...nearBytes("server", "max_file_store", streaming.usage.file, file),
+    ...nearBytes("server", "max_memory_store", streaming.usage.memory, memory),
+  ];
+}
+
+/** `isIncluded` selects the accounts by name. Limits in tiers are not checked. */
+export function diagnoseAccounts({ jetstream }: Monitored, isIncluded: (account: string) => boolean): Finding[] {
+  return (jetstream?.accounts() ?? []).flatMap(({ name, limits, storage, memory, streams }) => {
+    const tier = limits?.get(ALL_TIERS);
+    if (tier === undefined || !isIncluded(name)) return [];
+    const about = `account ${JSON.stringify(name)}`;
+    const { max_streams: maxStreams } = tier;
+    const usage = `It has ${streams} of ${maxStreams} streams. At max_streams, new streams are refused.`;
+    return [
+      ...nearBytes(about, "max_file", storage, tier.max_storage),
+      ...nearBytes(about, "max_mem", memory, tier.max_memory),
+      // An account that has as many streams as it was planned for works as intended.
+      ...maxStreams > 0 && streams >= NEAR * maxStreams ? [near(about, "notice", usage, "max_streams")] : [],
+    ];
+  });
+}
+
+function nearBytes(about: string, key: string, used: number, limit: number): Finding[] {
+  if (limit <= 0 || used < NEAR * limit) return [];
+  const cause = `Streams take ${formatBytes(used)} of ${formatBytes(limit)}. At ${key}, publishes are refused.`;
+  return [near(about, "warning", cause, key)];
+}
+
+function near(about: string, level: Finding["level"], cause: string, key: string): Finding {
+  return { code: "limit_near", level, about, cause, remedy: `Purge or delete streams, or raise ${key} and reload.` };
+}

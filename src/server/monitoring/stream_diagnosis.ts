@@ -1,0 +1,79 @@
+/** Finds the problems of a stream: a mirror or source that lags or fails, a limit that is near, and abandoned messages. */
+import type { Finding } from "../../protocol/diagnosis.ts";
+import { formatBytes } from "../../protocol/measures.ts";
+import type { Channel, Stream } from "../../streaming/mod.ts";
+import type { Monitored } from "./pages.ts";
+import type { JetStreamState } from "./status_streams.ts";
+import { counted, NEAR, placeOf } from "./wording.ts";
+
+type Cause = Omit<Finding, "about">;
+
+/** A healthy mirror or source can have this many messages in flight. */
+const SOURCE_LAG_MAX = 1_000;
+
+export function diagnoseStream({ jetstream, leader }: Monitored, channel: Channel): Finding[] {
+  const { stream } = channel;
+  if (jetstream === undefined || stream === undefined) return [];
+  const causes = [
+    ...jetstream.sources(channel).flatMap((source) => sourceCause(stream, source) ?? []),
+    ...limitCauses(stream, jetstream.contents(channel)),
+    ...leader === "here" ? exhaustedCause(channel, stream) : [],
+  ];
+  return causes.map((cause) => ({ ...cause, about: placeOf(channel) }));
+}
+
+function sourceCause(
+  { config }: Stream,
+  { name, lag, error }: ReturnType<JetStreamState["sources"]>[number],
+): Cause | undefined {
+  const copy = `Its ${config.mirror === undefined ? "source" : "mirror of"} ${JSON.stringify(name)}`;
+  const behind = counted(lag, "message", "messages");
+  if (error !== undefined) {
+    return {
+      code: "source_failing",
+      level: "warning",
+      cause: `${copy} is not copying: ${error.description}.${lag > 0 ? ` It was ${behind} behind.` : ""}`,
+      remedy:
+        "Check that the origin exists and is reachable, and that this stream has space. The copy resumes by itself.",
+    };
+  }
+  if (lag <= SOURCE_LAG_MAX) return undefined;
+  return {
+    code: "source_lagging",
+    level: "warning",
+    cause: `${copy} is ${behind} behind.`,
+    remedy: "Wait if the lag shrinks. Otherwise the link or this server's disk is slower than the origin's publishers.",
+  };
+}
+
+/** With limits retention and `discard: old`, a stream is meant to stay at its limits. */
+function limitCauses({ config }: Stream, { count, bytes }: ReturnType<JetStreamState["contents"]>): Cause[] {
+  const { max_msgs: maxMessages, max_bytes: maxBytes, discard, retention, sealed } = config;
+  if (sealed || (discard === "old" && retention === "limits")) return [];
+  const effect = discard === "new" ? "publishes are refused" : "unacknowledged messages are discarded";
+  const near = (key: string, usage: string): Cause => ({
+    code: "limit_near",
+    level: "warning",
+    cause: `It holds ${usage}. At ${key}, ${effect}.`,
+    remedy: `Consume or purge messages, or raise ${key} with "nats stream edit".`,
+  });
+  return [
+    ...maxMessages > 0 && count >= NEAR * maxMessages ? [near("max_msgs", `${count} of ${maxMessages} messages`)] : [],
+    ...maxBytes > 0 && bytes >= NEAR * maxBytes
+      ? [near("max_bytes", `${formatBytes(bytes)} of ${formatBytes(maxBytes)}`)]
+      : [],
+  ];
+}
+
+/** A consumer knows its exhausted messages only until a restart or a leader change. The stream records them. */
+function exhaustedCause({ consumers }: Channel, { exhausted, contents }: Stream): Cause[] {
+  if (exhausted.size === 0 || consumers.values().some(({ dispatch }) => dispatch.undeliverable.size > 0)) return [];
+  const example = Iterator.from(exhausted.keys()).find((sequence) => contents.has(sequence));
+  if (example === undefined) return [];
+  return [{
+    code: "exhausted",
+    level: "warning",
+    cause: `It keeps messages that reached max_deliver without an ack, such as message ${example}.`,
+    remedy: 'Handle each by hand ("nats stream get", then "nats stream rmm").',
+  }];
+}

@@ -1,0 +1,19 @@
+/** Phrases that the findings share. */
+import { channelLabel, streamLabel } from "../../protocol/channel_labels.ts";
+import type { Channel } from "../../streaming/mod.ts";
+
+/** The share of a limit at which a warning appears. */
+export const NEAR = 0.9;
+
+export function counted(count: number, singular: string, plural: string): string {
+  return `${count} ${count === 1 ? singular : plural}`;
+}
+
+/** Names a stream, or a channel that is no stream. */
+export function placeOf({ name, stream }: Channel): string {
+  return stream === undefined ? channelLabel(name) : streamLabel(stream.account, stream.config.name);
+}
+
+export function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
