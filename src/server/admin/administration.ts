@@ -8,7 +8,6 @@ import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
-import { EXACT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { replyTo } from "../publish/mod.ts";
 import { BackupSnapshots } from "./backup_snapshots.ts";
 import { backupCommands } from "./backups.ts";
@@ -21,12 +20,12 @@ import { doctorCommands, type DoctorDependencies } from "./doctor.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
 import { deadLetterCommands } from "./letters.ts";
 import { moveCommands } from "./moves.ts";
-import { versionOf } from "./replayed_streams.ts";
 import { restoreCommands } from "./restorations.ts";
 import { type RestoreDependencies, StreamRestores } from "./stream_restores.ts";
 import { subscriptionCommands } from "./subscriptions.ts";
 import { UnfinishedChannels } from "./unfinished_channels.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
+import { allSupport, Feature } from "../../protocol/features.ts";
 
 export interface AdministrationDependencies extends AdminDependencies, DoctorDependencies, RestoreDependencies {
   readonly log: Log;
@@ -47,6 +46,7 @@ export interface AdminCaller {
 const HEAD_BYTES = 1024;
 /** The maximum size of a reply part, even if `max_payload` is larger. */
 const PART_BYTES = 256 * 1024;
+const READ_ONLY = /^(backup|cluster)\.|\.(ls|info)$|^channel\.messages$/;
 const encoder = new TextEncoder();
 
 export class Administration {
@@ -92,7 +92,7 @@ export class Administration {
       await this.#unfinished.finish(request.text("job"));
       return { kind: "done" };
     }
-    const what = { loads: versionOf(this.#deps) >= EXACT_STREAMS_VERSION };
+    const what = { loads: allSupport(this.#deps.journal, Feature.exactLoads) };
     return { kind: "list", name: "unfinished", items: this.#unfinished.names.map((name) => ({ name })), what };
   }
 
@@ -130,7 +130,9 @@ export class Administration {
           text: `${name} is the name of another account's stream: log in to the system account`,
         };
       }
-      return await handler(request);
+      const result = await handler(request);
+      if (!clustered && result.kind !== "refused") await this.#whenRecorded(command, request);
+      return result;
     } catch (error) {
       const leftToRetry = error instanceof NotCommitted &&
         (error.code === "busy" || (clustered && mayYetCommit(error)));
@@ -143,6 +145,12 @@ export class Administration {
       log.error(`Admin command ${command} failed: ${error.message}`);
       return { kind: "refused", text: error.message };
     }
+  }
+
+  /** A repeated command finds its change applied and commits nothing, but its reply too is true only once that is durable. */
+  async #whenRecorded(command: string, request: AdminRequest): Promise<void> {
+    if (READ_ONLY.test(command)) return;
+    await this.#deps.recorder.policy.whenResumed(request.has("channel") ? request.text("channel") : "");
   }
 
   /** Logs and refuses instead of throwing: an admin command must not be able to crash the server. */
