@@ -28,6 +28,7 @@ STAN clients. "The Go server" is nats-streaming-server 0.25.6.
 - \`-c file\` reads the NATS options and, unless \`-sc\` is given, the streaming options.
 - \`-sc file\` reads the streaming options and, unless \`-c\` is given, the NATS options; NATS warnings are then errors.
 - \`-t\` treats NATS warnings and ignored security keys as errors. As in the Go server, the server starts if there are none.
+- \`-check\` validates the flags and files, and exits. It opens no port and does not read the store.
 
 ## Flags
 

@@ -1,6 +1,6 @@
 /**
  * Command lines and files from guides, charts, systemd units and courses give the same options or the same refusal as
- * with the Go server. `docs/differences-in-detail.md` explains the exceptions.
+ * with the Go server. `tests/interop/go_server_differences.md` explains the exceptions.
  */
 import assert from "node:assert/strict";
 import { STORES } from "../compose/plugin_list.ts";

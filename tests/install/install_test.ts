@@ -5,6 +5,8 @@
 import assert from "node:assert/strict";
 import { hashSync } from "bcryptjs";
 import { RELEASE } from "../../src/config/mod.ts";
+import { blocksOf, commandsOf } from "../scenarios/docs/page.ts";
+import { follow, readme } from "../scenarios/docs/walkthroughs.ts";
 import { deadline } from "../support/deadline.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
@@ -118,10 +120,11 @@ scenario("npm install -g of a package made here", async (fixture) => {
   await user.passesSmokeTest(`${user.home}/npm/bin/nats-streaming-server`);
 }, { ignore: !isRepository });
 
-scenario("npm install -g of the git repository", async (fixture) => {
+scenario("the README's commands, with the command that its install line provides", async (fixture) => {
   const user = new Newcomer(fixture);
-  await user.type("npm", "install", "-g", `git+file://${root}`);
-  await user.serves("nats-streaming-server");
+  const [install = ""] = commandsOf(blocksOf(readme.page)[0]?.text ?? "");
+  await user.type("sh", "-ec", `cd '${root}'; ${install}`);
+  await follow(fixture, readme, [`${user.home}/npm/bin/nats-streaming-server`]);
 }, { ignore: !isRepository });
 
 scenario("deno install and deno run of a web address", async (fixture) => {

@@ -16,7 +16,7 @@ const plainList = fc.array(pattern, { maxLength: 3 });
 const queueList = fc.array(fc.tuple(pattern, fc.constantFrom("", "", " q", " g.*")).map((parts) => parts.join("")), {
   maxLength: 3,
 });
-/** Subjects are denied whole or to a group, not both (see docs/differences-in-detail.md). */
+/** Subjects are denied whole or to a group, not both (see tests/interop/go_server_differences.md). */
 const denyList = fc.oneof(plainList, fc.array(pattern.map((one) => `${one} q`), { maxLength: 3 }));
 const responses = fc.record({ max: fc.constantFrom(1, 2, 3), expires: fc.constant("1m") });
 const publish = fc.record({ allow: plainList, deny: plainList }, { requiredKeys: [] });
@@ -33,7 +33,7 @@ type Rules = Omit<PermissionRules, "responses"> & { allow_responses?: { max: num
 
 /**
  * No subscription ends in `>`, for which nats-server allows more than its lists say (see
- * docs/differences-in-detail.md).
+ * tests/interop/go_server_differences.md).
  */
 const literalOrStar = fc.array(token, { minLength: 1, maxLength: 3 }).map((tokens) => tokens.join("."));
 const command = fc.oneof(

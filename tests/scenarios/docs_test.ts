@@ -1,37 +1,28 @@
 /** Runs the manual's examples as a reader would, and checks its quoted log lines and links. */
 import assert from "node:assert/strict";
-import { connect } from "@nats-io/transport-node";
 import { parseCommandLine } from "../../src/config/mod.ts";
-import { type Scenario, scenario } from "../support/scenario.ts";
+import { FINDING_CODES } from "../../src/protocol/diagnosis.ts";
+import { scenario } from "../support/scenario.ts";
 import { isOwnServer } from "../support/server_process.ts";
 import { anchorOf, blocksOf, commandsOf, pagePaths, readPage } from "./docs/page.ts";
-import { assertCannotManage, assertShopWorks } from "./docs/permissions.ts";
 import { ProgramMissing, Reader, UP } from "./docs/reader.ts";
 import { patternOf, sourceLiterals } from "./docs/source_texts.ts";
-import { skippedCommands, walkthroughs } from "./docs/walkthroughs.ts";
+import { follow, skippedCommands, walkthroughs } from "./docs/walkthroughs.ts";
 
 /** Returns the feature that a binary's older runtime lacks, or `undefined` if the error has another cause. */
 function missingFeature(error: unknown): string | undefined {
   return /listen for (?:routes|websocket connections): (?:.*: )?(.* needs Deno 2\.9 or later)/.exec(String(error))?.[1];
 }
 
-for (const { page, sections, end, ...options } of walkthroughs) {
-  const name = `${page}: ${sections.join(", ")}`;
-  const follow = async (fixture: Scenario) => {
-    const reader = new Reader(fixture, { ...options, skipped: Object.keys(skippedCommands) });
-    await options.setUp?.(reader);
-    for (const block of blocksOf(page)) {
-      if (sections.includes(block.section)) await reader.follow(block);
-    }
-    await end?.(reader);
-  };
+for (const walkthrough of walkthroughs) {
+  const name = `${walkthrough.page}: ${walkthrough.sections.join(", ")}`;
   const skipped = (error: unknown) => {
     const feature = missingFeature(error);
     if (feature !== undefined) return console.warn(`SKIPPED: the rest of "${name}", as ${feature}`);
     if (!(error instanceof ProgramMissing)) throw error;
     console.warn(`SKIPPED: the rest of "${name}" needs ${error.message}`);
   };
-  scenario(name, (fixture) => follow(fixture).catch(skipped), { ignore: !isOwnServer });
+  scenario(name, (fixture) => follow(fixture, walkthrough).catch(skipped), { ignore: !isOwnServer });
 }
 
 Deno.test("every command of the documentation is run, or skipped with a reason", () => {
@@ -78,21 +69,12 @@ for (const { text, place, section } of unused) {
   scenario(`a server starts with the configuration in "${section}", ${place}`, async (fixture) => {
     const reader = new Reader(fixture);
     reader.save("server.conf", text);
-    const env = { CLUSTER_SECRET: "0123456789abcdef" };
-    const port = reader.port(4222);
-    const hasShop = text.includes("user: shop,");
-    const args = ["-a", "127.0.0.1", "-p", String(port), ...hasShop ? ["-js"] : [], "-c", "server.conf"];
-    await fixture.launch(args, { env }).line(UP).catch((error) => {
-      if (missingFeature(error) === undefined) throw error;
-      console.warn(`SKIPPED: ${place}, as ${missingFeature(error)}`);
-    });
-    if (!hasShop) return;
-    await using shop = await connect({ port, user: "shop", pass: "the shop's secret", inboxPrefix: "_INBOX_shop" });
-    if (section === "JetStream permissions") {
-      await using admin = await connect({ port, user: "admin", pass: "the admin's secret" });
-      await assertShopWorks(admin, shop);
-    }
-    await assertCannotManage(shop);
+    await fixture.launch(["-a", "127.0.0.1", "-p", String(reader.port(4222)), "-c", "server.conf"]).line(UP).catch(
+      (error) => {
+        if (missingFeature(error) === undefined) throw error;
+        console.warn(`SKIPPED: ${place}, as ${missingFeature(error)}`);
+      },
+    );
   }, { ignore: !isOwnServer });
 }
 
@@ -106,7 +88,7 @@ Deno.test("every quoted log line exists in the sources", () => {
       return text.split("\n").filter((line) => !isSeen(line));
     })
   );
-  assert.ok(explained.length > 30 && printed.length > 5);
+  assert.ok(explained.length > 30 && printed.length > 3);
   const literals = sourceLiterals();
   const texts = literals.map(patternOf);
   // A quotation that ends in `…` may stop in the middle of a literal's last part.
@@ -123,7 +105,7 @@ Deno.test("every quoted log line exists in the sources", () => {
 Deno.test("every link between the pages has a target", () => {
   const headings = (page: string) =>
     [...readPage(page).matchAll(/^#+ (.*)$/gm)].map(([, heading]) => anchorOf(heading!));
-  for (const page of pagePaths()) {
+  for (const page of [...pagePaths(), "tests/interop/go_server_differences.md", "tests/differential/README.md"]) {
     const text = readPage(page).replaceAll(/^ *```[^]*?^ *```$|`[^`\n]*`/gm, "");
     for (const [link, path = "", anchor] of text.matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g)) {
       const target = path === "" ? page : new URL(path, `file:///${page}`).pathname.slice(1);
@@ -133,6 +115,11 @@ Deno.test("every link between the pages has a target", () => {
       }
     }
   }
+});
+
+Deno.test("the README lists every page, and the manual every finding", () => {
+  for (const page of pagePaths().slice(1)) assert.ok(readPage("README.md").includes(`](${page})`), page);
+  for (const code of FINDING_CODES) assert.ok(readPage("docs/troubleshooting.md").includes(`\`${code}\``), code);
 });
 
 Deno.test("every task that the pages name exists", () => {

@@ -1,4 +1,4 @@
-/** Follows docs/edge-host.md, and then puts the shop through the outages that the page describes. */
+/** Follows docs/edge.md, and then puts the shop through the outages that the page describes. */
 import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
@@ -8,7 +8,7 @@ import { blocksOf } from "./page.ts";
 import { assertCannotManage, assertDenied } from "./permissions.ts";
 import type { Reader, ReaderOptions } from "./reader.ts";
 
-const PAGE = "docs/edge-host.md";
+const PAGE = "docs/edge.md";
 /** The number of orders that the till publishes in each phase of the outage, at least. */
 const PHASE = 40;
 

@@ -22,7 +22,7 @@ export function pagePaths(): string[] {
   const pages = [...Deno.readDirSync(new URL("docs", root))].map(({ name }) => name).filter((name) =>
     name.endsWith(".md")
   );
-  return ["README.md", ...pages.toSorted().map((name) => `docs/${name}`)];
+  return ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", ...pages.toSorted().map((name) => `docs/${name}`)];
 }
 
 export function readPage(path: string): string {

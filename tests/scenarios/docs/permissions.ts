@@ -20,7 +20,7 @@ export async function assertCannotManage(connection: NatsConnection): Promise<vo
   for (const subject of PRIVILEGED_SUBJECTS) await assertDenied(connection, subject);
 }
 
-/** The user of the example in "JetStream permissions" can do what the text says. */
+/** The user of the example in "TLS" can do what the text says. */
 export async function assertShopWorks(admin: NatsConnection, shop: NatsConnection): Promise<void> {
   const manager = await jetstreamManager(admin);
   await manager.streams.add({ name: "ORDERS", subjects: ["orders.>"] });

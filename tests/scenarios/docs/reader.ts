@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { connect, type NatsConnection, type NodeConnectionOptions } from "@nats-io/transport-node";
 import { eventually } from "../../support/deadline.ts";
 import { natsServerPath } from "../../support/nats_server.ts";
-import { freePort } from "../../support/ports.ts";
+import { freeClusterPort, freePort } from "../../support/ports.ts";
 import { findProgram } from "../../support/programs.ts";
 import type { Scenario } from "../../support/scenario.ts";
 import { type LaunchOptions, serverCommand, type ServerProcess } from "../../support/server_process.ts";
@@ -19,7 +19,7 @@ const root = decodeURIComponent(new URL("../../..", import.meta.url).pathname);
 export const UP = /Streaming Server is ready$|Starting in standby mode$|cluster start report:$/;
 
 /** Flags with which the server exits by itself. */
-const ONE_SHOT = /^--?(v|version|h|help|help_tls|sl|signal|cluster_force_members)(=|$)/;
+const ONE_SHOT = /^--?(v|version|h|help|help_tls|check|sl|signal|cluster_force_members)(=|$)/;
 
 /** Commands that run until they are stopped. */
 const FOLLOWING = /^nats-streaming-server jetstream copy (?!.*--once)/;
@@ -46,6 +46,8 @@ export interface ReaderOptions {
   readonly before?: Readonly<Record<string, Step>>;
   /** The hosts that "on each host" refers to. */
   readonly hosts?: readonly string[];
+  /** The program that `nats-streaming-server` stands for; the sources or the binary under test unless given. */
+  readonly command?: readonly string[];
   /** Prefixes of commands that are not run. */
   readonly skipped?: readonly string[];
   /** Quoted lines that contain one of these are not expected in the output. */
@@ -83,6 +85,8 @@ export class Reader {
   #running: Running[] = [];
   /** Launched but not awaited yet, because the nodes of a cluster need each other to start. */
   #starting: Running[] = [];
+  /** Stands for the first port of `local-cluster`. */
+  #localClusterPort: number | undefined;
   #section = "";
   #clients = 0;
   /** The output of the last block's commands, and the number of lines that each server had logged before it. */
@@ -97,8 +101,12 @@ export class Reader {
       Deno.mkdirSync(this.#folder(host));
     }
     Deno.mkdirSync(`${fixture.folder}/bin`);
-    this.#provide("nats-streaming-server", serverCommand());
+    this.#provide("nats-streaming-server", this.#command);
     this.#provide("deno", [Deno.execPath()]);
+  }
+
+  get #command(): readonly string[] {
+    return this.#options.command ?? serverCommand();
   }
 
   /** Throws {@link ProgramMissing}, and errors that name the block. */
@@ -126,6 +134,12 @@ export class Reader {
       }
       for (const host of on === EACH ? this.#hosts : [on]) await this.#run(this.#localize(command, host), host);
     }
+    await this.#allAreUp();
+  }
+
+  /** Runs a command on each host, and waits for the servers only after the last. */
+  async typeOnHosts(commands: Readonly<Record<string, string>>): Promise<void> {
+    for (const [host, command] of Object.entries(commands)) await this.#run(this.#localize(command, host), host);
     await this.#allAreUp();
   }
 
@@ -226,7 +240,7 @@ export class Reader {
   }
 
   async #run(typed: string, host: string): Promise<void> {
-    const command = typed.replaceAll("$(hostname)", host);
+    const command = typed.replaceAll("$(hostname)", host).replace(/ &$/, "");
     const words = wordsOf(command);
     const assignments = words.splice(0, words.findIndex((word) => !/^\w+=/.test(word)));
     const env = Object.fromEntries(assignments.map((word) => [word.split("=")[0]!, word.replace(/^\w+=/, "")]));
@@ -234,10 +248,17 @@ export class Reader {
     const isCommand = args[0]?.startsWith("-") === false || args.some((word) => ONE_SHOT.test(word));
     const isStreaming = program === "nats-streaming-server" && !isCommand;
     if (isStreaming) return await this.#start(args, host, { env });
+    if (args[0] === "local-cluster") return this.#startLocalCluster(args);
     if (FOLLOWING.test(command)) return await this.#follow(args);
     await this.#allAreUp();
     if (program === "nats-server") await this.#startNats(args, host);
     else await this.#shell(command, program, host);
+  }
+
+  /** Does not wait, because the page's next command must. Killing the command would leave its nodes for a moment. */
+  #startLocalCluster(args: readonly string[]): void {
+    const process = this.fixture.launch(args, { command: this.#command });
+    this.fixture.finally(() => process.running && process.terminate());
   }
 
   /** Launches a command that runs until it is stopped. */
@@ -256,7 +277,7 @@ export class Reader {
     const isStreaming = how.command === undefined;
     const monitoring = settings.isMonitored ? [] : ["-m", monitorPort];
     const own = isStreaming ? ["-p", port || "-1", ...monitoring] : [];
-    const process = this.fixture.launch(["-a", "127.0.0.1", ...own, ...args], { cwd, ...how });
+    const process = this.fixture.launch(["-a", "127.0.0.1", ...own, ...args], { cwd, command: this.#command, ...how });
     this.#starting.push({ ...settings, process, up: isStreaming ? UP : /Server is ready$/ });
   }
 
@@ -292,7 +313,7 @@ export class Reader {
   async #shell(command: string, program: string, host: string): Promise<void> {
     if (!["nats-streaming-server", "deno", "node", "while"].includes(program)) requirePrograms(program);
     // Scripts get their packages from the import map. Type checks would take longer than the examples.
-    const text = this.#addressed(command)
+    const text = this.#addressed(command, host)
       .replace(/^node /, `'${Deno.execPath()}' run --quiet -A --config '${root}deno.json' `)
       .replace(/^deno test /, "deno test --no-check ");
     const { code, stdout, stderr } = await new Deno.Command("sh", {
@@ -311,11 +332,12 @@ export class Reader {
   }
 
   /** Points an admin command that would use the default port at the mapped one. */
-  #addressed(command: string): string {
-    if (/ -(nats_server|c) /.test(command)) return command;
+  #addressed(command: string, host: string): string {
+    if (/ -(nats_server|c|s) /.test(command)) return command;
     const adminCommand =
-      /\bnats-streaming-server (channel|sub|pub|read|client|cluster|jetstream|backup|restore|bench) [^|>]*[^|> ]/;
-    return command.replace(adminCommand, (typed) => `${typed} -nats_server nats://localhost:${this.port(4222)}`);
+      /\bnats-streaming-server (channel|sub|pub|read|client|cluster|jetstream|backup|restore|bench|doctor) [^|>]*[^|> ]/;
+    const port = this.port(4222, host || "localhost");
+    return command.replace(adminCommand, (typed) => `${typed} -nats_server nats://localhost:${port}`);
   }
 
   /** Waits for each line in a server's log or a command's output. `…` matches anything. */
@@ -352,6 +374,7 @@ export class Reader {
     return text
       .replaceAll(/\b(host\d):(\d{4})\b/g, (_, name, port) => `127.0.0.1:${this.port(port, name)}`)
       .replaceAll("0.0.0.0", "127.0.0.1")
+      .replaceAll(/\b4300\b/g, () => String(this.#localClusterPort ??= freeClusterPort()))
       .replaceAll(
         /(?<![\w.])(?:[468]2[2-9]\d|7422|8443|3128)(?![\w.])/g,
         (port) => String(this.port(port, host || "localhost")),

@@ -2,13 +2,16 @@
 import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
+import { connect } from "@nats-io/transport-node";
 import { systemFiles } from "../../../src/system/mod.ts";
 import { eventually } from "../../support/deadline.ts";
 import { copyGoClusterTo } from "../../support/go_cluster_fixtures.ts";
 import { filesOf, goldenStore, writeFiles } from "../../support/nats_server_stores.ts";
+import type { Scenario } from "../../support/scenario.ts";
 import { edgeHostWalkthrough } from "./edge_host.ts";
-import { assertCannotManage } from "./permissions.ts";
-import { type Reader, type ReaderOptions, requirePrograms } from "./reader.ts";
+import { blocksOf } from "./page.ts";
+import { assertCannotManage, assertShopWorks } from "./permissions.ts";
+import { Reader, type ReaderOptions, requirePrograms } from "./reader.ts";
 
 /** Sections that run in page order, in one directory and with the servers that earlier sections started. */
 export interface Walkthrough extends ReaderOptions {
@@ -32,9 +35,9 @@ export const skippedCommands: Readonly<Record<string, string>> = {
   "npm install -g": "tests/install covers it",
   "deno install -g": "tests/install covers it",
   "deno run -A $SOURCES": "tests/install covers it",
+  "npm install --no-save": "the import map provides the packages",
   "npm install node-nats-streaming": "the import map provides the package",
   "npm install @nats-io/jetstream": "the import map provides the packages",
-  "nats-streaming-server jetstream bridge": "it needs nats-server 2.10; tests/interop/migration_test.ts covers it",
   "install -m": "deployment_test.ts checks these files",
   "systemctl enable": "deployment_test.ts checks the unit",
   "launchctl bootstrap": "scripts/launchd_test.ts checks the job",
@@ -45,13 +48,6 @@ export const skippedCommands: Readonly<Record<string, string>> = {
 };
 
 const THREE_HOSTS = ["host1", "host2", "host3"];
-
-const THREE_NODES = `
-  nats-server -p 4222
-  nats-streaming-server -store file -dir store-a -clustered -cluster_node_id a -cluster_peers b,c -nats_server nats://localhost:4222
-  nats-streaming-server -store file -dir store-b -clustered -cluster_node_id b -cluster_peers a,c -nats_server nats://localhost:4222
-  nats-streaming-server -store file -dir store-c -clustered -cluster_node_id c -cluster_peers a,b -nats_server nats://localhost:4222
-`;
 
 const repository = decodeURIComponent(new URL("../../..", import.meta.url).pathname);
 
@@ -72,44 +68,266 @@ async function assertOneCluster(reader: Reader): Promise<void> {
   assert.equal((await (await new Kvm(third).open("config")).get("key"))?.string(), "value");
 }
 
+/** The stream `ORDERS` has two messages, and its consumer `billing` may have one of them unacknowledged. */
+async function addOrders(reader: Reader): Promise<void> {
+  await using connection = await reader.connect();
+  const { streams, consumers } = await jetstreamManager(connection);
+  await streams.add({ name: "ORDERS", subjects: ["orders.>"] });
+  await consumers.add("ORDERS", { durable_name: "billing", ack_policy: "explicit", max_ack_pending: 1 });
+  for (const text of ["1", "2"]) await jetstream(connection).publish("orders.new", text);
+  await (await jetstream(connection).consumers.get("ORDERS", "billing")).next();
+}
+
+async function assertHasOrders(reader: Reader): Promise<void> {
+  await using connection = await reader.connect();
+  const { num_pending, num_ack_pending } = await (await jetstreamManager(connection)).consumers.info(
+    "ORDERS",
+    "billing",
+  );
+  assert.equal(num_pending + num_ack_pending, 2);
+}
+
+async function assertKeyIsKept(reader: Reader, host: string): Promise<void> {
+  await using connection = await reader.connect({ host });
+  assert.equal((await (await new Kvm(connection).open("config")).get("key"))?.string(), "value");
+}
+
+/** Runs a shell block of a page again. */
+async function repeat(reader: Reader, page: string, section: string): Promise<void> {
+  const block = blocksOf(page).find((each) => each.section === section && each.language === "sh");
+  assert.ok(block);
+  await reader.type(block.text, block.host);
+}
+
+const START = "nats-streaming-server -js -sd data";
+const SHOP = { user: "shop", pass: "the shop's secret" };
+
+/** Follows the sections of a page. `command` replaces the program under test. */
+export async function follow(fixture: Scenario, walkthrough: Walkthrough, command?: readonly string[]): Promise<void> {
+  const { page, sections, end, ...options } = walkthrough;
+  const reader = new Reader(fixture, {
+    ...options,
+    ...(command && { command }),
+    skipped: Object.keys(skippedCommands),
+  });
+  await options.setUp?.(reader);
+  for (const block of blocksOf(page)) {
+    if (sections.includes(block.section)) await reader.follow(block);
+  }
+  await end?.(reader);
+}
+
+/** All commands of the README, in their order and in one directory. */
+export const readme: Walkthrough = {
+  page: "README.md",
+  sections: ["Install, test, run", "Publish and read", "Try a three-node cluster"],
+};
+
 export const walkthroughs: readonly Walkthrough[] = [
+  readme,
+  { page: "docs/library.md", sections: ["In a test", "A custom store"], setUp: linkRepository },
+  { page: "docs/jetstream.md", sections: ["A stream and a consumer"] },
+  {
+    page: "docs/publishing.md",
+    sections: ["Batches, counters and schedules", "Atomic batches", "Fast batches", "Counters", "Schedules"],
+  },
+  {
+    page: "docs/consumers.md",
+    sections: ["Consumers", "Ordering by key", "Dead letters", "Sending dead letters back"],
+  },
+  { page: "docs/stan.md", sections: ["Durable subscriptions", "Sharing data with JetStream clients"] },
+  {
+    page: "docs/cluster.md",
+    sections: [
+      "Three hosts",
+      "Adding and removing nodes",
+      "Replacing a node",
+      "Recovering from quorum loss",
+      "Running a node standalone",
+    ],
+    hosts: THREE_HOSTS,
+    begin: {
+      "Adding and removing nodes": assertOneCluster,
+      "Replacing a node": (reader) => reader.lose("host3/data"),
+      "Recovering from quorum loss": async (reader) => {
+        await reader.spread(1);
+        await reader.lose("host1/data", "host3/data");
+        await reader.stop();
+      },
+      "Running a node standalone": async (reader) => {
+        await reader.type("nats-streaming-server -c node.conf -server_name host1", "host1");
+        await reader.spread(1);
+        await assertKeyIsKept(reader, "host1");
+        await reader.stop();
+      },
+    },
+    end: (reader) => assertKeyIsKept(reader, "host2"),
+    unseen: ["no leader: waiting for", "read: term 7"],
+  },
+  {
+    page: "docs/cluster.md",
+    sections: ["Three nodes by flags, and a fourth"],
+    end: async (reader) => {
+      await reader.publish("hello");
+      await reader.spread(1);
+    },
+  },
+  {
+    page: "docs/cluster.md",
+    sections: ["Three files"],
+    hosts: THREE_HOSTS,
+    before: {
+      "nats-streaming-server -c a.conf": (reader) =>
+        reader.typeOnHosts({ host2: "nats-streaming-server -c b.conf", host3: "nats-streaming-server -c c.conf" }),
+    },
+    end: async (reader) => {
+      await reader.publish("hello", { clusterId: "mycluster", host: "host1" });
+      await reader.read(["hello"], { clusterId: "mycluster", host: "host3" });
+    },
+  },
+  {
+    page: "docs/cluster.md",
+    sections: ["An external NATS server in a file"],
+    setUp: (reader) => reader.type("nats-server -p 4222"),
+    end: (reader) => reader.publish("hello"),
+  },
+  {
+    page: "docs/production.md",
+    sections: ["Certificates", "Configuration", "Start", "Clients", "Backup", "Restore"],
+    hosts: THREE_HOSTS,
+    begin: {
+      "Start": async (reader) => reader.copyToHosts("ca.pem", "cert.pem", "key.pem"),
+      "Restore": async (reader) => {
+        await reader.lose(...THREE_HOSTS.map((host) => `${host}/store`));
+        await repeat(reader, "docs/production.md", "Start");
+      },
+    },
+    end: async (reader) => {
+      const ca = Deno.readTextFileSync(`${reader.fixture.folder}/ca.pem`);
+      await using shop = await reader.connect({ ...SHOP, host: "host2", tls: { ca }, inboxPrefix: "_INBOX_shop" });
+      const { ack_floor: floor } = await (await jetstream(shop).consumers.get("ORDERS", "billing")).info();
+      assert.deepEqual([floor.stream_seq, (await jetstream(shop).publish("orders.new")).seq], [1, 2]);
+      await assertCannotManage(shop);
+      assert.match(String(await shop.subscribe("_INBOX.>").closed), /Permissions Violation for Subscription/);
+      using client = Deno.createHttpClient({ caCerts: [ca] });
+      const page = await fetch(`https://127.0.0.1:${reader.port(8222, "host2")}/streaming/clusterz`, { client });
+      assert.deepEqual((await page.json()).members.map(({ id }: { id: string }) => id), THREE_HOSTS);
+    },
+  },
+  edgeHostWalkthrough(),
+  { page: "docs/edge.md", sections: ["Leaf nodes", "MQTT"] },
+  {
+    page: "docs/security.md",
+    sections: ["TLS", "STAN permissions"],
+    end: async (reader) => {
+      const tls = { caFile: `${reader.fixture.folder}/server-cert.pem` };
+      {
+        await using admin = await reader.connect({ user: "admin", pass: "the admin's secret", tls });
+        await using shop = await reader.connect({ ...SHOP, tls, inboxPrefix: "_INBOX_shop" });
+        await assertShopWorks(admin, shop);
+        await assertCannotManage(shop);
+      }
+      await reader.type("nats-streaming-server -js -c stan-users.conf");
+      await reader.publish("hello", SHOP);
+      await reader.read(["hello"], SHOP);
+      await using connection = await reader.connect(SHOP);
+      await assertCannotManage(connection);
+    },
+  },
+  {
+    page: "docs/security.md",
+    sections: ["External NATS server"],
+    end: async (reader) => {
+      await reader.publish("hello", SHOP);
+      await using connection = await reader.connect(SHOP);
+      await assertCannotManage(connection);
+    },
+  },
+  { page: "docs/security.md", sections: ["Encryption at rest"], end: (reader) => reader.publish("hello") },
+  {
+    page: "docs/accounts.md",
+    sections: ["Configuring accounts", "Administration"],
+    begin: {
+      "Administration": async (reader) => {
+        await using bob = await reader.connect({ user: "bob", pass: "b" });
+        await (await jetstreamManager(bob)).streams.add({ name: "EVENTS", subjects: ["events.>"] });
+      },
+    },
+  },
+  { page: "docs/monitoring.md", sections: ["Monitoring"] },
+  {
+    page: "docs/administration.md",
+    sections: ["Channels", "Subscriptions", "Measuring a server"],
+    setUp: (reader) => reader.type("nats-streaming-server -store file -dir data"),
+    begin: {
+      "Subscriptions": async (reader) => {
+        await publishThree(reader);
+        const worker = await reader.fixture.client(`nats://localhost:${reader.port(4222)}`, "worker");
+        await worker.subscribe("foo", { durable: "bills" });
+      },
+    },
+  },
+  {
+    page: "docs/backup.md",
+    sections: ["Online backup", "Online restore", "Offline backup"],
+    setUp: async (reader) => {
+      await reader.type(START);
+      await reader.publish("kept");
+      await addOrders(reader);
+    },
+    begin: {
+      "Online restore": async (reader) => {
+        await reader.lose("data");
+        await reader.type(START);
+      },
+      "Offline backup": (reader) => reader.stop(),
+    },
+    before: { "tar -xzf": (reader) => reader.lose("data") },
+    end: async (reader) => {
+      for (const channel of ["foo", "bar"]) await reader.read(["kept"], {}, channel);
+      await assertHasOrders(reader);
+    },
+  },
+  {
+    page: "docs/troubleshooting.md",
+    sections: ["Doctor"],
+    setUp: (reader) => reader.type(START).then(() => addOrders(reader)),
+  },
   {
     page: "docs/coming-from-nats-server.md",
     sections: ["One server"],
     setUp: async (reader) => writeFiles(systemFiles(), `${reader.fixture.folder}/data`, filesOf(goldenStore("2.14"))),
   },
-  { page: "README.md", sections: ["Install, run, test", "Use JetStream and key-value buckets"] },
   {
-    page: "README.md",
-    sections: ["Run a three-node cluster, or replace a Go one"],
-    hosts: THREE_HOSTS,
-    end: assertOneCluster,
+    page: "docs/moving-from-go.md",
+    sections: ["Inspecting the data", "Cluster", "Returning to the Go server"],
+    setUp: async (reader) => copyGoClusterTo("default-paths", reader.fixture.folder),
+    begin: {
+      "Cluster": (reader) => reader.type("nats-server -p 4222"),
+      "Returning to the Go server": (reader) => reader.stop(({ clustered }) => clustered),
+    },
   },
-  { page: "README.md", sections: ["Embed it in a Deno test"], setUp: linkRepository },
-  { page: "docs/install.md", sections: ["Try it"] },
-  { page: "docs/stan.md", sections: ["Durable subscriptions"] },
-  { page: "docs/library.md", sections: ["In a test", "A custom store"], setUp: linkRepository },
-  { page: "docs/jetstream.md", sections: ["Enabling JetStream", "Sharing data with STAN clients"] },
   {
-    page: "docs/consumers.md",
-    sections: [
-      "Ordering by key, dead letters and consumer reset",
-      "Ordering by key",
-      "Dead letters",
-      "Sending dead letters back",
-      "Resetting a consumer",
-    ],
+    page: "docs/migrating-to-nats-server.md",
+    sections: ["Copy", "Verify", "Move subscribers", "Move publishers"],
+    setUp: async (reader) => {
+      await reader.type("nats-streaming-server -store file -dir data");
+      await publishThree(reader);
+    },
+    begin: {
+      "Move subscribers": async (reader) => {
+        const worker = await reader.fixture.client(`nats://localhost:${reader.port(4222)}`, "worker");
+        await worker.subscribe("foo", { durable: "bills", start: "first", manualAcks: true });
+        await worker.close();
+      },
+    },
+    end: async (reader) => {
+      await using target = await connect({ port: reader.port(4223) });
+      assert.equal((await (await jetstream(target).consumers.get("foo", "worker_bills")).next())?.string(), "1");
+    },
   },
-  { page: "docs/jetstream.md", sections: ["Clustering"], hosts: THREE_HOSTS, end: assertOneCluster },
   {
-    page: "docs/publishing.md",
-    sections: ["Batches and counters", "Atomic batches", "Fast batches", "Counters", "A source with your own consumer"],
-  },
-  edgeHostWalkthrough(),
-  { page: "docs/accounts.md", sections: ["Configuring accounts", "Administration"] },
-  { page: "docs/schedules.md", sections: ["A delayed message"] },
-  {
-    page: "docs/upgrading.md",
+    page: "CHANGELOG.md",
     sections: ["Check every mirror and source"],
     setUp: async (reader) => {
       requirePrograms("nats", "jq", "bash");
@@ -129,173 +347,4 @@ export const walkthroughs: readonly Walkthrough[] = [
       }
     },
   },
-  {
-    page: "docs/cluster.md",
-    sections: ["Three hosts"],
-    hosts: THREE_HOSTS,
-    end: async (reader) => {
-      await reader.publish("hello", { clusterId: "mycluster", host: "host1" });
-      await reader.read(["hello"], { clusterId: "mycluster", host: "host3" });
-      await assertOneCluster(reader);
-    },
-  },
-  {
-    page: "docs/cluster.md",
-    sections: [
-      "Three nodes with an external NATS server",
-      "Adding and removing nodes",
-      "Replacing a node",
-      "Recovering from quorum loss",
-    ],
-    begin: {
-      "Replacing a node": (reader) => reader.lose("store-c"),
-      "Recovering from quorum loss": async (reader) => {
-        await reader.publish("kept");
-        await reader.spread(1);
-        await reader.lose("store-a", "store-c", "store-d");
-        await reader.stop(({ store }) => store === "store-b");
-      },
-    },
-    end: (reader) => reader.read(["kept"]),
-    unseen: ["no leader: waiting for", "cluster start report:", "read: term 7"],
-  },
-  {
-    page: "docs/cluster.md",
-    sections: ["Running a node standalone"],
-    setUp: async (reader) => {
-      await reader.type(THREE_NODES);
-      await reader.publish("kept");
-      await reader.spread(1);
-      await reader.stop(({ clustered }) => clustered);
-    },
-    end: (reader) => reader.read(["kept"]),
-  },
-  {
-    page: "docs/cluster.md",
-    sections: ["Bootstrapping from one node"],
-    setUp: (reader) => reader.type("nats-server -p 4222"),
-  },
-  {
-    page: "docs/monitoring.md",
-    sections: ["Monitoring", "Subscription states", "Cluster status"],
-    begin: {
-      "Cluster status": (reader) =>
-        reader.type("nats-streaming-server -store file -dir node -clustered -cluster_bootstrap -m 8222"),
-    },
-  },
-  {
-    page: "docs/administration.md",
-    sections: ["Connecting", "Messages", "Channels", "Subscriptions", "Clients", "Measuring a server"],
-    setUp: (reader) => reader.type("nats-streaming-server -store file -dir data"),
-    begin: {
-      "Channels": publishThree,
-      "Subscriptions": async (reader) => {
-        await publishThree(reader);
-        const worker = await reader.fixture.client(`nats://localhost:${reader.port(4222)}`, "worker");
-        await worker.subscribe("foo", { durable: "bills" });
-      },
-    },
-  },
-  {
-    page: "docs/migrating-to-nats-server.md",
-    sections: ["Plan", "Copy", "Verify", "Move subscribers", "Move publishers"],
-    setUp: async (reader) => {
-      await reader.type("nats-streaming-server -store file -dir data");
-      await publishThree(reader);
-    },
-    begin: {
-      "Move subscribers": async (reader) => {
-        const worker = await reader.fixture.client(`nats://localhost:${reader.port(4222)}`, "worker");
-        await worker.subscribe("foo", { durable: "bills", start: "first", manualAcks: true });
-        await worker.close();
-      },
-      "Move publishers": (reader) =>
-        reader.type(`nats-streaming-server jetstream move foo bills --to nats://localhost:${reader.port(4223)}`),
-    },
-  },
-  {
-    page: "docs/backup.md",
-    sections: ["Online backup", "Online restore"],
-    setUp: async (reader) => {
-      await reader.type("nats-streaming-server -store file -dir data");
-      await reader.publish("kept");
-      await reader.publish("1", {}, "orders.new");
-    },
-    end: (reader) => reader.read(["kept"], {}, "monday.foo").then(() => reader.read(["kept"], {}, "bar")),
-  },
-  {
-    page: "docs/backup.md",
-    sections: ["Backing up a standalone server", "Restoring a standalone server"],
-    begin: { "Restoring a standalone server": (reader) => reader.lose("data") },
-    before: { "nats-streaming-server -sl quit": (reader) => reader.publish("kept") },
-    end: (reader) => reader.read(["kept"]),
-  },
-  {
-    page: "docs/backup.md",
-    sections: ["Backing up a cluster", "Restoring a cluster"],
-    setUp: async (reader) => {
-      await reader.type(THREE_NODES);
-      await reader.publish("kept");
-      await reader.spread(1);
-      await reader.stop(({ store }) => store === "store-a");
-    },
-    begin: { "Restoring a cluster": (reader) => reader.lose("store-a", "store-b", "store-c") },
-    end: (reader) => reader.read(["kept"]),
-  },
-  {
-    page: "docs/moving-from-go.md",
-    sections: ["Inspecting the data", "Cluster", "Returning to the Go server"],
-    setUp: async (reader) => copyGoClusterTo("default-paths", reader.fixture.folder),
-    begin: {
-      "Cluster": (reader) => reader.type("nats-server -p 4222"),
-      "Returning to the Go server": (reader) => reader.stop(({ clustered }) => clustered),
-    },
-  },
-  {
-    page: "docs/moving-from-go.md",
-    sections: ["Standalone server"],
-    setUp: async (reader) => {
-      await reader.type("nats-streaming-server -store file -dir data");
-      await reader.stop();
-    },
-  },
-  {
-    page: "docs/production.md",
-    sections: ["Certificates", "Configuration", "Start", "Clients"],
-    hosts: THREE_HOSTS,
-    begin: { "Start": async (reader) => reader.copyToHosts("ca.pem", "cert.pem", "key.pem") },
-    end: async (reader) => {
-      const ca = Deno.readTextFileSync(`${reader.fixture.folder}/ca.pem`);
-      const shop = { user: "shop", pass: "the shop's secret" };
-      const stan = { ...shop, clusterId: "shop", tls: { ca: [ca] } };
-      await reader.publish("hello", { ...stan, host: "host1" });
-      for (const host of THREE_HOSTS) await reader.read(["hello"], { ...stan, host });
-      await using connection = await reader.connect({ ...shop, host: "host2", tls: { ca } });
-      await assertCannotManage(connection);
-      using client = Deno.createHttpClient({ caCerts: [ca] });
-      const page = await fetch(`https://127.0.0.1:${reader.port(8222, "host2")}/streaming/clusterz`, { client });
-      assert.deepEqual((await page.json()).members.map(({ id }: { id: string }) => id), THREE_HOSTS);
-    },
-  },
-  { page: "docs/leaf-nodes.md", sections: ["A hub and a leaf node", "MQTT"] },
-  {
-    page: "docs/security.md",
-    sections: ["TLS"],
-    end: async (reader) => {
-      const tls = { caFile: `${reader.fixture.folder}/server-cert.pem` };
-      await using shop = await reader.connect({ user: "shop", pass: "the shop's secret", tls });
-      await assertCannotManage(shop);
-    },
-  },
-  {
-    page: "docs/security.md",
-    sections: ["External NATS server"],
-    end: async (reader) => {
-      const shop = { user: "shop", pass: "the shop's secret" };
-      await reader.publish("hello", shop);
-      await using connection = await reader.connect(shop);
-      await assertCannotManage(connection);
-    },
-  },
-  { page: "docs/security.md", sections: ["Encryption at rest"], end: (reader) => reader.publish("hello") },
 ];
