@@ -1,21 +1,23 @@
 /**
  * Rebuilds the index of a stream from a standalone server's store: see `checkpoints.ts` for why the result is exact.
  */
-import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
-import type { Millis, Sequence } from "../protocol/units.ts";
+import { STREAM_KEY } from "../../protocol/jetstream/mod.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
   applyScheduleRecords,
   type Channel,
   checkpoint,
   type Context,
   countUsage,
+  indexOf,
   type RecordedRemovals,
   recordSchedules,
   restateAll,
   type Stream,
+  type StreamChannel,
   type StreamLimits,
-} from "./core/mod.ts";
-import { resumeConsumers } from "./consumers/mod.ts";
+} from "../core/mod.ts";
+import { resumeConsumers } from "../consumers/mod.ts";
 import {
   addSchedule,
   type Arrival,
@@ -28,10 +30,10 @@ import {
   take,
   trim,
   upgradeStream,
-} from "./streams/mod.ts";
-import type { SubjectIndex } from "./contents/mod.ts";
-import { followRetention, legacyAcks, storeAcks, storeExhausted } from "./retention/mod.ts";
-import { copyKey, retainOriginal } from "./stan/mod.ts";
+} from "../streams/mod.ts";
+import type { SubjectIndex } from "../contents/mod.ts";
+import { followRetention, legacyAcks, storeAcks, storeExhausted } from "../retention/mod.ts";
+import { copyKey, retainOriginal } from "../stan/mod.ts";
 
 export class Replay {
   /** The stream was written by a release without checkpoints: retention is replayed for all of its messages. */
@@ -39,7 +41,7 @@ export class Replay {
   /** Retention is replayed for the messages after this one. */
   readonly replayAfter: Sequence;
   readonly #context: Context;
-  readonly #channel: Channel;
+  readonly #channel: StreamChannel;
   readonly #stream: Stream;
   readonly #index: SubjectIndex;
   readonly #recorded: RecordedRemovals;
@@ -52,15 +54,15 @@ export class Replay {
   #limits: StreamLimits;
 
   /** `first`: the store's first message. With a summary, only the messages after it are to be given to {@link take}. */
-  constructor(context: Context, channel: Channel, first: Sequence, summary: StreamSummary | undefined) {
-    const stream = this.#stream = channel.stream!;
+  constructor(context: Context, channel: StreamChannel, first: Sequence, summary: StreamSummary | undefined) {
+    const stream = this.#stream = channel.stream;
     const { isTorn, legacy } = this.#recorded = stream.recorded!;
     const { latest } = stream.checkpoints;
     const { last: checkpointed = 0 } = latest ?? {};
     const { last: summarized = 0 } = summary ?? {};
     this.#context = context;
     this.#channel = channel;
-    this.#index = stream.index!;
+    this.#index = indexOf(stream);
     this.#first = Math.max(first, latest?.first ?? 0);
     this.isLegacy = latest === undefined;
     this.replayAfter = Math.max(checkpointed, summarized);

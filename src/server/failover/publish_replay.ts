@@ -1,0 +1,122 @@
+/** Buffers the publishes that a follower receives. When it becomes leader, it replays the undecided ones. */
+import type { Clock } from "../../ports/clock.ts";
+import type { Inbound } from "../../ports/message_bus.ts";
+import { bufferSizes } from "../../protocol/buffer_sizes.ts";
+import type { RequestKey } from "../../protocol/request_keys.ts";
+import { runAtOnce, type Steps } from "../../protocol/steps.ts";
+import type { Awaitable, Millis } from "../../protocol/units.ts";
+import type { KnownPublishes, Machine } from "../../streaming/mod.ts";
+import type { Publisher, RequestLedger } from "../publish/mod.ts";
+import { Windows } from "../../protocol/failover_windows.ts";
+import { RequestBuffer } from "./request_buffer.ts";
+
+/** The stream that a buffered JetStream publish belongs to. */
+export interface TakeLate {
+  keyOf(message: Inbound): RequestKey;
+  /** Executes a publish that no earlier leader decided. */
+  replay(message: Inbound): void;
+}
+
+export class PublishReplay {
+  readonly #clock: Clock;
+  readonly #publisher: Publisher;
+  readonly #machine: Machine;
+  readonly #ledger: RequestLedger;
+  /** A STAN publish has no stream. */
+  readonly #buffer: RequestBuffer<TakeLate | undefined>;
+  /** Set from {@link prepare} until {@link release}. */
+  #known: KnownPublishes | undefined;
+  /** The clock is read once for consecutive requests in one receive buffer. */
+  #now: Millis = 0;
+  #lastBuffer: Uint8Array | undefined;
+  #lastStart = 0;
+
+  constructor(
+    deps: {
+      clock: Clock;
+      publisher: Publisher;
+      machine: Machine;
+      ledger: RequestLedger;
+      maxBytes?: number | undefined;
+    },
+  ) {
+    this.#clock = deps.clock;
+    this.#publisher = deps.publisher;
+    this.#machine = deps.machine;
+    this.#ledger = deps.ledger;
+    this.#buffer = new RequestBuffer(Windows.publish, deps.maxBytes ?? bufferSizes().keptPublishes);
+  }
+
+  /** Does the slow part of {@link release} in advance: indexes the stored publishes, and drops the decided ones. */
+  *prepare(isFirst: boolean): Steps {
+    if (this.#isUnused(isFirst)) return;
+    const known = this.#known = yield* this.#machine.knownPublishes(this.#clock.now());
+    // A decision is final: if an identical publish arrives later, the replay takes that copy.
+    yield* this.#buffer.dropDecided((each) =>
+      each.tag === undefined ? this.#publisher.isKnown(each.message, known) : !this.#ledger.isUndecided(each.key)
+    );
+  }
+
+  /** This server does not lead after all. */
+  cancel(): void {
+    this.#known = undefined;
+  }
+
+  /** Whether no publisher has missed an ack. None retries then, and new publishes need no duplicate check. */
+  #isUnused(isFirst: boolean): boolean {
+    return isFirst && this.#buffer.isEmpty && !this.#machine.hasKnownPublishes(this.#clock.now());
+  }
+
+  /**
+   * Replays the undecided publishes in arrival order, and resolves when they have their replies. `isFirst` is true if
+   * this server knows of no earlier leader.
+   */
+  release(isFirst: boolean): Awaitable<void> {
+    if (this.#known === undefined && this.#isUnused(isFirst)) return;
+    const now = this.#clock.now();
+    const known = this.#known ?? runAtOnce(this.#machine.knownPublishes(now));
+    const wasEmpty = this.#buffer.isEmpty;
+    // A publish whose decision may have been forgotten could be stored twice.
+    const recent = this.#buffer.take(Math.max(now - Windows.publish, this.#ledger.since, known.since + Windows.skew));
+    this.#known = this.#lastBuffer = undefined;
+    this.#publisher.expectAgain(known);
+    if (wasEmpty) return;
+    // The leader decided identical publishes in arrival order, so the undecided ones are the newest.
+    const undecided = recent.reverse().filter(({ tag, key }) => tag === undefined || this.#ledger.takeUndecided(key));
+    for (const { tag: stream, message } of undecided.reverse()) {
+      if (stream === undefined) this.#publisher.handleLate(message, known);
+      else stream.replay(message);
+    }
+    return this.#publisher.flush();
+  }
+
+  /** Returns the stream's undecided publishes that `accepts`, which are then never replayed. They are valid for this turn. */
+  withdraw(stream: TakeLate, since: Millis, accepts: (message: Inbound) => boolean): Inbound[] {
+    const ledger = this.#ledger;
+    return this.#buffer.peek(since).reverse()
+      .filter((each) =>
+        each.tag === stream && ledger.isUndecided(each.key) && accepts(each.message) && ledger.takeUndecided(each.key)
+      )
+      .map(({ message }) => message);
+  }
+
+  /** `stream` is absent for a STAN publish, whose payload names its channel. */
+  keep(message: Inbound, stream?: TakeLate): void {
+    const { buffer, payloadStart } = message;
+    if (buffer !== this.#lastBuffer || payloadStart <= this.#lastStart) this.#now = this.#clock.now();
+    this.#lastBuffer = buffer;
+    this.#lastStart = payloadStart;
+    const key = stream === undefined ? 0 : stream.keyOf(message);
+    if (stream !== undefined && !this.#ledger.received(key, this.#now)) return;
+    this.#buffer.keep(message, stream, this.#now, key, stream !== undefined);
+  }
+
+  maintain(): void {
+    this.#buffer.maintain(this.#clock.now());
+  }
+
+  clear(): void {
+    this.#buffer.clear();
+    this.#lastBuffer = undefined;
+  }
+}
