@@ -135,6 +135,7 @@ export const walkthroughs: readonly Walkthrough[] = [
     page: "docs/consumers.md",
     sections: ["Consumers", "Ordering by key", "Dead letters", "Sending dead letters back"],
   },
+  { page: "docs/mirrors.md", sections: ["Mirrors and sources"] },
   { page: "docs/stan.md", sections: ["Durable subscriptions", "Sharing data with JetStream clients"] },
   {
     page: "docs/cluster.md",
