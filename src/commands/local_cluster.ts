@@ -73,7 +73,7 @@ function argumentsOf({ port, directory }: Settings, name: string, index: number)
 interface LocalNode {
   readonly name: string;
   readonly args: readonly string[];
-  readonly process: OwnProcess;
+  readonly child: OwnProcess;
   readonly tail: string[];
 }
 
@@ -92,14 +92,14 @@ class LocalCluster {
     this.#nodes = NAMES.map((name, index) => {
       const args = argumentsOf(settings, name, index);
       const tail: string[] = [];
-      return { name, args, tail, process: start(args, (line) => this.#logged(name, tail, line)) };
+      return { name, args, tail, child: start(args, (line) => this.#logged(name, tail, line)) };
     });
   }
 
   /** Resolves with the exit code when all nodes have ended. */
   async run(): Promise<number> {
     void this.#io.interrupted().then(() => this.#stop());
-    const codes = await Promise.all(this.#nodes.map(async (node) => this.#ended(node, await node.process.ended)));
+    const codes = await Promise.all(this.#nodes.map(async (node) => this.#ended(node, await node.child.ended)));
     return this.#state === "stopping" ? Math.max(...codes) : 1;
   }
 
@@ -118,8 +118,8 @@ class LocalCluster {
 
   #introduction(): string {
     const { port, directory } = this.#settings;
-    const rows = this.#nodes.map(({ name, process }, i) =>
-      `  ${name}  nats://${HOST}:${port + i}  http://${HOST}:${port + MONITOR_OFFSET + i}/  process ${process.pid}`
+    const rows = this.#nodes.map(({ name, child }, i) =>
+      `  ${name}  nats://${HOST}:${port + i}  http://${HOST}:${port + MONITOR_OFFSET + i}/  process ${child.pid}`
     );
     return [
       `The cluster is ready, with its data in ${directory}. Clients can connect to any node:`,
@@ -145,6 +145,6 @@ class LocalCluster {
 
   #stop(): void {
     this.#state = "stopping";
-    for (const { process } of this.#nodes) process.stop();
+    for (const { child } of this.#nodes) child.stop();
   }
 }

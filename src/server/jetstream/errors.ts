@@ -2,7 +2,7 @@
 import type { Journal } from "../../ports/journal.ts";
 import { type ApiError, ApiErrors } from "../../protocol/jetstream/mod.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
-import { allSupport, Feature } from "../../protocol/features.ts";
+import { allSupport, type Feature } from "../../protocol/features.ts";
 
 const known = new Map(Object.values(ApiErrors).map((error) => [error.description, error]));
 
