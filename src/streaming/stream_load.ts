@@ -60,6 +60,7 @@ import {
   isRetained,
   loadCounter,
   loadSchedule,
+  logStream,
   recordOrigins,
   refusalToCapture,
   restoreStream,
@@ -113,6 +114,7 @@ function begin(context: Context, operation: BeginLoad, index: number): Outcome {
   enableSchedules(context, stream, channel.last);
   context.emit({ kind: "metadata", channel: name, key: STREAM_KEY, text: encodeStreamRecord(stream) });
   channel.limits = channelLimits(state, channel);
+  logStream(context, stream, "has been created, and is being loaded");
   return DONE;
 }
 
@@ -190,6 +192,7 @@ function finish(context: Context, channel: StreamChannel, operation: FinishLoad,
     },
     now,
   );
+  if (!isRefusal(outcome)) logStream(context, stream, "has been loaded");
   if (operation.details !== "") followRetention(context, channel);
   for (const record of context.leading ? records : []) {
     const consumer = channel.consumers.get(record.name);

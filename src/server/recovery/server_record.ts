@@ -4,6 +4,7 @@ import { type RecoveredState, type Store, StoreFailed } from "../../ports/store.
 import { StartFailed } from "../../protocol/errors.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
+import { indexedStreamLabel } from "../../protocol/channel_labels.ts";
 import { recoveredWithCompression } from "../replica/mod.ts";
 
 export interface RecoverySettings {
@@ -24,7 +25,10 @@ export async function readStore(
     log.notice("No recovered state");
     return { recovered, info: fresh };
   }
-  log.notice(`Recovered ${recovered.channels.size} channel(s)`);
+  const streams = [...recovered.channels.keys()].filter((name) => indexedStreamLabel(name) !== undefined).length;
+  const channels = recovered.channels.size - streams;
+  if (streams > 0) log.notice(`Recovered ${streams} stream(s)`);
+  if (channels > 0 || streams === 0) log.notice(`Recovered ${channels} channel(s)`);
   const { info } = recovered;
   // The server record is corrupt, but the cluster's log has the same data.
   if (info === undefined) return { recovered, info: fresh };

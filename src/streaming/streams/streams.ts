@@ -14,7 +14,7 @@ import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import { accountOfChannel, isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
-import { limitChannel } from "./channel.ts";
+import { limitChannel, logStream } from "./channel.ts";
 import { ChannelContents, DeletedSequences, MessageIds, MessageSchedules, SubjectIndex } from "../contents/mod.ts";
 import {
   type Channel,
@@ -46,7 +46,8 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   const { config, version } = change;
   const isNew = known.stream === undefined;
   const channel = isNew ? withStream(known, createStream(known, config, operation.created, version)) : known;
-  if (!isNew) {
+  if (isNew) logStream(context, channel.stream, "has been created");
+  else {
     if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
     unregisterSubjects(state, channel.stream, change.removedSubjects);
     // The bytes are counted again after the operation, under the new configuration.
