@@ -1,9 +1,10 @@
 /** Adds JetStream's data to the NATS server's pages, because the streaming server implements JetStream. */
-import { type Clock, Pauses } from "../ports/clock.ts";
+import type { Clock } from "../ports/clock.ts";
 import { jsonPage, jsonPieces, type Page, pageOfJson } from "../protocol/json_page.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { StreamingServer } from "../server/mod.ts";
 import type { Nats } from "./registry.ts";
+import { Pauses } from "../ports/time_slices.ts";
 
 export interface PageSources {
   readonly nats: Nats | undefined;

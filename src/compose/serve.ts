@@ -13,17 +13,18 @@ import { Nuid } from "../protocol/nuid.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
 import {
   clusterLines,
-  FaultTolerance,
   identityLines,
   limitsTable,
-  Partitions,
+  loadFaultTolerance,
+  loadPartitions,
+  type Partitions,
   refuseDuplicateServer,
   type StartupProblem,
   StreamingServer,
   subjectLines,
   watchForDuplicateServer,
 } from "../server/mod.ts";
-import { PausablePart } from "../disk_stall/mod.ts";
+import type { PausablePart } from "../disk_stall/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
 import { ImportHost } from "./import_host.ts";
@@ -43,7 +44,8 @@ export type { Host, RunningServer };
 /** Starts a server. Rejects with StartFailed, StoreFailed or NetworkFailed after undoing what was started. */
 export async function serve(options: Options, host: Host): Promise<RunningServer> {
   const choice = choiceOf(options);
-  const serving = new Serving(options, host, choice, host.registry ?? await loadPlugins(choice));
+  const stalls = options.streaming.cluster.clustered ? await import("../disk_stall/mod.ts") : undefined;
+  const serving = new Serving(options, host, choice, host.registry ?? await loadPlugins(choice), stalls?.PausablePart);
   try {
     await serving.start();
     return serving;
@@ -81,15 +83,13 @@ class Serving implements RunningServer {
   /** Resolves when requests are served, or the server stops. */
   readonly #served = Promise.withResolvers<void>();
 
-  constructor(options: Options, host: Host, choice: Choice, registry: Registry) {
+  constructor(options: Options, host: Host, choice: Choice, registry: Registry, Part: typeof PausablePart | undefined) {
     const { clock, random } = host.system;
     this.#options = options;
     this.#host = host;
     this.#choice = choice;
     this.#registry = registry;
-    this.#part = options.streaming.cluster.clustered
-      ? new PausablePart(host.system, (reason) => this.#fail(reason, 1))
-      : undefined;
+    this.#part = Part && new Part(host.system, (reason) => this.#fail(reason, 1));
     this.#system = systemOf(host.system, this.#part);
     this.#nuid = new Nuid(random);
     this.serverId = this.#nuid.next();
@@ -213,6 +213,7 @@ class Serving implements RunningServer {
     const { clusterId, ftGroup: group } = this.#options.streaming;
     const { clock, random, log } = this.#host.system;
     const onConflict = (reason: string) => this.#fail(reason, 1);
+    const { FaultTolerance } = await loadFaultTolerance();
     const ft = this.#lifecycle.ft = new FaultTolerance({
       clusterId,
       group,
@@ -232,6 +233,7 @@ class Serving implements RunningServer {
   async #checkPartitions(nats: Nats): Promise<void> {
     const { partitioning, clusterId, limits, administration: takesAdminCommands } = this.#options.streaming;
     if (!partitioning) return;
+    const { Partitions } = await loadPartitions();
     this.#partitions = new Partitions({
       clusterId,
       serverId: this.serverId,

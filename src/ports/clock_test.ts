@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { systemClock, systemNetwork } from "../system/mod.ts";
-import { Pauses, SLICE_TIME, yieldAfter } from "./clock.ts";
+import { Pauses, SLICE_TIME, yieldAfter } from "./time_slices.ts";
 
 Deno.test("a connection during long-running work need not wait for its end", async () => {
   const clock = systemClock();

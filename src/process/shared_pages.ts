@@ -2,9 +2,10 @@
  * Renders each page once for all concurrent requests, and pauses after expensive ones, so that monitoring cannot
  * starve clients. A page is never older than the request that it is served to.
  */
-import { type Clock, Pauses, sleep } from "../ports/clock.ts";
+import { type Clock, sleep } from "../ports/clock.ts";
 import type { Page } from "../protocol/json_page.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
+import { Pauses } from "../ports/time_slices.ts";
 
 /** Returns the page for a path, or `undefined`. */
 export type Pages<Result = Page> = (

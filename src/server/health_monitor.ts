@@ -2,7 +2,7 @@
  * Detects this server's health problems: a store that rejects writes, low disk space, and messages that were removed before
  * delivery to a durable. The checks run periodically, so they also work while no client publishes.
  */
-import { type Clock, Pauses } from "../ports/clock.ts";
+import type { Clock } from "../ports/clock.ts";
 import type { DiskSpace } from "../ports/files.ts";
 import type { HealthProblems } from "../ports/journal.ts";
 import { type Store, StoreFailed } from "../ports/store.ts";
@@ -11,6 +11,7 @@ import type { Millis } from "../protocol/units.ts";
 import { type Durable, durablesOf, type Machine, missedBy } from "../streaming/mod.ts";
 import type { Recorder } from "./replica/mod.ts";
 import type { RefusedPublishes } from "./publish/mod.ts";
+import { Pauses } from "../ports/time_slices.ts";
 
 /** A directory that this server writes to, with its disk's free space. */
 export interface Place extends DiskSpace {

@@ -24,6 +24,13 @@ export {
   streamingPage,
   subjectLines,
 } from "./monitoring/mod.ts";
-export { FaultTolerance, Partitions, refuseDuplicateServer, watchForDuplicateServer } from "./modes/mod.ts";
+export {
+  type FaultTolerance,
+  loadFaultTolerance,
+  loadPartitions,
+  type Partitions,
+  refuseDuplicateServer,
+  watchForDuplicateServer,
+} from "./modes/mod.ts";
 export { StreamingServer } from "./server.ts";
 export type { ServerDependencies, ServerSettings } from "./server_dependencies.ts";

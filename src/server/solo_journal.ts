@@ -12,10 +12,10 @@ import {
   type StandaloneReplica,
 } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
-import { TurnQueue } from "../ports/turn_queue.ts";
 import type { Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
+import { TurnQueue } from "../ports/time_slices.ts";
 
 /** Limits the messages that are applied together. A larger commit is applied alone. */
 const MAX_BATCH_BYTES = 4 * 1024 * 1024;

@@ -1,11 +1,12 @@
 /** What one server's old directory holds, after every block in it has been verified. */
 import { CorruptFile, directoryFolder, openStream, type StoredStream } from "../nats_store/mod.ts";
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { FileFailed, type Files } from "../../ports/files.ts";
 import type { LoadedStream } from "../../protocol/jetstream/mod.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { clusterSizeOf, fingerprintOf, listStreams, storedBytesOf, type StreamPlace } from "./directory.ts";
 import type { Progress } from "./progress.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 export interface ImportSettings {
   /** `<store_dir>/jetstream`. */

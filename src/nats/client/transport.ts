@@ -3,7 +3,7 @@
  * gets everything else.
  */
 import type { ConnectionOptions, Server, Transport } from "./library.ts";
-import { AtTurnEnd, ReadBudget } from "../../ports/clock.ts";
+import { AtTurnEnd } from "../../ports/clock.ts";
 import type { NatsEndpoint } from "../../ports/message_bus.ts";
 import type { Connection } from "../../ports/network.ts";
 import { Frame, MessageParser } from "../wire/message_parser.ts";
@@ -13,6 +13,7 @@ import { NatsFailed, serverRefusal } from "./errors.ts";
 import { LineQueue } from "./line_queue.ts";
 import { OutputBuffer } from "./output_buffer.ts";
 import type { ReadPace } from "./read_pace.ts";
+import { ReadBudget } from "../../ports/time_slices.ts";
 
 /** First size of the read buffer; it grows for larger messages. */
 const READ_SIZE = 64 * 1024;

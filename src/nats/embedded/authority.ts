@@ -8,12 +8,20 @@ import { CalloutAuthorization } from "./callout_authorization.ts";
 import type { EmbeddedNatsOptions, OperatorOptions } from "./embedded_nats_options.ts";
 import { InProcessBus } from "./in_process_bus.ts";
 import type { LocalBuses } from "./local_buses.ts";
-import { AccountExchange, AccountLoader, Callouts, ClaimedAccounts, JwtAuthorization } from "./operators/mod.ts";
+import {
+  type AccountExchange,
+  type AccountLoader,
+  Callouts,
+  type ClaimedAccounts,
+  type OperatorMode,
+} from "./operators/mod.ts";
 import { type Authenticator, Authorization, type ConnectionType, type ServerKey } from "./security/mod.ts";
 import type { ServerComponent } from "./server_component.ts";
 import { SystemAccount, type SystemHost } from "./system_account/mod.ts";
+import { required } from "../../protocol/assert.ts";
 
 export interface AuthorityDependencies {
+  readonly operatorMode: OperatorMode | undefined;
   readonly accounts: AccountRegistry;
   readonly buses: LocalBuses;
   readonly passwords: PasswordHasher | undefined;
@@ -61,7 +69,9 @@ export class Authority {
       clusterName: () => server.cluster.name ?? "",
     }, () => server.options);
     setup.setAll(options.accounts ?? []);
-    this.#claims = options.operators && new ClaimedAccounts(this.#withClusterLookup(options.operators), {
+    // A server that only provides monitoring pages admits nobody.
+    const mode = options.operators === undefined || options.unused === true ? undefined : this.#operatorMode;
+    this.#claims = mode && options.operators && new mode.ClaimedAccounts(this.#withClusterLookup(options.operators), {
       ...{ clock, log, systemAccount: options.systemAccount, recheckClients: deps.accountChanged },
       expired: (name) => {
         deps.accountExpired(name);
@@ -70,7 +80,11 @@ export class Authority {
       setAccounts: (changed, all) => setup.change(changed, all),
       isNeeded: (name) => this.#loader!.needs(name),
     });
-    this.#loader = this.#claims && new AccountLoader(this.#claims, clock);
+    this.#loader = mode && this.#claims && new mode.AccountLoader(this.#claims, clock);
+  }
+
+  get #operatorMode(): OperatorMode {
+    return required(this.#deps.operatorMode, "the code of operator mode");
   }
 
   /** Returns the authenticator for one kind of connection. `account` is for users that are not bound to one. */
@@ -82,7 +96,7 @@ export class Authority {
     const { clock, options: { authorization } } = this.#server;
     const { accounts, buses, passwords } = this.#deps;
     if (this.#claims !== undefined) {
-      return new JwtAuthorization({
+      return new this.#operatorMode.JwtAuthorization({
         ...{ clock, accounts: this.#claims, connectionType, reserved: authorization?.reserved },
         ...{ callouts: this.#callouts, totals: this.#server.totals, defaultSentinel: authorization?.defaultSentinel },
         served: (name) => this.#served(name),
@@ -157,7 +171,7 @@ export class Authority {
     const board = this.systemAccount = new SystemAccount(server, bus);
     if (this.#claims === undefined) return;
     const { keys, store } = server.options.operators!;
-    this.#exchange = new AccountExchange(
+    this.#exchange = new this.#operatorMode.AccountExchange(
       { clock, accounts: this.#claims, board, operators: keys, systemAccount: name },
       store,
     );

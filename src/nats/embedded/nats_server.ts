@@ -58,6 +58,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
       (name) => authority.load(name),
     );
     const authority: Authority = this.#authority = new Authority(this, {
+      operatorMode: ports.operatorMode,
       ...{ accounts, buses, requesterOf, passwords: ports.passwords, key: ports.key },
       accountChanged: (name) => {
         reauthorizeAll(this.sessions.values(), name, clients);
@@ -197,7 +198,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
   /** Stops the server. Pending output is flushed for a second at most. Idempotent. */
   async close(): Promise<void> {
     if (this.closing) return;
-    this.closing = true;
+    this.closing = this.peers.isClosed = true;
     this.violations.close();
     this.measures.close();
     this.#authority.close();

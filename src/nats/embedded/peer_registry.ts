@@ -6,13 +6,15 @@ import type { ClientRegistry } from "./client_registry.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { Account } from "./delivery/mod.ts";
 import type { ClusterOptions, LeafNodeOptions } from "./embedded_nats_options.ts";
-import { type LeafHost, type LeafTable, type LeafView, Leaves, noLeaves } from "./leaves/mod.ts";
+import { type LeafHost, type LeafTable, type LeafView, loadLeaves, noLeaves } from "./leaves/mod.ts";
 import type { LocalBuses } from "./local_buses.ts";
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
-import { noRoutes, openRoutes, type RouteHost, type RouteTable } from "./routes/mod.ts";
+import { loadRoutes, noRoutes, type RouteHost, type RouteTable } from "./routes/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 import type { RemoteLatency } from "./imports/mod.ts";
 import type { TraceLoader } from "./trace_loader.ts";
+
+type LeavesClass = Awaited<ReturnType<typeof loadLeaves>>["Leaves"];
 
 export interface PeerRegistryDependencies {
   readonly accounts: AccountRegistry;
@@ -29,6 +31,8 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
   readonly tracing: TraceLoader;
   routes: RouteTable = noRoutes;
   leaves: LeafTable = noLeaves;
+  /** Set when the server begins to close. */
+  isClosed = false;
   readonly #deps: PeerRegistryDependencies;
 
   constructor(server: ServerComponent, deps: PeerRegistryDependencies) {
@@ -41,13 +45,24 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
 
   /** Opens the route port and dials the configured routes. Rejects with RoutePortFailed. */
   async joinCluster(options: ClusterOptions, passwords: PasswordHasher | undefined): Promise<void> {
+    const { openRoutes } = await loadRoutes();
     const routes = this.routes = await openRoutes(options, this, passwords);
     this.#deps.accounts.onInterestChange = routes.localInterestChanged;
     routes.start();
   }
 
-  /** Accepts leaf nodes on `listener`, if there is one, and dials the configured hubs. */
-  openLeaves(options: LeafNodeOptions, listener: Listener | undefined): void {
+  /** Opens the leaf port, if there is one, and dials the configured hubs. Rejects with LeafPortFailed. */
+  async startLeaves(options: LeafNodeOptions): Promise<void> {
+    const { checkLeafNodes, Leaves, listenForLeaves } = await loadLeaves();
+    checkLeafNodes(options);
+    this.#openLeaves(
+      Leaves,
+      options,
+      options.port === undefined ? undefined : await listenForLeaves(options.port, this),
+    );
+  }
+
+  #openLeaves(Leaves: LeavesClass, options: LeafNodeOptions, listener: Listener | undefined): void {
     const { jetstream = false, jetstreamDomain: domain = "", localAddresses = [] } = this.options;
     const { authority } = this.#deps;
     const leaves = this.leaves = new Leaves(options, this, {
@@ -65,7 +80,15 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
     const { cluster, leafNodes } = this.options;
     if (cluster !== undefined) this.routes.reload(cluster);
     if (this.leaves !== noLeaves) this.leaves.reload(leafNodes ?? {});
-    else if (leafNodes !== undefined) this.openLeaves(leafNodes, undefined);
+    else if (leafNodes !== undefined) void this.#dialFirstHubs();
+  }
+
+  async #dialFirstHubs(): Promise<void> {
+    const { Leaves } = await loadLeaves();
+    // Another reload or a shutdown may have come meanwhile.
+    const { leafNodes } = this.options;
+    if (this.isClosed || this.leaves !== noLeaves || leafNodes === undefined) return;
+    this.#openLeaves(Leaves, leafNodes, undefined);
   }
 
   accountOf(name: string | undefined): Account {

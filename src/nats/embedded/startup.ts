@@ -1,7 +1,9 @@
 /** Starts a NATS server: the client, WebSocket and leaf ports, and then the routes. */
 import type { Listener } from "../../ports/network.ts";
 import { demandsCertificates, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
-import { checkLeafNodes, listenForLeaves } from "./leaves/mod.ts";
+import { loadLeaves } from "./leaves/mod.ts";
+import { loadOperatorMode } from "./operators/mod.ts";
+import { loadRoutes } from "./routes/mod.ts";
 import { NatsServer } from "./nats_server.ts";
 import type { NatsServerPorts } from "./server_component.ts";
 import { newServerKey } from "./security/mod.ts";
@@ -19,12 +21,16 @@ export async function startNatsServer(
 ): Promise<NatsServer> {
   const mayCallOut = options.authorization?.callout !== undefined || options.operators !== undefined;
   const signing = mayCallOut ? { key: await newServerKey(ports.random) } : {};
+  const operators = options.operators === undefined ? {} : { operatorMode: await loadOperatorMode() };
+  // The client port must not accept connections long before the routes and leaf connections can open.
+  if (options.cluster !== undefined) await loadRoutes();
+  if (options.leafNodes !== undefined) await loadLeaves();
   const listener = await ports.network.listen({
     host: options.host,
     port: options.port,
     ...(demandsCertificates(options.tls) ? { upgradable: true } : {}),
   });
-  const server = new NatsServer(options, { ...ports, ...signing }, openFrom(opening, listener));
+  const server = new NatsServer(options, { ...ports, ...signing, ...operators }, openFrom(opening, listener));
   try {
     if (options.webSocket !== undefined) {
       const port = await listenForWebSockets(options, ports);
@@ -34,12 +40,7 @@ export async function startNatsServer(
         leaves: () => server.leaves,
       });
     }
-    const { leafNodes } = options;
-    if (leafNodes !== undefined) {
-      checkLeafNodes(leafNodes);
-      const { port } = leafNodes;
-      server.peers.openLeaves(leafNodes, port === undefined ? undefined : await listenForLeaves(port, server.peers));
-    }
+    if (options.leafNodes !== undefined) await server.peers.startLeaves(options.leafNodes);
     if (options.cluster !== undefined) await server.peers.joinCluster(options.cluster, ports.passwords);
   } catch (error) {
     await server.close();

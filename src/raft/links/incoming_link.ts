@@ -1,8 +1,9 @@
 /** The receiving end of a link. It delivers messages and replies to pings. */
-import { type Clock, ReadBudget } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { type Connection, NetworkFailed } from "../../ports/network.ts";
 import { FrameReader, framesIn } from "./frames.ts";
 import type { RecordSeal } from "./record_seal.ts";
+import { ReadBudget } from "../../ports/time_slices.ts";
 
 const REPLY = new Uint8Array(1);
 

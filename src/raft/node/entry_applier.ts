@@ -1,5 +1,5 @@
 /** Applies committed entries to the replica in order, and resolves their proposals. */
-import { type Cancel, type Clock, Pauses, sleep } from "../../ports/clock.ts";
+import { type Cancel, type Clock, sleep } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { decodeFacts, decodeOperations } from "../../protocol/operation_codec.ts";
@@ -12,6 +12,7 @@ import type { Proposals } from "./proposals.ts";
 import { decodeReplies } from "./reply_records.ts";
 import { ROUND_ENTRIES } from "./state_digests.ts";
 import { applyLongEntry, type LongEntryEvents, mayTakeLong } from "./long_entries.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 export interface ApplierEvents extends Partial<LongEntryEvents> {
   /** The entries up to this one are applied. `count` and `bytes` describe those since the last call. */

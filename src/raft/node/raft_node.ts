@@ -1,7 +1,7 @@
 /**
  * Drives the core. Inputs are stepped as they arrive; once per turn, the core's output is written, sent and applied.
  */
-import { AtTurnEnd, type Clock, SLICE_TIME } from "../../ports/clock.ts";
+import { AtTurnEnd, type Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -32,6 +32,7 @@ import { type Activity, Ticker } from "./ticker.ts";
 import { LowSpace } from "./low_space.ts";
 import type { SpaceReserve } from "../../ports/store.ts";
 import { PostponableWrites } from "./postponable_writes.ts";
+import { SLICE_TIME } from "../../ports/time_slices.ts";
 
 /** One tick of the core. */
 const TICK_INTERVAL: Millis = 10;

@@ -1,5 +1,5 @@
 /** Takes a snapshot when the log has grown, and installs another node's snapshot when this node is too far behind. */
-import { type Clock, sleep, SLICE_TIME, yieldAfter } from "../../ports/clock.ts";
+import { type Clock, sleep } from "../../ports/clock.ts";
 import type { MessageSource, Replica } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Random } from "../../ports/random.ts";
@@ -12,6 +12,7 @@ import type { EntryApplier } from "./entry_applier.ts";
 import type { RaftNode } from "./raft_node.ts";
 import type { StateDigests } from "./state_digests.ts";
 import { isShortage } from "../../ports/files.ts";
+import { SLICE_TIME, yieldAfter } from "../../ports/time_slices.ts";
 
 export interface SnapshotterDependencies {
   readonly options: CheckedOptions;

@@ -1,5 +1,5 @@
 /** Serves snapshots and messages to nodes that lack them. Every node does so, whatever its role. */
-import { type Clock, SLICE_TIME, yieldAfter } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { isLater } from "../../protocol/units.ts";
@@ -10,6 +10,7 @@ import { DIGEST_BYTES, digestOf } from "./message_digest.ts";
 import { BUSY_PIECE_BYTES, Pace } from "./pace.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { MessagesUnreadable, type MessageVisitor } from "../../ports/store.ts";
+import { SLICE_TIME, yieldAfter } from "../../ports/time_slices.ts";
 
 export interface BulkServiceDependencies {
   readonly bus: MessageBus;

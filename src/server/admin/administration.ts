@@ -2,7 +2,6 @@
  * Receives admin commands and replies to them. A command that cannot be committed here gets no reply: the caller
  * retries, and the server that leads by then executes it.
  */
-import { Pauses } from "../../ports/clock.ts";
 import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
@@ -26,6 +25,7 @@ import { subscriptionCommands } from "./subscriptions.ts";
 import { UnfinishedChannels } from "./unfinished_channels.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 export interface AdministrationDependencies extends AdminDependencies, DoctorDependencies, RestoreDependencies {
   readonly log: Log;

@@ -3,7 +3,6 @@
  * messages up to that point, in chunks. `channel messages` reads the same way. Any leader can continue a backup, but only
  * the first one still has the messages that an indexed stream has removed since.
  */
-import { Pauses } from "../../ports/clock.ts";
 import {
   COPIED_HEAD,
   type CopiedChannel,
@@ -34,6 +33,7 @@ import { findChannel } from "./channels.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** The size of a chunk, which is read in one turn and returned by one command. */
 const PIECE_BYTES = 256 * 1024;

@@ -3,7 +3,7 @@
  * last messages. They are views of that command so that the same NATS permission guards keys and payloads.
  */
 import { Buffer } from "node:buffer";
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { joined } from "../../protocol/bytes.ts";
 import { MsgWithHeaders } from "../../protocol/client_messages.ts";
@@ -16,6 +16,7 @@ import { findChannel } from "./channels.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import type { Result } from "./handlers.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** The per-row numbers of a page must fit into the 1 KiB that is reserved for a reply's head. */
 const ROWS = 25;

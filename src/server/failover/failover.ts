@@ -10,13 +10,13 @@ import type { Steps } from "../../protocol/steps.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
-import { doInSlices, runInSlices } from "../replica/mod.ts";
 import type { RequestLedger } from "../publish/mod.ts";
 import { clientRequests, type RequestHandlers } from "../stan/mod.ts";
 import { DecisionTracker } from "./decision_tracker.ts";
 import { PublishReplay, type TakeLate } from "./publish_replay.ts";
 import { StanReplay } from "./stan_replay.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
+import { doInSlices, runInSlices } from "../../ports/time_slices.ts";
 
 export class Failover {
   readonly #bus: MessageBus;

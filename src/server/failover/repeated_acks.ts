@@ -5,7 +5,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import type { Awaitable } from "../../protocol/units.ts";
-import { doInSlices } from "../replica/mod.ts";
+import { doInSlices } from "../../ports/time_slices.ts";
 
 /** Messages acknowledged in one step. */
 const STEP_MESSAGES = 16;

@@ -1,5 +1,4 @@
 /** Builds the JetStream part of `/jsz`, on leaders and followers. */
-import { Pauses } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
 import { type AccountLimits, ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
@@ -14,6 +13,7 @@ import { sharedGroups } from "./api/shared_groups.ts";
 import { apiTime } from "./read/stored_copy.ts";
 import { clusterInfo, streamInfo } from "./api/stream_info.ts";
 import { messagesOf } from "./api/streams.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** The options of `/jsz`. `consumers` implies `streams`, which implies `accounts`. */
 export interface PageQuery {

@@ -4,5 +4,13 @@
  * Must not know the other rooms: it is done before there is a server, or beside it.
  */
 export { refuseDuplicateServer, watchForDuplicateServer } from "./duplicate_server.ts";
-export { FaultTolerance } from "./fault_tolerance.ts";
-export { Partitions } from "./partitions.ts";
+export type { FaultTolerance } from "./fault_tolerance.ts";
+export type { Partitions } from "./partitions.ts";
+
+export function loadFaultTolerance(): Promise<typeof import("./fault_tolerance.ts")> {
+  return import("./fault_tolerance.ts");
+}
+
+export function loadPartitions(): Promise<typeof import("./partitions.ts")> {
+  return import("./partitions.ts");
+}

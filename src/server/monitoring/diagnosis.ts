@@ -1,5 +1,5 @@
 /** Examines a server for the `doctor` command. The status page calls the same functions for the rows that it shows. */
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { bySeverity, type Diagnosis, type DiagnosisScope, type Finding } from "../../protocol/diagnosis.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { type Refusal, refused } from "../../protocol/outcomes.ts";
@@ -9,6 +9,7 @@ import type { Monitored } from "./pages.ts";
 import { diagnoseAccounts, diagnoseNodes, diagnoseStorage, reportedProblems } from "./server_diagnosis.ts";
 import { diagnoseStream } from "./stream_diagnosis.ts";
 import { placeOf } from "./wording.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** The most findings in a diagnosis. */
 const FINDINGS_MAX = 1_000;

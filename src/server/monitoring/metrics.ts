@@ -2,7 +2,6 @@
  * `/metrics` for Prometheus. `nss_server_…` and `nss_chan_…` keep the names and labels of the NATS exporter;
  * the other metrics are additions. Channels and subscriptions are listed up to a limit; sums are over all.
  */
-import { Pauses } from "../../ports/clock.ts";
 import type { ClusterPage, Role } from "../../ports/journal.ts";
 import { Histogram } from "../../protocol/histogram.ts";
 import { ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
@@ -15,6 +14,7 @@ import { healthOf } from "./health.ts";
 import { natsMetrics } from "./nats_metrics.ts";
 import { localTime, type Monitored, totals } from "./pages.ts";
 import { pageOf, paging } from "./paging.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** The maximum number of subscriptions, and of durables, in one response. Each takes about ten lines. */
 const SUBSCRIPTIONS_MAX = 2048;

@@ -1,5 +1,4 @@
 /** Builds `/streaming/statusz`: an overview of the server and its cluster, and one page of one list. */
-import { Pauses } from "../../ports/clock.ts";
 import { bySeverity } from "../../protocol/diagnosis.ts";
 import { jsonPage, type Page, uptimeText } from "../../protocol/json_page.ts";
 import type { MessageTimes } from "./message_times.ts";
@@ -10,6 +9,7 @@ import { channelRow, channelRows, clientRows, connectionRows, subscriptionRows }
 import type { ListPage, ListQuery } from "./status_query.ts";
 import { STREAM_KINDS, streamDetails, streamRows } from "./status_streams.ts";
 import { headlineOf, summarize, type Summary } from "./status_summary.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** State that is kept between requests. */
 export interface StatusMemory {

@@ -1,9 +1,10 @@
 /** Reads the counters of a stream from their last messages. */
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { type Counter, readCounter, readPublishConditions } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { restoreCounter, type StreamChannel } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 const BYTES_AT_ONCE = 1024 * 1024;
 /** Reading this many other messages costs less than starting a new read. */

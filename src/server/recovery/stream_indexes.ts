@@ -2,7 +2,7 @@
  * Rebuilds from a standalone server's store what a cluster has in its snapshots: the index of each indexed stream, and the
  * message ids within each stream's duplicate window.
  */
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
 import { deduplicatesSources, readPublishConditions, sourceKey } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
@@ -22,6 +22,7 @@ import {
 import { loadCounters } from "./counters.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
 import type { MessageReader, Outbound, Recorder } from "../replica/mod.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** Other work runs after this many bytes were read. */
 const BYTES_AT_ONCE = 1024 * 1024;

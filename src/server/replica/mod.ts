@@ -16,6 +16,5 @@ export { Recorder } from "./recorder.ts";
 export { Replica, type ReplicaListener } from "./replica.ts";
 export { noRemovals, type Removals } from "./removals.ts";
 export { fieldsUnder, packStored, splitStored } from "./stored_message.ts";
-export { doInSlices, runInSlices } from "./time_slices.ts";
 export { Timers } from "./timers.ts";
 export { isFatal, PAUSED_DELIVERY_RETRY } from "./write_policy.ts";

@@ -30,7 +30,7 @@ import { storeLoaded } from "./loaded_messages.ts";
 import type { Outbound, RefusedRecord } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
 import { measureStreams } from "./stream_sizes.ts";
-import { doInSlices, runInSlices } from "./time_slices.ts";
+import { doInSlices, runInSlices } from "../../ports/time_slices.ts";
 
 /** A client's publish is applied sooner than this after it got its timestamp. */
 const RESTORED_AGE: Nanos = 10_000_000_000n;

@@ -13,8 +13,8 @@ import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { type Effect, redeliveriesKey, type StreamEffect, type Subscription } from "../../streaming/mod.ts";
 import { LeaseQueue } from "./lease_queue.ts";
 import type { Recorder } from "./recorder.ts";
-import { doInSlices } from "./time_slices.ts";
 import type { Timers } from "./timers.ts";
+import { doInSlices } from "../../ports/time_slices.ts";
 
 /** The handlers of the effects that are implemented elsewhere. */
 export interface Performers {

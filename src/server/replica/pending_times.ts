@@ -7,7 +7,7 @@ import { StepBudget, type Steps } from "../../protocol/steps.ts";
 import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import type { State } from "../../streaming/mod.ts";
 import type { Recorder } from "./recorder.ts";
-import { runInSlices } from "./time_slices.ts";
+import { runInSlices } from "../../ports/time_slices.ts";
 
 /** Bytes of one read. */
 const READ_BYTES = 4 * 1024 * 1024;

@@ -2,7 +2,7 @@
  * The replicated state and its messages. It applies committed operations, takes and restores snapshots, and tracks
  * which stored messages are unverified.
  */
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { Corruption, MessageVisitor, SpaceReserve } from "../../ports/store.ts";
@@ -27,8 +27,8 @@ import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
 import { restoreMessages } from "./restore.ts";
 import { StreamCompactor } from "./stream_compactor.ts";
-import { doInSlices, runInSlices } from "./time_slices.ts";
 import { OPERATIONS_VERSION } from "../../protocol/features.ts";
+import { doInSlices, Pauses, runInSlices } from "../../ports/time_slices.ts";
 
 /** What a replica tells the rest of the server. */
 export interface ReplicaListener {

@@ -1,11 +1,12 @@
 /** Decides when a stream's store is compacted. One stream is compacted at a time, on every node by itself. */
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { MessageLog } from "../../ports/store.ts";
 import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import type { Machine, StreamChannel } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 const MIB = 1024 * 1024;
 /** The dead bytes that a stream may have besides half of its live bytes: at rest, and under load. */

@@ -2,13 +2,14 @@
  * Reads the sizes of a channel-backed stream's existing messages from the store: at a start, after a snapshot, and when a
  * channel becomes a stream. A store counts bytes in its own way, and a stream as nats-server does.
  */
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { type MessageLog, MessagesUnreadable } from "../../ports/store.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { ChannelContents, type Machine, sizeOf, type StreamChannel } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** A larger stream is not read, so that a start stays quick: its older messages count at their average size. */
 const READ_MAX = 64 * 1024 * 1024;

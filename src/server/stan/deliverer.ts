@@ -2,7 +2,7 @@
  * Reads and sends what the machine decided to deliver, and handles acks. A stored message is sent as it is; a
  * redelivered one gets two fields appended.
  */
-import { type Clock, SLICE_TIME, yieldAfter } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
@@ -20,6 +20,7 @@ import {
   type Recorder,
   type Timers,
 } from "../replica/mod.ts";
+import { SLICE_TIME, yieldAfter } from "../../ports/time_slices.ts";
 
 type Deliver = Extract<Effect, { kind: "deliver" }>;
 

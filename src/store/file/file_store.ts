@@ -1,5 +1,4 @@
 /** The file store: a root directory with one subdirectory per channel. */
-import { Pauses } from "../../ports/clock.ts";
 import { FileFailed, type FileLock } from "../../ports/files.ts";
 import {
   type ChannelLimits,
@@ -32,6 +31,7 @@ import { replayLog } from "./wal/mod.ts";
 import { ChannelJobs } from "./channel_jobs.ts";
 import { ChannelRemoval } from "./channel_removal.ts";
 import { FileReserve } from "./space_reserve.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** Held by the process that uses the directory. */
 const LOCK_FILE = ".rootdir.lck";

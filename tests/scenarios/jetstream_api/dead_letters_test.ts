@@ -1,8 +1,9 @@
 /** The dead letters of a consumer that names a subject for them, and their way back. */
 import assert from "node:assert/strict";
-import { Pauses, sleep } from "../../../src/ports/clock.ts";
+import { sleep } from "../../../src/ports/clock.ts";
 import { type Delivery, publishTo, TestConsumer } from "./test_consumer.ts";
 import { type Json, standalone, threeNodes, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
+import { Pauses } from "../../../src/ports/time_slices.ts";
 
 const DEAD_LETTERS = { max_deliver: 1, metadata: { "nss.dead_letter": "dead.jobs" } };
 

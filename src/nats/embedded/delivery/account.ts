@@ -1,7 +1,7 @@
 /** An account: a separate subject space with its subscriptions. */
 import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import type { AccountOptions, Limits } from "../embedded_nats_options.ts";
-import { type Clock, yieldToInput } from "../../../ports/clock.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import {
   type Interest,
@@ -12,6 +12,7 @@ import {
   SubjectTree,
 } from "../subjects/mod.ts";
 import { listenersAt, MEMBER, ownListenersAt, type ServerLink } from "./server_link.ts";
+import { yieldToInput } from "../../../ports/time_slices.ts";
 
 /** The account of all users that are not bound to another. */
 export const GLOBAL_ACCOUNT = "$G";

@@ -1,6 +1,5 @@
 /** A connection between a hub and a leaf node, on either side: the exchange of interest and messages. */
 import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
-import { yieldToInput } from "../../../ports/clock.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, PING, PONG, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
@@ -27,6 +26,7 @@ import { LeafRights } from "./leaf_rights.ts";
 import type { LeafView } from "./leaf_table.ts";
 import { SubjectFilter } from "./subject_filter.ts";
 import { AnnouncedInterest } from "./announced_interest.ts";
+import { yieldToInput } from "../../../ports/time_slices.ts";
 
 /** The interval is short, so that a dead line is detected before much is sent into it. */
 const PINGS = { first: 1_000, longestInterval: 30_000, roundTripAge: 0 } satisfies Record<string, Millis>;

@@ -15,6 +15,7 @@ import type { LeafHost } from "./leaf_host.ts";
 import { hubInfoLine, type LeafConnect, type OwnLeafInfo, type Welcome } from "./leaf_info.ts";
 import { LeafLink } from "./leaf_link.ts";
 import { acceptConnections } from "../accepted_connections.ts";
+import { LeafPortFailed } from "./leaf_table.ts";
 
 const AUTH_TIMEOUT: Millis = 2_000;
 /** The limit on unauthenticated connections. */
@@ -23,9 +24,6 @@ const CLIENT_CREDENTIALS_NEEDED = '"leafnodes" names no users, so a leaf node ne
   'add them to its remote, or set "authorization" in "leafnodes" on this server';
 const CERTIFICATE_NEEDED = "the leaf port requires a certificate, and this leaf node showed none that fits to the " +
   'WebSocket port: set "verify" in "websocket.tls", or "authorization" in "leafnodes"';
-
-/** The port could not be opened. */
-export class LeafPortFailed extends NetworkFailed {}
 
 export interface LeafPortDependencies {
   readonly listener: Listener;

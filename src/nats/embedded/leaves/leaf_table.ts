@@ -1,5 +1,5 @@
 /** The leaf connections as the rest of the server sees them. */
-import type { Address, Connection } from "../../../ports/network.ts";
+import { type Address, type Connection, NetworkFailed } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { LeafNodeOptions } from "../embedded_nats_options.ts";
 import type { Interest } from "../subjects/mod.ts";
@@ -67,3 +67,6 @@ export const noLeaves: LeafTable = {
   lameDuck() {},
   close: () => Promise.resolve(),
 };
+
+/** The leaf port could not be opened. */
+export class LeafPortFailed extends NetworkFailed {}

@@ -12,7 +12,7 @@ import { AcceptedLeaf } from "./accepted_leaf.ts";
 import type { Leaf, LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import type { OwnLeafInfo } from "./leaf_info.ts";
-import { LeafPort, type LeafPortDependencies } from "./leaf_port.ts";
+import { LeafPort, type LeafPortDependencies, listenForLeaves } from "./leaf_port.ts";
 import type { LeafTable } from "./leaf_table.ts";
 import { parseLeafUrl } from "./leaf_urls.ts";
 import { RemoteHub } from "./remote_hub.ts";
@@ -195,3 +195,5 @@ export class Leaves implements LeafTable, LeafRegistry {
     return { serverId, serverName, version, headers, jetstream, domain, cluster: cluster.name };
   }
 }
+
+export { listenForLeaves };

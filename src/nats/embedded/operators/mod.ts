@@ -3,8 +3,12 @@
  * Knows the JWTs, which keys may sign them, and where account JWTs come from.
  * Must not know sessions, sockets or messages.
  */
-export { AccountExchange } from "./account_exchange.ts";
-export { AccountLoader } from "./account_loader.ts";
-export { ClaimedAccounts, type ClaimedAccountsHost } from "./claimed_accounts.ts";
-export { JwtAuthorization } from "./jwt_authorization.ts";
 export { calloutRights, Callouts, inCalloutAccount } from "./callouts.ts";
+export type { ClaimedAccountsHost } from "./claimed_accounts.ts";
+export type { AccountExchange, AccountLoader, ClaimedAccounts } from "./operator_mode.ts";
+
+export type OperatorMode = typeof import("./operator_mode.ts");
+
+export function loadOperatorMode(): Promise<OperatorMode> {
+  return import("./operator_mode.ts");
+}

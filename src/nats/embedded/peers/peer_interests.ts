@@ -1,8 +1,9 @@
 /** The interest that another server has announced. */
 import type { ByteText } from "../../../protocol/byte_text.ts";
-import { type Clock, yieldToInput } from "../../../ports/clock.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { Account, ServerLink } from "../delivery/mod.ts";
 import { RemoteInterest } from "../subjects/mod.ts";
+import { yieldToInput } from "../../../ports/time_slices.ts";
 
 /** The interests that are removed in one turn. There may be hundreds of thousands. */
 const REMOVALS_PER_TURN = 500;

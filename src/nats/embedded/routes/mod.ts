@@ -5,5 +5,10 @@
  */
 export { effectiveCluster, fixedInCluster } from "./cluster_reload.ts";
 export type { RouteHost } from "./route_host.ts";
-export { noRoutes, type RouteTable, type RouteView } from "./route_table.ts";
-export { openRoutes, RoutePortFailed, type Routes } from "./routes.ts";
+export { noRoutes, RoutePortFailed, type RouteTable, type RouteView } from "./route_table.ts";
+export type { Routes } from "./routes.ts";
+
+/** Only a server with a `cluster` block loads the route protocol. */
+export function loadRoutes(): Promise<typeof import("./routes.ts")> {
+  return import("./routes.ts");
+}

@@ -1,7 +1,6 @@
 /** A route to another server: its identity, its interest, and the delivery of messages to it. */
 import { accountOnRoute } from "./account_names.ts";
 import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
-import { yieldToInput } from "../../../ports/clock.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
@@ -21,6 +20,7 @@ import type { RoutePermissions } from "./route_permissions.ts";
 import { RouteStream } from "./route_stream.ts";
 import type { RouteView } from "./route_table.ts";
 import type { RouteUrl } from "./route_urls.ts";
+import { yieldToInput } from "../../../ports/time_slices.ts";
 
 const PINGS = { first: 1_000, longestInterval: 30_000, roundTripAge: 0 } satisfies Record<string, Millis>;
 /** The pending bytes at which a route is closed. It is then dialed again, and all interest is sent again. */

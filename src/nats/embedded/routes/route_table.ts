@@ -2,6 +2,7 @@
 import type { ClusterOptions } from "../embedded_nats_options.ts";
 import type { Interest } from "../subjects/mod.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
+import { NetworkFailed } from "../../../ports/network.ts";
 
 /** One route as monitoring shows it. */
 export interface RouteView {
@@ -53,3 +54,6 @@ export const noRoutes: RouteTable = {
   lameDuck() {},
   close: () => Promise.resolve(),
 };
+
+/** The route port could not be opened. */
+export class RoutePortFailed extends NetworkFailed {}

@@ -27,7 +27,7 @@ import type { PasswordHasher } from "../../../ports/password_hasher.ts";
 import { certificateAdmits, certificatesDecide } from "./route_certificates.ts";
 import { isHash, samePassword } from "../security/mod.ts";
 import { watchWrites } from "../peers/mod.ts";
-import type { RouteTable } from "./route_table.ts";
+import { RoutePortFailed, type RouteTable } from "./route_table.ts";
 import { RouteRenewals } from "./route_renewals.ts";
 import { RouteDialer } from "./route_dialer.ts";
 import type { RouteHost } from "./route_host.ts";
@@ -77,9 +77,6 @@ export async function openRoutes(
     throw new RoutePortFailed(cause.code, `cannot listen for routes: ${cause.message}`, { cause });
   }
 }
-
-/** The route port could not be opened. */
-export class RoutePortFailed extends NetworkFailed {}
 
 export class Routes implements RouteMesh, RouteTable {
   permissions: RoutePermissions;

@@ -2,7 +2,7 @@
  * One connection, whatever protocol it speaks: reads its input within a budget, buffers its output, slows it down for
  * lagging consumers, counts its traffic, and closes it.
  */
-import { type Clock, ReadBudget, yieldToInput } from "../../../ports/clock.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
@@ -10,6 +10,7 @@ import type { Limits } from "../embedded_nats_options.ts";
 import { caughtUp, type Consumer, drain, Outbox, readyInTime, type Slabs, type Turn } from "../output/mod.ts";
 import type { CloseQueue } from "./close_queue.ts";
 import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
+import { ReadBudget, yieldToInput } from "../../../ports/time_slices.ts";
 
 /** These take a few milliseconds. */
 const CHANGES_PER_TURN = 500;

@@ -1,6 +1,7 @@
 /** Converts a long monitoring page to a system reply in slices. Parsing or encoding all of it at once would stall. */
-import { type Clock, Pauses } from "../../../ports/clock.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import { joined } from "../../../protocol/bytes.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 /** In an indented page, this ends an element of a top-level list. */
 const ELEMENT_END = "\n    }";

@@ -11,7 +11,6 @@ import { LimitedLog } from "../../../ports/limited_log.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
 import { StoreFailed } from "../../../ports/store.ts";
-import { TurnQueue } from "../../../ports/turn_queue.ts";
 import { latin1 } from "../../../protocol/bytes.ts";
 import { JSON_LENGTH_MAX, jsonLimitProblem } from "../../../protocol/client_json.ts";
 import {
@@ -34,6 +33,7 @@ import { Advisories } from "../advisories.ts";
 import { apiPrefixes, routeOf } from "./api_subjects.ts";
 import { type HeldPull, RequestReplay } from "./request_replay.ts";
 import { sendStatus } from "../statuses.ts";
+import { TurnQueue } from "../../../ports/time_slices.ts";
 
 /** Further requests are refused while this many are in flight. */
 const IN_FLIGHT_MAX = 10_000;

@@ -17,7 +17,6 @@ import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
 import type { Operation, Start } from "../../../protocol/operations.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import { consumerGroup, filtersOf, type StreamChannel, SubjectPatterns } from "../../../streaming/mod.ts";
-import { runInSlices } from "../../replica/mod.ts";
 import { withinAckLimit, withinConsumerLimit } from "../limits/account_quota.ts";
 import { type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
@@ -32,6 +31,7 @@ import { apiTime, readStored } from "../read/stored_copy.ts";
 import { onStream } from "./streams.ts";
 import { refusalOfQueue, withDisjointFilters } from "./work_queue_consumers.ts";
 import { Feature } from "../../../protocol/features.ts";
+import { runInSlices } from "../../../ports/time_slices.ts";
 
 interface Asked {
   /** The name in the request's subject; empty if it has none. */

@@ -1,5 +1,5 @@
 /** Validates a request that creates or updates a stream against the cluster and the other streams, before it is proposed. */
-import { type Clock, Pauses, sleep } from "../../../ports/clock.ts";
+import { type Clock, sleep } from "../../../ports/clock.ts";
 import type { Journal } from "../../../ports/journal.ts";
 import {
   type ApiError,
@@ -21,10 +21,10 @@ import {
   type Subject,
   SubjectPatterns,
 } from "../../../streaming/mod.ts";
-import { runInSlices } from "../../replica/mod.ts";
 import { type ApiRequest, isApiError } from "./api.ts";
 import { refusalByVersion } from "../errors.ts";
 import { allSupport, Feature } from "../../../protocol/features.ts";
+import { Pauses, runInSlices } from "../../../ports/time_slices.ts";
 
 export interface AdmissionDependencies {
   readonly machine: Machine;

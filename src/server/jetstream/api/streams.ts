@@ -1,5 +1,4 @@
 /** The stream requests of the JetStream API. */
-import { Pauses } from "../../../ports/clock.ts";
 import type { Journal } from "../../../ports/journal.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import type { MessageLog } from "../../../ports/store.ts";
@@ -27,7 +26,7 @@ import {
   refusalToCapture,
   type StreamChannel,
 } from "../../../streaming/mod.ts";
-import { type Outbound, type Recorder, runInSlices } from "../../replica/mod.ts";
+import type { Outbound, Recorder } from "../../replica/mod.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { limitsOf } from "../limits/account_quota.ts";
 import type { Advisories } from "../advisories.ts";
@@ -43,6 +42,7 @@ import { channelNameFor } from "./stream_channel_name.ts";
 import { streamInfo } from "./stream_info.ts";
 import { purge } from "./stream_purge.ts";
 import { allSupport, Feature, supports, versionOf } from "../../../protocol/features.ts";
+import { Pauses, runInSlices } from "../../../ports/time_slices.ts";
 
 export interface StreamDependencies extends CommitDependencies, MessageStores, CapacityDependencies {
   readonly machine: Machine;

@@ -4,8 +4,8 @@ import { workQueueProblem } from "../../../protocol/jetstream/consumer_request.t
 import { type ApiError, ApiErrors, type ConsumerConfig } from "../../../protocol/jetstream/mod.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
 import { allConsumersOf, type Machine, type StreamChannel } from "../../../streaming/mod.ts";
-import { runInSlices } from "../../replica/mod.ts";
 import type { KeyedQueue } from "../keyed_queue.ts";
+import { runInSlices } from "../../../ports/time_slices.ts";
 
 /** As on nats-server, a stream at its consumer limit reports that first. */
 export function refusalOfQueue(

@@ -2,7 +2,6 @@
  * Receives one archive and loads its stream. Each chunk is a request, which gets its reply when the reader has consumed it, so
  * the client cannot outrun the disk. The reply to the final, empty request says that the stream is whole and durable.
  */
-import { Pauses } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
 import type { BusSubscription, Inbound } from "../../../ports/message_bus.ts";
 import { StoreFailed } from "../../../ports/store.ts";
@@ -23,6 +22,7 @@ import type { StreamLoad } from "../load/stream_load.ts";
 import type { LoaderDependencies, StreamLoader } from "../load/stream_loader.ts";
 import { TransferAborted, TransferWait } from "./transfer_wait.ts";
 import type { StreamChannel } from "../../../streaming/mod.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 /** The limits for a client that does not wait for the replies. */
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024;

@@ -1,10 +1,11 @@
 /** The state of a stream's consumers as a backup holds it. */
-import { type Clock, Pauses } from "../../../ports/clock.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import { type ConsumerConfig, type LoadedConsumerState, MILLISECOND } from "../../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { ackFloorOf, cursorOf, indexOf, isRetained, selectionOf, type StreamChannel } from "../../../streaming/mod.ts";
 import { consumersOf } from "../api/consumers.ts";
 import type { ShownConsumer } from "../api/shared_groups.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 /** The clock is read after this many pending messages. */
 const CLOCK_INTERVAL = 1_024;

@@ -1,5 +1,5 @@
 /** Sends one stream's archive to a client, in chunks of which a window may be unacknowledged. */
-import { Pauses, sleep } from "../../../ports/clock.ts";
+import { sleep } from "../../../ports/clock.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { shownConsumerConfig, shownStreamConfig } from "../../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -11,6 +11,7 @@ import { apiTime } from "../read/stored_copy.ts";
 import type { LoaderDependencies } from "../load/stream_loader.ts";
 import { TransferAborted, TransferWait } from "./transfer_wait.ts";
 import type { StreamChannel } from "../../../streaming/mod.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 const KIB = 1024;
 const CHUNK_SIZE = { min: KIB, usual: 128 * KIB, max: 1024 * KIB };

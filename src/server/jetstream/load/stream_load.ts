@@ -1,5 +1,4 @@
 /** One load of a stream: batches its messages into log entries, and then makes the stream visible. */
-import { Pauses } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { assert } from "../../../protocol/assert.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
@@ -40,6 +39,7 @@ import { type CapacityDependencies, refusalToGrow, refusalToReserve } from "../l
 import { channelNameFor } from "../api/stream_channel_name.ts";
 import { messagesOf, serialized, type StreamDependencies } from "../api/streams.ts";
 import { allSupport, Feature } from "../../../protocol/features.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 const BATCH_BYTES = 1024 * 1024;
 /** What a missing sequence adds to the weight of a batch, because the store writes a placeholder for it. */

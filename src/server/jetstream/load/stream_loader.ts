@@ -2,7 +2,6 @@
  * Loads streams through the journal, for restores and imports. A stream is either whole under its name or absent: a load that
  * fails, or that a crash or a leader change has interrupted, is deleted. It never merges with an existing channel.
  */
-import { Pauses } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
 import {
   type ApiError,
@@ -28,6 +27,7 @@ import { type LoadDependencies, type LoadOptions, storedAs, StreamLoad } from ".
 import type { StreamDependencies } from "../api/streams.ts";
 import { channelLabel } from "../../../protocol/channel_labels.ts";
 import { Feature } from "../../../protocol/features.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 export type LoaderDependencies = LoadDependencies & Partial<Pick<StreamDependencies, "advisories" | "whenSubscribed">>;
 

@@ -4,7 +4,7 @@
  * Each entry names the origin sequence that precedes it, and replicas store it only in that place, so a commit with an
  * unknown outcome can be repeated. A message that the stream refuses blocks the ones after it: it is never skipped.
  */
-import { type Clock, Pauses, sleep } from "../../../ports/clock.ts";
+import { type Clock, sleep } from "../../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../../ports/journal.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
@@ -36,6 +36,7 @@ import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
 import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } from "./mirror_reader.ts";
 import { resumedOrigin } from "./source_positions.ts";
 import { allSupport, Feature, supports } from "../../../protocol/features.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 const MESSAGES_PER_COMMIT = 1_000;
 /** Backoff while the stream is full or the journal is busy. */

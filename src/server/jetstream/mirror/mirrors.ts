@@ -3,11 +3,11 @@ import type { Cancel } from "../../../ports/clock.ts";
 import { sourceKey, type StreamConfig, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { StepBudget, type Steps } from "../../../protocol/steps.ts";
 import type { Machine, Stream, StreamChannel } from "../../../streaming/mod.ts";
-import { doInSlices } from "../../replica/mod.ts";
 import { hasCycle, originsOf } from "./mirror_cycles.ts";
 import type { ConsumerIdentity } from "./mirror_origin.ts";
 import { consumerIdentities, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
 import { RequestThrottle } from "./request_throttle.ts";
+import { doInSlices } from "../../../ports/time_slices.ts";
 
 /** Starting or ending a writer costs as much as this many cheap items of a step. */
 const WRITER_COST = 4;

@@ -32,7 +32,6 @@ import {
   type StreamChannel,
 } from "../../../streaming/mod.ts";
 import type { TakeLate } from "../../failover/mod.ts";
-import { runInSlices } from "../../replica/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../../publish/mod.ts";
 import type { Advisories } from "../advisories.ts";
 import { refusalOfFastBatch } from "./fast_batch_limits.ts";
@@ -44,6 +43,7 @@ import { type CapacityDependencies, refusalToGrow } from "../limits/stream_capac
 import { SubjectSubscriptions } from "./subject_subscriptions.ts";
 import { refuseUncaptured, type UncapturedDependencies } from "./uncaptured_publishes.ts";
 import { appliesTo, Feature } from "../../../protocol/features.ts";
+import { runInSlices } from "../../../ports/time_slices.ts";
 
 const encoder = new TextEncoder();
 /** Every header that makes a publish conditional has this prefix. */

@@ -7,7 +7,7 @@ import type { BusSubscription, Handler, Inbound, MessageBus, StoringStream } fro
 import { findInSteps, type Steps } from "../../../protocol/steps.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
-import { doInSlices } from "../../replica/mod.ts";
+import { doInSlices } from "../../../ports/time_slices.ts";
 
 const decoder = new TextDecoder();
 

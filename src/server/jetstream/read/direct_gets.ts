@@ -1,5 +1,4 @@
 /** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
-import { Pauses } from "../../../ports/clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import { JsonFields, SUBJECTS_MAX } from "../../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../../protocol/units.ts";
@@ -19,6 +18,7 @@ import {
   selectsNothing,
   sequenceAt,
 } from "./wanted_message.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 /** The subjects that one `multi_last` request may match. */
 const MULTI_LAST_MAX = 1_024;

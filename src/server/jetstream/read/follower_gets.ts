@@ -3,7 +3,6 @@
  * replies only with what its index and its store agree on, and leaves everything else to the leader.
  */
 import { StoreFailed } from "../../../ports/store.ts";
-import { TurnQueue } from "../../../ports/turn_queue.ts";
 import { WrongField } from "../../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import type { StreamChannel, StreamContents } from "../../../streaming/mod.ts";
@@ -13,6 +12,7 @@ import { sendStatus } from "../statuses.ts";
 import { readStored } from "./stored_copy.ts";
 import { findStream, type StreamDependencies } from "../api/streams.ts";
 import type { GetRequest } from "./wanted_message.ts";
+import { TurnQueue } from "../../../ports/time_slices.ts";
 
 /** Further gets are left to the leader, which has its own limit. */
 const IN_FLIGHT_MAX = 10_000;

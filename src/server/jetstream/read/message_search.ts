@@ -1,8 +1,9 @@
 /** Searches by subject that can be slow in a large stream, and therefore run in steps. */
-import { type Clock, Pauses } from "../../../ports/clock.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import { latin1 } from "../../../protocol/bytes.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import { type StreamChannel, type SubjectMessages, SubjectPatterns } from "../../../streaming/mod.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 /** Reading the names of this many subjects takes a few milliseconds. */
 const NAMES_AT_ONCE = 20_000;

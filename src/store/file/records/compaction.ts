@@ -1,5 +1,4 @@
 /** Compacts record files by rewriting them with only their live records. */
-import { Pauses } from "../../../ports/clock.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import { ClientInfo, SubscriptionState } from "../../../protocol/stored_records.ts";
 import { type FileContext, join } from "../context.ts";
@@ -7,6 +6,7 @@ import type { FileHandle } from "../disk/mod.ts";
 import { RecordScanner, VERSION_SIZE, versionBytes } from "../format/mod.ts";
 import { RecordBuffer } from "./record_buffer.ts";
 import { NEW, PENDING, SubscriptionReplay } from "./subscription_records.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 /** Records are read in steps of this many bytes, yielding to the event loop in between. */
 const READ_STEP = 64 * 1024;

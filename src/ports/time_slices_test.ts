@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { TurnClock } from "../../tests/support/turn_clock.ts";
-import { TurnQueue } from "./turn_queue.ts";
+import { TurnQueue } from "./time_slices.ts";
 
 /** Starts tasks that each take `cost`, and returns the tasks that ran in each turn. */
 async function turnsOf(count: number, cost: number, tasksPerTurn?: number): Promise<number[][]> {
