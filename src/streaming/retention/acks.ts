@@ -71,7 +71,19 @@ export function importAcks(context: Context, channel: IndexedChannel, operation:
   }
   storeExhausted(context, channel);
   storeAcks(context, consumer);
-  if (!channel.consumers.values().some(lacksAcks)) removeUnneeded(context, channel);
+  if (!someLacksAcks(channel)) removeUnneeded(context, channel);
+}
+
+/** The consumer that was last found without acks. It saves a search, and does not change a result. */
+const lastLacking = new WeakMap<Channel, Consumer>();
+
+/** Acks are imported in the consumers' order, so a search for each import would take quadratic time. */
+function someLacksAcks(channel: Channel): boolean {
+  const known = lastLacking.get(channel);
+  if (known !== undefined && channel.consumers.get(known.name) === known && lacksAcks(known)) return true;
+  const found = [...channel.consumers.values()].findLast(lacksAcks);
+  if (found !== undefined) lastLacking.set(channel, found);
+  return found !== undefined;
 }
 
 /** Gives the consumer of a loading stream the acks of its backup. It removes nothing. */
