@@ -19,6 +19,7 @@ import {
 } from "../../src/protocol/client_messages.ts";
 import type { System } from "../../src/compose/registry.ts";
 import { serve } from "../../src/compose/serve.ts";
+import "../support/preloaded.ts";
 
 const HOST = "10.0.0.1";
 

@@ -10,6 +10,7 @@ import { MemoryFiles } from "./memory_files.ts";
 import { RecordingLog } from "./recording_log.ts";
 import { SeededRandom } from "./seeded_random.ts";
 import { ProcessClock, VirtualClock } from "./virtual_clock.ts";
+import "./preloaded.ts";
 
 /** The timeout of every wait here, in milliseconds. */
 const MOST: Millis = 600_000;

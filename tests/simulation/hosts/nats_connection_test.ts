@@ -5,6 +5,7 @@ import { SeededRandom } from "../../support/seeded_random.ts";
 import { SocketNet } from "../../support/socket_net.ts";
 import { ProcessClock, VirtualClock } from "../../support/virtual_clock.ts";
 import { NatsConnection } from "./nats_connection.ts";
+import "../../support/preloaded.ts";
 
 Deno.test("concurrent requests each get their own reply", async () => {
   const clock = new VirtualClock();

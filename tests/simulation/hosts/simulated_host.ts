@@ -12,6 +12,7 @@ import { SimulatedNode } from "../servers/simulated_node.ts";
 import { PausablePart } from "../../../src/disk_stall/mod.ts";
 import type { HostSimulation } from "./host_simulation.ts";
 import { NatsConnection } from "./nats_connection.ts";
+import "../../support/preloaded.ts";
 
 const ROUTE_PORT = 6222;
 

@@ -14,6 +14,7 @@ import { RecordingLog } from "../../support/recording_log.ts";
 import { ProcessClock } from "../../support/virtual_clock.ts";
 import { Violation } from "../simulation.ts";
 import type { Environment } from "./workload.ts";
+import "../../support/preloaded.ts";
 
 const NODES = ["a", "b", "c"];
 /** Short timeouts and frequent snapshots, so that a few simulated seconds hold elections and snapshot transfers. */

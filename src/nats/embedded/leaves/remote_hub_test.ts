@@ -6,6 +6,7 @@ import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
 import { type EmbeddedNatsOptions, type NatsServer, startNatsServer } from "../mod.ts";
+import "../../../../tests/support/preloaded.ts";
 
 const DAY = 86_400_000;
 const PORT = 7_422;

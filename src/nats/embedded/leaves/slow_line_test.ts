@@ -8,6 +8,7 @@ import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
 import type { Connection, Network } from "../../../ports/network.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
 import { type LeafNodeOptions, type NatsServer, startNatsServer } from "../mod.ts";
+import "../../../../tests/support/preloaded.ts";
 
 const BYTES_PER_MILLI = 6.25;
 const LATENCY = 50;

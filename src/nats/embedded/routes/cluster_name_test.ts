@@ -9,6 +9,7 @@ import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
 import { silentLog } from "../../../ports/log.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
 import { LASTING_NAME } from "./cluster_name.ts";
+import "../../../../tests/support/preloaded.ts";
 
 const HOSTS = [1, 2, 3];
 /** A name that nats-server has generated. */

@@ -10,6 +10,7 @@ import { ProcessClock, VirtualClock } from "../../../../tests/support/virtual_cl
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
+import "../../../../tests/support/preloaded.ts";
 
 class Member {
   readonly clock: ProcessClock;

@@ -6,6 +6,7 @@ import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
 import { type Network, NetworkFailed } from "../../../ports/network.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
+import "../../../../tests/support/preloaded.ts";
 
 const MINUTE = 60_000;
 

@@ -1,0 +1,5 @@
+/** The parts that a server loads on demand. Virtual time cannot wait for the module loader. */
+import "../../src/nats/embedded/leaves/leaves.ts";
+import "../../src/nats/embedded/operators/operator_mode.ts";
+import "../../src/nats/embedded/routes/routes.ts";
+import "../../src/disk_stall/mod.ts";
