@@ -8,9 +8,9 @@ import { VarintReader } from "../../protocol/varint.ts";
 import { IndexSnapshot, restoreIndex, writeIndex } from "./index_snapshot.ts";
 import { fieldOf, FieldWriter, linesOf, type Writing } from "./snapshot_pieces.ts";
 import type { IdRun, MessageIds } from "../contents/mod.ts";
-import { type Channel, countUsage, type State, type Stream } from "../core/mod.ts";
-import { publishSnapshot, restorePublishState } from "./publish_snapshot.ts";
+import { type Channel, countUsage, type FastBatch, indexOf, type State, type Stream } from "../core/mod.ts";
 import { encodeStreamRecord, restoreStream } from "./streams.ts";
+import type { Counter } from "../../protocol/jetstream/mod.ts";
 
 const IDS_PER_STEP = 5_000;
 
@@ -106,4 +106,30 @@ export function* restoreStreamFrom(
   stream.schedules?.restore(snapshot.schedules);
   stream.contents.followStore(first);
   countUsage(state, stream);
+}
+
+interface PublishSnapshot {
+  readonly counters: string;
+  readonly fastBatches: string;
+}
+
+type CounterRow = [sequence: Sequence, value: Counter["value"], sources: Counter["sources"]];
+
+function publishSnapshot(stream: Stream): PublishSnapshot {
+  const { counters, fastBatches } = stream;
+  const rows: CounterRow[] = [];
+  for (const [sequence, { value, sources }] of counters) {
+    if (indexOf(stream).has(sequence)) rows.push([sequence, value, sources]);
+  }
+  return {
+    counters: rows.length === 0 ? "" : JSON.stringify(rows.sort(([a], [b]) => a - b)),
+    fastBatches: fastBatches.size === 0 ? "" : JSON.stringify([...fastBatches].sort(([a], [b]) => a < b ? -1 : 1)),
+  };
+}
+
+function restorePublishState({ counters, fastBatches }: Stream, snapshot: PublishSnapshot): void {
+  const rows = JSON.parse(snapshot.counters || "[]") as CounterRow[];
+  for (const [sequence, value, sources] of rows) counters.set(sequence, { value, sources });
+  const batches = JSON.parse(snapshot.fastBatches || "[]") as [string, FastBatch][];
+  for (const [id, batch] of batches) fastBatches.set(id, batch);
 }

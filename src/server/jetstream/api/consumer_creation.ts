@@ -11,16 +11,24 @@ import {
   isSameConsumer,
   JsonFields,
   ORDER_NEEDS_INDEX,
+  parseApiTime,
   refusalToChangeConsumer,
 } from "../../../protocol/jetstream/mod.ts";
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
 import type { Operation, Start } from "../../../protocol/operations.ts";
-import { type Awaitable, isLater } from "../../../protocol/units.ts";
-import { consumerGroup, filtersOf, type StreamChannel, SubjectPatterns } from "../../../streaming/mod.ts";
+import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
+import {
+  allConsumersOf,
+  consumerGroup,
+  excludesAll,
+  filtersOf,
+  type Machine,
+  type StreamChannel,
+  SubjectPatterns,
+} from "../../../streaming/mod.ts";
 import { withinAckLimit, withinConsumerLimit } from "../limits/account_quota.ts";
 import { type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
-import { startOf } from "./consumer_start.ts";
 import { refusalByVersion } from "../errors.ts";
 import { prepareCount } from "../read/message_search.ts";
 import { isDurableSourcing, type NamedConfig, planSourcing, sourcingConfig } from "../mirror/mirror_consumers.ts";
@@ -28,10 +36,12 @@ import { historyOf } from "../mirror/origin_history.ts";
 import { refusalOfReplicatedConsumer } from "../limits/replicated_assets.ts";
 import { sharedGroups } from "./shared_groups.ts";
 import { apiTime, readStored } from "../read/stored_copy.ts";
-import { onStream } from "./streams.ts";
-import { refusalOfQueue, withDisjointFilters } from "./work_queue_consumers.ts";
+import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
 import { Feature } from "../../../protocol/features.ts";
 import { runInSlices } from "../../../ports/time_slices.ts";
+import { contentsOf } from "../read/contents.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { KeyedQueue } from "../keyed_queue.ts";
 
 interface Asked {
   /** The name in the request's subject; empty if it has none. */
@@ -199,4 +209,97 @@ async function setConsumer(
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
+}
+
+async function startOf(
+  deps: StreamDependencies,
+  channel: StreamChannel,
+  config: ConsumerConfig,
+): Promise<Start> {
+  // Messages that were removed before the consumer existed do not count as missed.
+  const from = (sequence: Sequence): Start => {
+    return { kind: "sequence", sequence: Math.max(1, sequence, contentsOf(channel, messagesOf(deps, channel)).first) };
+  };
+  switch (config.deliver_policy) {
+    case "all":
+      return from(1);
+    case "new":
+      return { kind: "new" };
+    case "by_start_sequence":
+      return from(config.opt_start_seq!);
+    case "by_start_time": {
+      const time = parseApiTime(config.opt_start_time!)!;
+      const first = await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall());
+      return from(firstMatching(channel, config, first));
+    }
+    case "last":
+    case "last_per_subject": {
+      const { contents } = channel.stream;
+      // A channel's last sequence need not hold a message for the consumer.
+      const lacksLast = contents.fixedSubject !== undefined &&
+        (contents.size === 0 || excludesAll(channel.stream, config));
+      return lacksLast ? from(1) : { kind: "last" };
+    }
+  }
+}
+
+/** As on nats-server, a start time before all of the consumer's messages moves to the first, unless that is the last. */
+function firstMatching(
+  { stream: { contents }, last }: StreamChannel,
+  config: ConsumerConfig,
+  from: Sequence,
+): Sequence {
+  const filters = filtersOf(config);
+  if (filters.length === 0) return from;
+  let first = last;
+  contents.visitMatching(new SubjectPatterns(filters), 0, last, (sequence) => (first = sequence, false));
+  return first > from && first < last ? first : from;
+}
+
+/** As on nats-server, a stream at its consumer limit reports that first. */
+function refusalOfQueue(
+  { stream: { config: stream }, consumers }: StreamChannel,
+  config: ConsumerConfig,
+): ApiError | undefined {
+  const problem = workQueueProblem(config, stream);
+  const isFull = stream.max_consumers > 0 && consumers.size >= stream.max_consumers;
+  return problem !== undefined && isFull ? ApiErrors.maximumConsumers : problem;
+}
+
+interface QueueDependencies {
+  readonly machine: Machine;
+  readonly clock: Clock;
+  readonly mutations: KeyedQueue;
+}
+
+/**
+ * Runs `commit`, which sets the consumer, unless its new filters overlap those of another consumer of a work queue.
+ *
+ * The state machine checks new consumers. An update is checked here, because nodes of earlier releases apply every
+ * update. No other consumer of the stream gets filters between that check and the commit.
+ */
+function withDisjointFilters<Reply>(
+  { machine, clock, mutations }: QueueDependencies,
+  channel: StreamChannel,
+  config: ConsumerConfig,
+  commit: () => Promise<Reply>,
+): Promise<Reply | ApiError> {
+  const { name: stream, retention } = channel.stream.config;
+  if (retention !== "workqueue") return commit();
+  // Stream and consumer names have no spaces.
+  const key = `filters of ${stream}`;
+  const isDeleted = () => machine.state.channels.get(channel.name) !== channel;
+  const commitIfPresent = (): Awaitable<Reply | ApiError> => isDeleted() ? ApiErrors.streamNotFound : commit();
+  const present = channel.consumers.get(config.name!);
+  if (present === undefined) return mutations.runShared(key, commitIfPresent);
+  const filters = filtersOrAll(config);
+  if (filters.join(" ") === filtersOrAll(present.config).join(" ")) return commit();
+  return mutations.run(key, async () => {
+    const overlaps = !isDeleted() && await runInSlices(allConsumersOf(channel).overlaps(filters, present), clock);
+    return overlaps ? ApiErrors.consumerWorkQueueNotUnique : commitIfPresent();
+  });
+}
+
+function filtersOrAll(config: ConsumerConfig): readonly string[] {
+  return config.filter_subjects ?? [config.filter_subject ?? ">"];
 }

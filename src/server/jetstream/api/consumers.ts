@@ -1,12 +1,17 @@
 /** The consumer requests of the JetStream API. */
-import { ApiErrors, type ConsumerConfig, parseApiTime, pauseLeft } from "../../../protocol/jetstream/mod.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  type ConsumerConfig,
+  parseApiTime,
+  pauseLeft,
+} from "../../../protocol/jetstream/mod.ts";
 import type { Operation } from "../../../protocol/operations.ts";
-import type { Awaitable } from "../../../protocol/units.ts";
+import { type Awaitable, type Sequence } from "../../../protocol/units.ts";
 import { ackFloorOf, type Consumer, consumerInUse, type StreamChannel } from "../../../streaming/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
 import { createConsumer } from "./consumer_creation.ts";
-import { invalidReset, refusalToReset } from "./consumer_reset.ts";
 import { refusalByVersion } from "../errors.ts";
 import { isListed } from "../mirror/mirror_consumers.ts";
 import { pageOf } from "./lists.ts";
@@ -175,4 +180,33 @@ export function removeInactive(deps: ConsumerDependencies, consumer: Consumer): 
   const isPresent = () => deps.machine.state.channels.get(channel.name)?.consumers.get(consumer.name) === consumer;
   const key = keyOf(channel.stream.config.name, consumer.name);
   return deps.mutations.run(key, () => isPresent() ? remove(deps, channel, consumer) : undefined);
+}
+
+/** A consumer's start, like a stream's `first_seq`, must leave room for exact arithmetic. */
+const SEQUENCE_MAX = 2 ** 52;
+
+function invalidReset(reason: string): ApiError {
+  return { code: 400, err_code: 10204, description: `invalid reset: ${reason}` };
+}
+
+/**
+ * A reset must not reach messages that the deliver policy excludes. `startByTime` is the first sequence at or after the
+ * consumer's start time, if it has one.
+ */
+function refusalToReset(
+  config: ConsumerConfig,
+  sequence: Sequence,
+  startByTime: Sequence,
+): ApiError | undefined {
+  if (sequence > SEQUENCE_MAX) return invalidReset(`sequence ${sequence} is above the maximum of ${SEQUENCE_MAX}`);
+  switch (config.deliver_policy) {
+    case "all":
+      return undefined;
+    case "by_start_sequence":
+      return sequence < config.opt_start_seq! ? invalidReset("below start seq") : undefined;
+    case "by_start_time":
+      return sequence < startByTime ? invalidReset("below start time") : undefined;
+    default:
+      return invalidReset("not allowed");
+  }
 }
