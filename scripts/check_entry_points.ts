@@ -42,11 +42,11 @@ function statesBoundary(text: string): boolean {
   );
 }
 
-/** Checks that every file named by a README in `src/` or `tests/` exists. */
+/** Checks that every file named by a README or the design notes in `src/` or `tests/` exists. */
 export function mapViolations(files: ReadonlyMap<string, string>): string[] {
   const paths = [...files.keys()];
   const exists = (name: string) => paths.some((path) => path === name || path.endsWith(`/${name}`));
-  return paths.filter((path) => /^(src|tests)\/(.+\/)?README\.md$/.test(path)).flatMap((map) => {
+  return paths.filter((path) => /^(src|tests)\/(.+\/)?(README|DESIGN)\.md$/.test(path)).flatMap((map) => {
     const named = new Set(
       [...files.get(map)!.matchAll(/`(?:\.\.\/)*([\w/]+\.(?:ts|txt))`/g)].map((match) => match[1]!),
     );
