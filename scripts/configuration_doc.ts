@@ -150,7 +150,7 @@ const sections: readonly Section[] = [
   { title: "NATS server: websocket authorization", rows: inGroup("nats.websocket.authorization") },
   {
     title: "NATS server: leafnodes",
-    text: "Hubs and leaf nodes; see [leaf nodes](leaf-nodes.md).",
+    text: "Hubs and leaf nodes; see [leaf nodes](edge.md#leaf-nodes).",
     rows: inGroup("nats.leafnodes"),
   },
   { title: "NATS server: leafnodes authorization", rows: inGroup("nats.leafnodes.authorization") },
