@@ -6,12 +6,13 @@ import type { ClientRegistry } from "./client_registry.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { Account } from "./delivery/mod.ts";
 import type { ClusterOptions, LeafNodeOptions } from "./embedded_nats_options.ts";
-import { type LeafHost, type LeafTable, Leaves, noLeaves } from "./leaves/mod.ts";
+import { type LeafHost, type LeafTable, type LeafView, Leaves, noLeaves } from "./leaves/mod.ts";
 import type { LocalBuses } from "./local_buses.ts";
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import { noRoutes, openRoutes, type RouteHost, type RouteTable } from "./routes/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 import type { RemoteLatency } from "./imports/mod.ts";
+import type { TraceLoader } from "./trace_loader.ts";
 
 export interface PeerRegistryDependencies {
   readonly accounts: AccountRegistry;
@@ -19,11 +20,13 @@ export interface PeerRegistryDependencies {
   readonly clients: ClientRegistry;
   readonly buses: LocalBuses;
   readonly measures: RemoteLatency;
+  readonly tracing: TraceLoader;
 }
 
 export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost {
   readonly accounts: ReadonlyMap<string, Account>;
   readonly measures: RemoteLatency;
+  readonly tracing: TraceLoader;
   routes: RouteTable = noRoutes;
   leaves: LeafTable = noLeaves;
   readonly #deps: PeerRegistryDependencies;
@@ -33,6 +36,7 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
     this.#deps = deps;
     this.accounts = deps.accounts.all;
     this.measures = deps.measures;
+    this.tracing = deps.tracing;
   }
 
   /** Opens the route port and dials the configured routes. Rejects with RoutePortFailed. */
@@ -94,6 +98,14 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
     this.shared.cluster = cluster;
     this.leaves.clusterChanged();
     this.#deps.clients.broadcastInfo();
+  }
+
+  leafJoined(leaf: LeafView): void {
+    this.#deps.authority.systemAccount?.leafConnected(leaf);
+  }
+
+  leafLeft(leaf: LeafView, reason: string): void {
+    this.#deps.authority.systemAccount?.leafDisconnected(leaf, reason);
   }
 
   routeAdded(): void {

@@ -1,9 +1,10 @@
 /** Routes replies from the account that exports a service back to the account that sent the request. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { AccountExport } from "../../../protocol/imports_exports.ts";
 import { fastBatchTokens } from "../../../protocol/jetstream/batches.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import { latin1Bytes } from "../../wire/frames.ts";
+import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
@@ -21,7 +22,7 @@ type ReplyRules = Pick<AccountExport, "manyReplies" | "threshold" | "latency">;
 
 interface Waiting {
   /** The requester's reply subject. */
-  readonly reply: string;
+  readonly reply: ByteText;
   readonly until: Millis;
   readonly measured: Measured | undefined;
 }
@@ -39,6 +40,8 @@ export class ReplyRouter implements Target {
   #nextLook: Cancel | undefined;
   /** For replies that have a reply subject themselves. */
   #back: ReplyRouter | undefined;
+  /** Set while a reply is passed on. Leaf nodes can chain reply subjects to any length, which would overflow the stack. */
+  #busy = false;
 
   constructor(
     host: ServiceHost,
@@ -57,7 +60,7 @@ export class ReplyRouter implements Target {
   /** Returns the reply subject to use in the service's account. */
   open(request: Message, requester?: object): Uint8Array {
     if (this.#subscription === undefined) {
-      this.#subscription = new ImportSubscription(this, `${this.#prefix}>`, undefined, "");
+      this.#subscription = new ImportSubscription(this, utf8(`${this.#prefix}>`), undefined);
       this.#asked.add(this.#subscription);
     }
     const now = this.#host.clock.now();
@@ -66,8 +69,9 @@ export class ReplyRouter implements Target {
     const { random } = this.#host;
     const name = `${this.#prefix}${random.below(2 ** 32).toString(36)}${random.below(2 ** 32).toString(36)}`;
     const measured = this.#reports?.begin(request, requester);
-    const subject = name +
-      (fastBatchTokens(request.replyText) ?? (measured === undefined ? "" : this.#host.measures.mark));
+    const suffix = fastBatchTokens(request.replyText) ?? (measured === undefined ? "" : this.#host.measures.mark);
+    // The name and the mark are ASCII, and a batch's tokens are part of the reply subject.
+    const subject = (name + suffix) as ByteText;
     this.#waiting.set(subject, { reply: request.replyText, until: now + this.#threshold, measured });
     if (measured !== undefined) this.#reportExpiredLater();
     return latin1Bytes(subject);
@@ -86,28 +90,42 @@ export class ReplyRouter implements Target {
     this.#waiting.delete(subject);
   }
 
+  /** A consumer must not take its messages for sent when the requester has gone, or its reply subject has expired. */
+  leadsOn(subject: Uint8Array): boolean {
+    const waiting = this.#waiting.get(textOf(subject, 0, subject.length));
+    if (waiting === undefined || waiting.until <= this.#host.clock.now() || this.#busy) return false;
+    this.#busy = true;
+    const isHeard = this.#asker.isHeard(latin1Bytes(waiting.reply));
+    this.#busy = false;
+    return isHeard;
+  }
+
   deliver(_subscription: NatsSubscription, message: Message): boolean {
     const subject = message.subjectText;
     const waiting = this.#waiting.get(subject);
     const now = this.#host.clock.now();
-    if (waiting === undefined) return false;
+    if (waiting === undefined || this.#busy) return false;
     if (waiting.until <= now) {
       this.#forgetExpired(now);
       return false;
     }
     this.#waiting.delete(subject);
     this.#back ??= message.hasReply ? new ReplyRouter(this.#host, this.#asker, this.#asked) : undefined;
-    const reply = message.hasReply && !message.replyText.startsWith("$JS.ACK.") ? this.#back!.open(message) : undefined;
+    const isDelivery = message.hasReply && message.replyText.startsWith("$JS.ACK.");
+    const reply = message.hasReply && !isDelivery ? this.#back!.open(message) : undefined;
     const response = readdressed(message, latin1Bytes(waiting.reply), reply);
     response.crossed = true;
     const { name, cache } = this.#asker;
     const interested = cache.find(response.buffer, 0, response.subjectEnd);
+    this.#busy = true;
     const delivered = this.#host.delivery.fromClient(name, interested, response);
+    this.#busy = false;
     if (waiting.measured !== undefined) {
       if (delivered) this.#reports!.replied(waiting.measured, message);
       else this.#reports!.failed(waiting.measured, "the asker has gone");
     }
-    if (delivered && this.#rules.manyReplies === true && message.size > 0) {
+    // A consumer's delivery has an ack subject, and may be empty without being the last.
+    if (delivered && this.#rules.manyReplies === true && (message.size > 0 || isDelivery)) {
       this.#waiting.set(subject, { reply: waiting.reply, until: now + this.#threshold, measured: undefined });
     }
     return delivered;

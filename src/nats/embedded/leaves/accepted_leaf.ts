@@ -26,6 +26,7 @@ export interface LeafAcceptor {
   readonly compression: LeafCompression;
   /** The oldest release that may connect; `undefined`: any. */
   readonly minVersion: string | undefined;
+  readonly isolates: boolean;
   /** Returns `undefined` for a refusal. */
   admission(leaf: AcceptedLeaf, connect: LeafConnect): Awaitable<Admission | undefined>;
   hello(leaf: AcceptedLeaf, welcome?: Welcome): Uint8Array;
@@ -126,7 +127,7 @@ export class AcceptedLeaf extends Leaf {
     if (hasWhitespace(cluster)) return "cluster name cannot contain spaces";
     const { minVersion } = this.#port;
     if (minVersion !== undefined && isOlderVersion(version, minVersion)) {
-      return `connection rejected since minimum version required is ${quoted(minVersion)}`;
+      return `connection rejected since minimum version required is ${quoted(utf8(minVersion))}`;
     }
     const isSame = cluster !== "" && cluster === this.server.cluster.name;
     return isSame ? "remote leafnode has same cluster name" : undefined;
@@ -176,15 +177,18 @@ export class AcceptedLeaf extends Leaf {
     this.#rights = rightsOf(admission);
     this.remoteName = connect.serverName;
     const rules = permissions?.rules;
-    this.write(this.#port.hello(this, { account: account.name, rules }));
-    const own = ownSubjects(this.server.cluster);
+    const isSystemAccount = account.name === this.server.options.systemAccount;
+    this.write(this.#port.hello(this, { account: account.name, isSystemAccount, rules }));
+    const own = ownSubjects(this.server.cluster, account.sharesJetStream);
     this.join({
       account,
       relation: connect.isHub ? "hub" : "leaf",
-      cluster: connect.cluster,
+      cluster: utf8(connect.cluster),
       headers: this.server.headers && connect.headers,
+      traces: connect.traces,
       maxPayload: Infinity,
       userLimits: limits,
+      isIsolated: this.#port.isolates || connect.wantsIsolation,
       rights: new LeafRights(rules),
       incoming: new SubjectFilter(rules?.publish ?? {}, {
         deny: [...own, ...deniedInDomain(rules?.publish, account.domainPrefix)],
@@ -193,8 +197,8 @@ export class AcceptedLeaf extends Leaf {
     });
   }
 
-  override send(account: string, message: Message, queues: readonly string[]): boolean {
-    const isSent = super.send(account, message, queues);
+  override send(account: string, message: Message, queues: readonly string[], isTraced = false): boolean {
+    const isSent = super.send(account, message, queues, isTraced);
     if (isSent) this.#permissions?.received(message);
     return isSent;
   }

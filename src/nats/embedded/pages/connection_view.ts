@@ -1,4 +1,5 @@
 /** A connection as plain values for monitoring. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Client } from "../clients/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
@@ -6,9 +7,9 @@ import type { NatsSubscription } from "../subjects/mod.ts";
 
 /** A subscription for monitoring. Strings have one character per byte. */
 export interface SubscriptionFacts {
-  readonly subject: string;
-  readonly queue: string | undefined;
-  readonly sid: string;
+  readonly subject: ByteText;
+  readonly queue: ByteText | undefined;
+  readonly sid: ByteText;
   readonly delivered: number;
   readonly max: number;
 }

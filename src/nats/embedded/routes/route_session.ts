@@ -1,4 +1,6 @@
 /** Handles the lines that arrive on a route. */
+import { accountFromRoute } from "./account_names.ts";
+import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { type Account, MEMBER } from "../delivery/mod.ts";
 import { PeerMessage } from "../peers/mod.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
@@ -9,6 +11,8 @@ import { OK, PONG, quoted, textOf, utf8 } from "../../wire/frames.ts";
 import { readPeerConnect, readPeerInfo } from "./route_info.ts";
 import { Route } from "./route.ts";
 import { validSubject } from "../subjects/mod.ts";
+import { hasTraceHeaders } from "../trace_headers.ts";
+import type { Tracer } from "../trace_loader.ts";
 import { Verb } from "../../wire/verbs.ts";
 
 export class RouteSession extends Route {
@@ -113,7 +117,7 @@ export class RouteSession extends Route {
   }
 
   /** `leafCluster` is the origin in the line's first argument; empty if the line has none. */
-  #subscribe(parser: FrameParser, leafCluster = ""): void {
+  #subscribe(parser: FrameParser, leafCluster = NO_BYTES): void {
     this.acted();
     const first = leafCluster === "" ? 0 : 1;
     const account = this.#account(parser, first);
@@ -152,7 +156,7 @@ export class RouteSession extends Route {
     if (this.#verbose) this.write(OK);
   }
 
-  #deliver(parser: FrameParser, leafCluster = ""): void {
+  #deliver(parser: FrameParser, leafCluster = NO_BYTES): void {
     const first = leafCluster === "" ? 0 : 1;
     const message = this.#message;
     if (!message.read(parser, first + 1, parser.verb !== Verb.RouteMessage)) {
@@ -163,8 +167,19 @@ export class RouteSession extends Route {
     this.#origin.leafCluster = leafCluster;
     this.published(message.payloadEnd - message.payloadStart);
     if (message.isMeasured) this.server.measures.expect(account, message);
+    if (message.headerSize > 0 && this.traces && hasTraceHeaders(message)) return this.#deliverTraced(account);
     const interested = account.cache.find(message.buffer, message.subjectStart, message.subjectEnd);
     this.server.delivery.fromServer(this.#origin, account.name, interested, message, message.queues);
+  }
+
+  /** The server that a message has entered the cluster at has checked the trace's destination. */
+  #deliverTraced(account: Account): void {
+    const [message, from] = [this.#message, this.#origin];
+    const arrival = { link: this, from, account, received: message, mapped: message, queues: message.queues };
+    const deliver = (tracer: Tracer) => tracer.fromServer({ ...arrival, mayPublish: () => true });
+    const { tracing } = this.server;
+    if (tracing.tracer === undefined) this.waitFor(tracing.load(this, deliver));
+    else deliver(tracing.tracer);
   }
 
   /** Returns the account that the line names; `undefined` if it is unknown or the route is not registered. */
@@ -175,12 +190,12 @@ export class RouteSession extends Route {
     // It is nearly always the previous line's account, and comparing bytes is much cheaper than making a string.
     if (!sameBytes(this.#named, 0, this.#named.length, buffer, start, end)) {
       this.#named = buffer.slice(start, end);
-      this.#accountName = token(parser, index);
+      this.#accountName = accountFromRoute(token(parser, index));
     }
     return this.server.accountOfPeer(this.#accountName);
   }
 }
 
-function token(parser: FrameParser, index: number): string {
+function token(parser: FrameParser, index: number): ByteText {
   return textOf(parser.buffer, parser.tokens[2 * index]!, parser.tokens[2 * index + 1]!);
 }

@@ -1,11 +1,15 @@
 /** Replies to requests in the system account, and publishes events there. */
+import type { Traffic } from "../totals.ts";
+import type { LeafView } from "../leaves/mod.ts";
+import { replierOf, type Reply } from "./replies.ts";
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Page } from "../../../protocol/json_page.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import { type Awaitable, isLater, type Millis } from "../../../protocol/units.ts";
-import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
+import { latin1Bytes, utf8 } from "../../wire/frames.ts";
 import type { Client } from "../clients/mod.ts";
 import { type Account, GLOBAL_ACCOUNT } from "../delivery/mod.ts";
 import { type ShownServer, timeText, trafficOf } from "../pages/mod.ts";
@@ -14,7 +18,7 @@ import type { RemoteLatency } from "../imports/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
 import type { Message } from "../message.ts";
 import { textMessage } from "../text_message.ts";
-import { clientView, serverView } from "./event_texts.ts";
+import { clientView, leafView, serverView } from "./event_texts.ts";
 import { inOneLine, longReply } from "./long_reply.ts";
 import { ACCOUNT_PAGES, PAGES, parametersOf, PARTS } from "./page_requests.ts";
 import { type ControlledServer, SERVER_COMMANDS } from "./server_commands.ts";
@@ -33,10 +37,6 @@ export interface SystemHost extends ShownServer, Pick<ControlledServer, "reloadC
   readonly metaStepDown?: ((request: string) => string | undefined) | undefined;
 }
 
-/** One message: JSON, which is encoded already if it is long. */
-type Reply = string | Uint8Array;
-
-const NONE = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -117,8 +117,7 @@ export class SystemAccount {
     }
   }
 
-  /** Publishes a message. Strings have one character per byte. */
-  say(subject: string, text: string): void {
+  say(subject: ByteText, text: ByteText): void {
     this.#bus.publish(latin1Bytes(subject), latin1Bytes(text));
   }
 
@@ -147,21 +146,11 @@ export class SystemAccount {
   serve(subject: string, respond: (text: string, subject: string) => Awaitable<Reply | readonly Reply[]>): void {
     this.#bus.subscribe(subject, (message) => {
       const { buffer, subjectStart, subjectEnd } = message;
-      const reply = buffer.slice(message.replyStart, message.replyEnd);
-      const responses = respond(payloadOf(message), textOf(buffer, subjectStart, subjectEnd));
-      const send = (replies: Reply | readonly Reply[]) => {
-        if (reply.length === 0) return;
-        for (const each of [replies].flat()) this.#reply(reply, typeof each === "string" ? encoder.encode(each) : each);
-      };
+      const send = replierOf(this.#bus, message);
+      const responses = respond(payloadOf(message), decoder.decode(buffer.subarray(subjectStart, subjectEnd)));
       if (isLater(responses)) void responses.then(send);
       else send(responses);
     });
-  }
-
-  /** A page may exceed `max_payload`. nats-server sends such replies too. */
-  #reply(subject: Uint8Array, bytes: Uint8Array): void {
-    if (bytes.length <= this.#bus.maxPayload) this.#bus.publish(subject, bytes);
-    else this.#bus.publishAs(subject, subject, NONE, bytes, 0, 0, bytes.length);
   }
 
   /**
@@ -184,7 +173,7 @@ export class SystemAccount {
         if (response === "") silent--;
         if (heard(response) || silent === 0) end();
       });
-      this.#bus.publishRequest(latin1Bytes(subject), latin1Bytes(inbox), encoder.encode(text));
+      this.#bus.publishRequest(encoder.encode(subject), encoder.encode(inbox), encoder.encode(text));
     });
   }
 
@@ -196,6 +185,16 @@ export class SystemAccount {
     if (client.connected) {
       this.#tellOf(client, "DISCONNECT", "client_disconnect", () => ending(client, client.closeReason));
     }
+  }
+
+  leafConnected(leaf: LeafView): void {
+    const subject = `$SYS.ACCOUNT.${leaf.accountName}.CONNECT`;
+    this.#tell(subject, "client_connect", () => ({ client: leafView(leaf, true, this.#server) }));
+  }
+
+  leafDisconnected(leaf: LeafView, reason: string): void {
+    const facts = () => ({ client: leafView(leaf, true, this.#server), ...trafficView(leaf), reason });
+    this.#tell(`$SYS.ACCOUNT.${leaf.accountName}.DISCONNECT`, "client_disconnect", facts);
   }
 
   /** Publishes an authentication error. */
@@ -213,7 +212,7 @@ export class SystemAccount {
       this.#tell(subject, "client_disconnect", () => ({ ...facts, reason: "Authentication Failure" }));
     }
     const event = this.#event("client_disconnect", { ...facts, reason });
-    return textMessage("$SYS.ACCOUNT.CLIENT.AUTH.ERR", utf8(JSON.stringify(event)));
+    return textMessage(utf8("$SYS.ACCOUNT.CLIENT.AUTH.ERR"), utf8(JSON.stringify(event)));
   }
 
   /** Announces lame duck mode or the shutdown. */
@@ -221,12 +220,12 @@ export class SystemAccount {
     this.#next?.();
     this.#connections.close();
     const subject = `$SYS.SERVER.${this.#server.serverId}.${how}`;
-    this.#bus.publish(latin1Bytes(subject), encoder.encode(JSON.stringify(serverView(this.#server, ++this.#said))));
+    this.#bus.publish(encoder.encode(subject), encoder.encode(JSON.stringify(serverView(this.#server, ++this.#said))));
   }
 
   #tellStatistics(): void {
     const { clock, serverId } = this.#server;
-    const subject = latin1Bytes(`$SYS.SERVER.${serverId}.STATSZ`);
+    const subject = encoder.encode(`$SYS.SERVER.${serverId}.STATSZ`);
     if (this.#bus.isHeard(subject)) {
       void Promise.resolve(this.#statistics()).then((text) => this.#bus.publish(subject, encoder.encode(text)));
     }
@@ -237,7 +236,7 @@ export class SystemAccount {
   /** Different releases of nats-server subscribe to different subjects. */
   #publishConnections(account: Account): void {
     for (const subject of [`$SYS.ACCOUNT.${account.name}.SERVER.CONNS`, `$SYS.SERVER.ACCOUNT.${account.name}.CONNS`]) {
-      const to = latin1Bytes(subject);
+      const to = encoder.encode(subject);
       if (this.#bus.isHeard(to)) this.#bus.publish(to, encoder.encode(JSON.stringify(this.#connectionEvent(account))));
     }
   }
@@ -251,7 +250,7 @@ export class SystemAccount {
 
   #ask(subject: string, inbox: string, what: object): void {
     const text = JSON.stringify({ server: serverView(this.#server, ++this.#said), ...what });
-    this.#bus.publishRequest(latin1Bytes(subject), latin1Bytes(inbox), encoder.encode(text));
+    this.#bus.publishRequest(encoder.encode(subject), encoder.encode(inbox), encoder.encode(text));
   }
 
   #tellOf(client: Client, what: string, type: string, more: () => object): void {
@@ -259,7 +258,7 @@ export class SystemAccount {
   }
 
   #tell(subject: string, type: string, more: () => object): void {
-    const to = latin1Bytes(subject);
+    const to = encoder.encode(subject);
     if (this.#bus.isHeard(to)) this.#bus.publish(to, encoder.encode(JSON.stringify(this.#event(type, more()))));
   }
 
@@ -326,12 +325,11 @@ function healthOf({ body, status }: Page): string {
 }
 
 function ending(client: Client, reason: string) {
-  return {
-    client: clientView(client),
-    sent: { msgs: client.inMessages, bytes: client.inBytes },
-    received: { msgs: client.outMessages, bytes: client.outBytes },
-    reason,
-  };
+  return { client: clientView(client), ...trafficView(client), reason };
+}
+
+function trafficView({ inMessages, inBytes, outMessages, outBytes }: Traffic) {
+  return { sent: { msgs: inMessages, bytes: inBytes }, received: { msgs: outMessages, bytes: outBytes } };
 }
 
 function payloadOf({ buffer, payloadStart, payloadEnd }: Inbound): string {
