@@ -78,11 +78,16 @@ interface Listening {
 }
 
 function listen(options: HttpOptions, handler: HttpHandler, stop: AbortSignal): Listening {
-  const failure = new AbortController();
+  // Deno 2.4 collects a signal of `AbortSignal.any` that only a server refers to, and that server then never ends.
+  const own = new AbortController();
+  const end = () => {
+    stop.removeEventListener("abort", end);
+    own.abort();
+  };
   const server = Deno.serve({
     hostname: options.host,
     port: options.port,
-    signal: AbortSignal.any([stop, failure.signal]),
+    signal: own.signal,
     onListen() {},
     onError: (error) => {
       options.onError?.(error);
@@ -90,7 +95,8 @@ function listen(options: HttpOptions, handler: HttpHandler, stop: AbortSignal): 
     },
     ...(options.tls === undefined ? {} : { cert: options.tls.certificate, key: options.tls.key }),
   }, async (request) => toResponse(request.method, await handler(requestOf(request))));
-  return { port: server.addr.port, finished: server.finished.finally(() => failure.abort()) };
+  stop.addEventListener("abort", end);
+  return { port: server.addr.port, finished: server.finished.finally(end) };
 }
 
 /**

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { authority, serverIdentity, version1Identity } from "../../tests/support/certificates.ts";
 import { eventually } from "../../tests/support/deadline.ts";
+import { ownMemory } from "../../tests/support/own_memory.ts";
 import { type HttpHandler, type HttpOptions, serveHttp } from "./http.ts";
 
 async function serving(
@@ -134,4 +135,14 @@ Deno.test("the port opens again after an accept has failed for lack of descripto
     await output.cancel();
     await child.status;
   }
+});
+
+Deno.test("a server closes after a garbage collection", async () => {
+  const server = await serveHttp({ host: "127.0.0.1", port: 0 }, () => ({ status: 204, headers: {}, body: "" }));
+  const { port } = server.address;
+  assert.match(await raw(port, "GET / HTTP/1.1"), /^HTTP\/1\.1 /);
+  // Measuring collects the garbage.
+  ownMemory();
+  await server.close();
+  await assert.rejects(Deno.connect({ hostname: "127.0.0.1", port }), /refused/i);
 });
