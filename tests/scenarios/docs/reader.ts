@@ -255,10 +255,11 @@ export class Reader {
     else await this.#shell(command, program, host);
   }
 
-  /** Does not wait, because the page's next command must. Killing the command would leave its nodes for a moment. */
+  /** Does not wait, because the page's next command must. */
   #startLocalCluster(args: readonly string[]): void {
     const process = this.fixture.launch(args, { command: this.#command });
-    this.fixture.finally(() => process.running && process.terminate());
+    const settings = { store: "", port: "", monitorPort: "", isMonitored: true, clustered: true };
+    this.#running.push({ ...settings, process, up: UP });
   }
 
   /** Launches a command that runs until it is stopped. */

@@ -121,6 +121,8 @@ export async function follow(fixture: Scenario, walkthrough: Walkthrough, comman
 export const readme: Walkthrough = {
   page: "README.md",
   sections: ["Install, test, run", "Publish and read", "Try a three-node cluster"],
+  // After a kill, the nodes of `local-cluster` would still write for a moment.
+  end: (reader) => reader.stop(),
 };
 
 export const walkthroughs: readonly Walkthrough[] = [
