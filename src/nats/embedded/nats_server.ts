@@ -22,6 +22,7 @@ import { type NatsServerPorts, ServerComponent } from "./server_component.ts";
 import { RemoteLatency } from "./imports/mod.ts";
 import { leafView, requesterView, serverView, type SystemHost } from "./system_account/mod.ts";
 import { TraceLoader } from "./trace_loader.ts";
+import type { OperatorMode } from "./operators/mod.ts";
 
 export class NatsServer extends ServerComponent implements SystemHost {
   readonly clients: ClientRegistry;
@@ -41,7 +42,11 @@ export class NatsServer extends ServerComponent implements SystemHost {
   readonly #accounts: AccountRegistry;
   readonly #authority: Authority;
 
-  constructor(options: EmbeddedNatsOptions, ports: NatsServerPorts, listener: Listener) {
+  constructor(
+    options: EmbeddedNatsOptions,
+    ports: NatsServerPorts & { readonly operatorMode?: OperatorMode },
+    listener: Listener,
+  ) {
     super({ options, ...ports });
     this.started = this.configured = this.clock.wall();
     const accounts = this.#accounts = new AccountRegistry(() => this.options.jetstreamDomain);

@@ -16,7 +16,6 @@ import { Slabs, Turn } from "./output/mod.ts";
 import type { ServerKey } from "./security/mod.ts";
 import { CloseQueue } from "./sessions/mod.ts";
 import { Totals } from "./totals.ts";
-import type { OperatorMode } from "./operators/mod.ts";
 
 export interface NatsServerPorts {
   readonly network: Network;
@@ -27,8 +26,6 @@ export interface NatsServerPorts {
   readonly passwords?: PasswordHasher;
   /** Required for auth callout. Its public key becomes the server id. */
   readonly key?: ServerKey;
-  /** Required if the options have operators. */
-  readonly operatorMode?: OperatorMode;
 }
 
 /** The server-wide values that change. Each has one writer. */

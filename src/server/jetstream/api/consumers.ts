@@ -7,7 +7,7 @@ import {
   pauseLeft,
 } from "../../../protocol/jetstream/mod.ts";
 import type { Operation } from "../../../protocol/operations.ts";
-import { type Awaitable, type Sequence } from "../../../protocol/units.ts";
+import type { Awaitable, Sequence } from "../../../protocol/units.ts";
 import { ackFloorOf, type Consumer, consumerInUse, type StreamChannel } from "../../../streaming/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
