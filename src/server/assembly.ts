@@ -7,14 +7,13 @@ import type { PackedMessages } from "../protocol/operations.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { Machine } from "../streaming/mod.ts";
-import { ClusterLimits, FailoverBuffers } from "./failover/mod.ts";
+import { ClusterLimits, Failover } from "./failover/mod.ts";
 import {
   Arrivals,
   Expiry,
   type Losses,
   MessageReader,
   Outbound,
-  RecentRequests,
   type Recorder,
   Replica,
   type Timers,
@@ -51,7 +50,7 @@ export interface Assembled {
   readonly replica: Replica;
   readonly jetstream: JetStream | undefined;
   /** Only in a cluster. */
-  readonly buffers: FailoverBuffers | undefined;
+  readonly buffers: Failover | undefined;
   /** Only in a cluster. */
   readonly clusterLimits: ClusterLimits | undefined;
   /** `reader` and `refusals` must be closed at shutdown. */
@@ -84,9 +83,8 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const subscriptions = new Subscriptions({ ...common, publisher, deliverer, partitions, nuid, ...settings });
   const handlers = { sessions, publisher, subscriptions };
   const router = new Router(bus, handlers);
-  const recent = clustered ? new RecentRequests() : undefined;
   const keptBytes = settings.buffers?.keptPublishes;
-  const buffers = recent && new FailoverBuffers({ bus, clock, handlers, machine, recent, keptBytes });
+  const buffers = clustered ? new Failover({ bus, clock, handlers, machine, keptBytes }) : undefined;
   const arrivals = new Arrivals();
   const expiry = new Expiry({ ...common, arrivals });
   const commands = {
@@ -124,6 +122,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     },
     {
       ...commands,
+      diagnose: deps.diagnose,
       loaders: async () =>
         jetstream?.loaderOf.bind(jetstream) ??
           await (detached ??= import("./jetstream/mod.ts").then(({ detachedLoaders }) => detachedLoaders(commands))),
@@ -152,7 +151,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
   });
-  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, recent, damages, limits, arrivals };
+  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, arrivals };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);
   const replica = new Replica({ ...replicaDeps, health, listener: leaderRole, published });
   return { publisher, deliverer, leaderRole, replica, jetstream, buffers, clusterLimits, reader, refusals, health };

@@ -92,7 +92,7 @@ async function visitLists({ go, text, shows, press, type, check }: Driver): Prom
   await type("#search", "sensor.999.");
   await shows("sensor_999");
   await go("consumers");
-  await shows("billing", "no client is requesting messages; 1 message unacknowledged (1); 59 messages undelivered");
+  await shows("billing", "No pull request is waiting. 59 messages are undelivered.", "Start a worker.");
   await check("consumers");
   await go("connections");
   await shows("order-service");

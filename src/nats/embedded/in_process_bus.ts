@@ -2,6 +2,7 @@
  * The message bus into the embedded server. It uses the subject tree and the clients' output directly, without a
  * socket. Messages between two buses are delivered at the end of the turn, so that no handler runs inside another.
  */
+import { byteText } from "../../protocol/byte_text.ts";
 import { copyBytes, sameBytes } from "../../protocol/bytes.ts";
 import { type Account, RecentSubject } from "./delivery/mod.ts";
 import type { BusHost, BusPlacement, Suspension } from "./bus_host.ts";
@@ -17,6 +18,7 @@ import type {
   Inbound,
   MessageBus,
   NatsEndpoint,
+  StoringStream,
 } from "../../ports/message_bus.ts";
 import { CRLF, latin1Bytes, textOf, utf8, writeNumber } from "../wire/frames.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.ts";
@@ -133,13 +135,13 @@ export class InProcessBus implements MessageBus, Target {
     for (const subscription of this.#subscriptions) visit(subscription);
   }
 
-  subscribe(subject: string, handler: Handler): Listening {
+  subscribe(subject: string, handler: Handler, stream?: StoringStream): Listening {
     const bytes = utf8(subject);
     const isValid = validSubject(bytes);
     // The subject may come from stored data, so throwing would end the server at every start.
     if (!isValid) this.#host.violations.error(() => `Cannot subscribe to ${JSON.stringify(subject)}: invalid subject`);
     if (!this.#open || !isValid) return { unsubscribe() {} };
-    const subscription = new BusSubscription(this, bytes, String(++this.#lastSid), handler);
+    const subscription = new BusSubscription(this, bytes, byteText`${++this.#lastSid}`, handler, stream);
     this.#subscriptions.add(subscription);
     this.#register(subscription);
     return {
@@ -167,8 +169,7 @@ export class InProcessBus implements MessageBus, Target {
   }
 
   isHeard(subject: Uint8Array): boolean {
-    const { locals, remotes, groups } = this.#account.cache.find(subject, 0, subject.length);
-    return locals.length > 0 || remotes.length > 0 || groups.length > 0;
+    return this.#account.isHeard(subject);
   }
 
   hasLiteralSubscriber(subject: Uint8Array, queue: string): boolean {

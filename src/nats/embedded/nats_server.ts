@@ -20,7 +20,9 @@ import type { RouteTable } from "./routes/mod.ts";
 import type { OwnLogin } from "./security/mod.ts";
 import { type NatsServerPorts, ServerComponent } from "./server_component.ts";
 import { RemoteLatency } from "./imports/mod.ts";
-import { leafView, requesterView, type SystemHost } from "./system_account/mod.ts";
+import { leafView, requesterView, serverView, type SystemHost } from "./system_account/mod.ts";
+import { TraceLoader } from "./trace_loader.ts";
+import type { OperatorMode } from "./operators/mod.ts";
 
 export class NatsServer extends ServerComponent implements SystemHost {
   readonly clients: ClientRegistry;
@@ -40,7 +42,11 @@ export class NatsServer extends ServerComponent implements SystemHost {
   readonly #accounts: AccountRegistry;
   readonly #authority: Authority;
 
-  constructor(options: EmbeddedNatsOptions, ports: NatsServerPorts, listener: Listener) {
+  constructor(
+    options: EmbeddedNatsOptions,
+    ports: NatsServerPorts & { readonly operatorMode?: OperatorMode },
+    listener: Listener,
+  ) {
     super({ options, ...ports });
     this.started = this.configured = this.clock.wall();
     const accounts = this.#accounts = new AccountRegistry(() => this.options.jetstreamDomain);
@@ -57,6 +63,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
       (name) => authority.load(name),
     );
     const authority: Authority = this.#authority = new Authority(this, {
+      operatorMode: ports.operatorMode,
       ...{ accounts, buses, requesterOf, passwords: ports.passwords, key: ports.key },
       accountChanged: (name) => {
         reauthorizeAll(this.sessions.values(), name, clients);
@@ -69,12 +76,16 @@ export class NatsServer extends ServerComponent implements SystemHost {
         buses.applyAccount();
       },
     });
+    const tracing = new TraceLoader(async () => {
+      const { MessageTracer } = await import("./tracing/mod.ts");
+      return new MessageTracer(this, () => serverView(this, 0));
+    }, this.log);
     const clients: ClientRegistry = this.clients = new ClientRegistry(this, {
-      ...{ listener, authority, globalAccount: accounts.global },
+      ...{ listener, authority, tracing, globalAccount: accounts.global },
       lacksJetStream: (account) => buses.lacksJetStream(account),
     });
     this.sessions = clients.sessions;
-    this.peers = new PeerRegistry(this, { accounts, authority, clients, buses, measures });
+    this.peers = new PeerRegistry(this, { accounts, authority, clients, buses, measures, tracing });
     accounts.onConnectionsChange = (account) => authority.systemAccount?.connectionsChanged(account);
     authority.openSystemAccount();
   }
@@ -192,7 +203,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
   /** Stops the server. Pending output is flushed for a second at most. Idempotent. */
   async close(): Promise<void> {
     if (this.closing) return;
-    this.closing = true;
+    this.closing = this.peers.isClosed = true;
     this.violations.close();
     this.measures.close();
     this.#authority.close();

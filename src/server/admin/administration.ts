@@ -2,13 +2,11 @@
  * Receives admin commands and replies to them. A command that cannot be committed here gets no reply: the caller
  * retries, and the server that leads by then executes it.
  */
-import { Pauses } from "../../ports/clock.ts";
 import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
-import { EXACT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { replyTo } from "../publish/mod.ts";
 import { BackupSnapshots } from "./backup_snapshots.ts";
 import { backupCommands } from "./backups.ts";
@@ -17,17 +15,19 @@ import { clientCommands } from "./clients.ts";
 import { clusterCommands } from "./cluster.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
 import type { AdminDependencies } from "./dependencies.ts";
+import { doctorCommands, type DoctorDependencies } from "./doctor.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
 import { deadLetterCommands } from "./letters.ts";
 import { moveCommands } from "./moves.ts";
-import { versionOf } from "./replayed_streams.ts";
 import { restoreCommands } from "./restorations.ts";
 import { type RestoreDependencies, StreamRestores } from "./stream_restores.ts";
 import { subscriptionCommands } from "./subscriptions.ts";
 import { UnfinishedChannels } from "./unfinished_channels.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
+import { allSupport, Feature } from "../../protocol/features.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
-export interface AdministrationDependencies extends AdminDependencies, RestoreDependencies {
+export interface AdministrationDependencies extends AdminDependencies, DoctorDependencies, RestoreDependencies {
   readonly log: Log;
   readonly serverId: string;
   /** Whether another server can take over when this one cannot commit. */
@@ -46,6 +46,7 @@ export interface AdminCaller {
 const HEAD_BYTES = 1024;
 /** The maximum size of a reply part, even if `max_payload` is larger. */
 const PART_BYTES = 256 * 1024;
+const READ_ONLY = /^(backup|cluster)\.|\.(ls|info)$|^channel\.messages$/;
 const encoder = new TextEncoder();
 
 export class Administration {
@@ -67,6 +68,7 @@ export class Administration {
       ...subscriptionCommands(deps),
       ...clientCommands(deps),
       ...clusterCommands(deps),
+      ...doctorCommands(deps),
       ...backupCommands(deps, this.#snapshots),
       "restore.job": (request) => this.#job(request),
       "restore.stream": unfinished.tracking((request) => this.#restores.take(request)),
@@ -92,7 +94,7 @@ export class Administration {
 
   async #job(request: AdminRequest): Promise<Result> {
     if (request.flag("end")) await this.#unfinished.finish(request.text("job"));
-    const what = { loads: versionOf(this.#deps) >= EXACT_STREAMS_VERSION };
+    const what = { loads: allSupport(this.#deps.journal, Feature.exactLoads) };
     return { kind: "list", name: "unfinished", items: this.#unfinished.names.map((name) => ({ name })), what };
   }
 
@@ -130,7 +132,9 @@ export class Administration {
           text: `${name} is the name of another account's stream: log in to the system account`,
         };
       }
-      return await handler(request);
+      const result = await handler(request);
+      if (!clustered && result.kind !== "refused") await this.#whenRecorded(command, request);
+      return result;
     } catch (error) {
       const leftToRetry = error instanceof NotCommitted &&
         (error.code === "busy" || (clustered && mayYetCommit(error)));
@@ -140,16 +144,22 @@ export class Administration {
       }
       if (error instanceof BadAdminRequest) return { kind: "refused", text: error.message };
       if (!(error instanceof NotCommitted || error instanceof StoreFailed)) return this.#bug(command, error);
-      log.error(`Order ${command} failed: ${error.message}`);
+      log.error(`Admin command ${command} failed: ${error.message}`);
       return { kind: "refused", text: error.message };
     }
+  }
+
+  /** A repeated command finds its change applied and commits nothing, but its reply too is true only once that is durable. */
+  async #whenRecorded(command: string, request: AdminRequest): Promise<void> {
+    if (READ_ONLY.test(command)) return;
+    await this.#deps.recorder.policy.whenResumed(request.has("channel") ? request.text("channel") : "");
   }
 
   /** Logs and refuses instead of throwing: an admin command must not be able to crash the server. */
   #bug(command: string, error: unknown): Refusal {
     const what = error instanceof Error ? error.stack ?? error.message : String(error);
-    this.#deps.log.error(`Order ${command} failed. This is a bug, please report it: ${what}`);
-    return { kind: "refused", text: `this order failed in server ${this.#deps.serverId}: its log says more` };
+    this.#deps.log.error(`Admin command ${command} failed. This is a bug, please report it: ${what}`);
+    return { kind: "refused", text: `this command failed in server ${this.#deps.serverId}: its log says more` };
   }
 
   /** Encodes the reply. A result holds no live state, so other work may run meanwhile. */

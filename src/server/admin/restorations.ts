@@ -5,7 +5,7 @@
  */
 import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { assert } from "../../protocol/assert.ts";
-import { EXACT_STREAMS_VERSION, type Operation } from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -18,7 +18,8 @@ import { findChannel } from "./channels.ts";
 import { commit, commitBarrier } from "../publish/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
-import { despiteSeal, refusalToReplay, replayedConsumer, streamCreation, versionOf } from "./replayed_streams.ts";
+import { despiteSeal, refusalToReplay, replayedConsumer, streamCreation } from "./replayed_streams.ts";
+import { allSupport, Feature } from "../../protocol/features.ts";
 
 /** Another 2^52 messages can follow before sequences stop being exact. */
 const LAST_MAX = 2 ** 52;
@@ -86,7 +87,7 @@ function marking(
   last: Sequence,
   time: Nanos,
 ): Operation[] {
-  if (!request.has("job") || versionOf(deps) < EXACT_STREAMS_VERSION) return [];
+  if (!request.has("job") || !allSupport(deps.journal, Feature.exactLoads)) return [];
   const job = request.text("job");
   if (job.length > JOB_LENGTH_MAX) throw new BadAdminRequest(`"job" has more than ${JOB_LENGTH_MAX} characters`);
   return [{ kind: "mark restore", channel: request.text("channel"), step, job, last, time }];

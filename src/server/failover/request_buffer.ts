@@ -1,124 +1,187 @@
 /**
- * Buffers a follower's most recent STAN connect, subscribe, unsubscribe and close requests. As the next leader, it
- * executes those that its predecessor did not, and replies again to those that it did.
+ * The requests that a follower received in the last seconds, in arrival order. Each kind of request has a buffer of its
+ * own, so that a flood of publishes evicts no connect. Buffering allocates nothing per request.
  */
-import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
-import { stanKey } from "../../protocol/request_keys.ts";
+import type { RequestKey } from "../../protocol/request_keys.ts";
+import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { RecentRequests } from "../replica/mod.ts";
-import { ARRIVAL_SKEW, copyOf, type RequestLedger } from "../publish/mod.ts";
-import type { ClientRequest } from "../stan/mod.ts";
 
-/** Older requests are not replayed. Clients wait two seconds, and the reply takes time too. */
-const AGE_MAX: Millis = 1_500;
-const REQUESTS_MAX = 10_000;
-const BYTES_MAX = 8 * 1024 * 1024;
+/** Slabs grow with the traffic, because every account has buffers. */
+const SLAB_BYTES_MIN = 4 * 1024, SLAB_BYTES = 64 * 1024;
+/** A slab has a slot for a request per this many bytes. */
+const SLOT_BYTES = 128;
+/** The numbers per request: the offsets of an {@link Inbound}. */
+const MARKS = 7;
 
-interface Held {
-  readonly request: ClientRequest;
-  readonly message: Inbound;
-  readonly at: Millis;
-  readonly known: ReturnType<ClientRequest["known"]>;
-  /** The client's connection when the request arrived, as far as this node knew. */
-  readonly connection: unknown;
+/** Consecutive requests. The garbage collector does not copy typed arrays. */
+class Slab<Tag> {
+  readonly bytes: Uint8Array;
+  readonly marks: Uint32Array;
+  readonly times: Float64Array;
+  readonly keys: Float64Array;
+  readonly tags: Tag[] = [];
+  used = 0;
+
+  constructor(length: number) {
+    const slots = Math.floor(Math.min(length, SLAB_BYTES) / SLOT_BYTES);
+    this.bytes = new Uint8Array(length);
+    this.marks = new Uint32Array(slots * MARKS);
+    this.times = new Float64Array(slots);
+    this.keys = new Float64Array(slots);
+  }
+
+  get requests(): Buffered<Tag>[] {
+    return this.tags.map((tag, i) => new Buffered(this, i, tag));
+  }
 }
 
-export class RequestBuffer {
-  readonly #clock: Clock;
-  readonly #recent: RecentRequests;
-  readonly #ledger: RequestLedger;
-  /** Returns a client's current connection, or `undefined`. */
-  readonly #connectionOf: (clientId: string) => unknown;
-  #held: Held[] = [];
+/** A buffered request. Until it is taken from its buffer, it is valid only in the current turn. */
+export class Buffered<Tag> {
+  readonly #slab: Slab<Tag>;
+  readonly #slot: number;
+
+  constructor(slab: Slab<Tag>, slot: number, readonly tag: Tag) {
+    this.#slab = slab;
+    this.#slot = slot;
+  }
+
+  get at(): Millis {
+    return this.#slab.times[this.#slot]!;
+  }
+
+  get key(): RequestKey {
+    return this.#slab.keys[this.#slot]!;
+  }
+
+  get message(): Inbound {
+    const { bytes, marks } = this.#slab;
+    const at = this.#slot * MARKS;
+    return {
+      buffer: bytes,
+      subjectStart: marks[at]!,
+      subjectEnd: marks[at + 1]!,
+      replyStart: marks[at + 2]!,
+      replyEnd: marks[at + 3]!,
+      headersStart: marks[at + 4]!,
+      payloadStart: marks[at + 5]!,
+      payloadEnd: marks[at + 6]!,
+      noResponders: false,
+    };
+  }
+}
+
+/** `Tag` is what the owner remembers about a request beside its bytes. */
+export class RequestBuffer<Tag> {
+  readonly #maxAge: Millis;
+  readonly #maxBytes: number;
+  #slabs: Slab<Tag>[] = [];
   #bytes = 0;
 
-  constructor(
-    deps: {
-      clock: Clock;
-      recent: RecentRequests;
-      ledger: RequestLedger;
-      connectionOf(clientId: string): unknown;
-    },
-  ) {
-    this.#clock = deps.clock;
-    this.#recent = deps.recent;
-    this.#ledger = deps.ledger;
-    this.#connectionOf = deps.connectionOf;
+  /** Beyond either limit, the oldest requests are dropped. */
+  constructor(maxAge: Millis, maxBytes: number) {
+    this.#maxAge = maxAge;
+    this.#maxBytes = maxBytes;
   }
 
-  /** Replays the buffered requests in arrival order. */
-  release(): void {
-    const held = this.#held.filter(({ message }) => !this.takeRefused(message));
+  get isEmpty(): boolean {
+    return this.#slabs.length === 0;
+  }
+
+  /** Copies the message. Unless `withSubject`, its subject reads as empty. */
+  keep(message: Inbound, tag: Tag, now: Millis, key: RequestKey = 0, withSubject = true): void {
+    const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart, payloadEnd } = message;
+    const hasReply = replyEnd > replyStart;
+    // Only a few digits lie between the parts, so one copy is cheaper than three.
+    const start = withSubject ? subjectStart : hasReply ? replyStart : headersStart;
+    const slab = this.#slabFor(payloadEnd - start, now);
+    const { marks, tags, used } = slab;
+    const shift = used - start;
+    slab.bytes.set(buffer.subarray(start, payloadEnd), used);
+    slab.used = shift + payloadEnd;
+    const at = tags.length * MARKS;
+    slab.keys[tags.length] = key;
+    slab.times[tags.length] = now;
+    tags.push(tag);
+    marks[at] = used;
+    marks[at + 1] = withSubject ? shift + subjectEnd : used;
+    marks[at + 2] = hasReply ? shift + replyStart : used;
+    marks[at + 3] = hasReply ? shift + replyEnd : used;
+    marks[at + 4] = shift + headersStart;
+    marks[at + 5] = shift + payloadStart;
+    marks[at + 6] = slab.used;
+  }
+
+  /** Keeps a request that is parsed already, and holds about `bytes`. It has no message. */
+  keepParsed(tag: Tag, now: Millis, bytes: number): void {
+    const slab = this.#slabFor(bytes, now);
+    slab.times[slab.tags.length] = now;
+    slab.tags.push(tag);
+    slab.used += bytes;
+  }
+
+  /** Returns the requests that arrived at `since` or later. */
+  peek(since: Millis): Buffered<Tag>[] {
+    return this.#slabs.flatMap((slab) => newestOf(slab) < since ? [] : slab.requests.filter(({ at }) => at >= since));
+  }
+
+  /** As {@link peek}, and empties the buffer. */
+  take(since: Millis): Buffered<Tag>[] {
+    const requests = this.peek(since);
     this.clear();
-    // A request whose execution may have been forgotten must not be executed again.
-    const oldest = Math.max(this.#clock.now() - AGE_MAX, this.#recent.since + ARRIVAL_SKEW, this.#ledger.since);
-    const candidates = held.filter((each) => each.at >= oldest && !this.#isOfEarlier(each)).map((each) => {
-      const { request, known } = each;
-      return { ...each, isDone: known !== undefined && this.#isDone(request, known.key) };
-    });
-    // A request that precedes an executed one from the same client was refused, or was abandoned when the client
-    // reconnected. A repeated connect request supersedes the earlier one.
-    const done = new Map<string, number>();
-    const asked = new Map<string, number>();
-    candidates.forEach(({ request, known, isDone }, i) => {
-      if (known === undefined) return;
-      if (isDone) done.set(known.clientId, i);
-      if (request.connects) asked.set(known.key, i);
-    });
-    candidates.forEach(({ request, message, known, isDone }, i) => {
-      if (isDone) request.again(message);
-      else if (known === undefined) request.handle(message);
-      else if (i >= (done.get(known.clientId) ?? 0) && i >= (asked.get(known.key) ?? 0)) request.handle(message);
-    });
+    return requests;
   }
 
-  /** Returns whether an earlier leader refused this request. */
-  takeRefused({ buffer, replyStart, replyEnd }: Inbound): boolean {
-    return this.#ledger.takeDecided(stanKey(buffer, replyStart, replyEnd), this.#clock.now());
-  }
-
-  /** Whether the request came from a connection that has since been replaced. It must not affect the new connection. */
-  #isOfEarlier({ request, known, connection }: Held): boolean {
-    if (request.connects || connection === undefined) return false;
-    const present = this.#connectionOf(known!.clientId);
-    return present !== undefined && present !== connection;
-  }
-
-  /** All copies of a connect request share one execution. Each copy of another request counts separately. */
-  #isDone(request: ClientRequest, key: string): boolean {
-    return request.connects ? this.#recent.has(key) : this.#recent.take(key);
-  }
-
-  /** A snapshot has replaced the state, and may include the effects of buffered requests. */
-  replaced(): void {
-    this.#recent.forget(this.#clock.now());
-  }
-
-  keep(request: ClientRequest, message: Inbound): void {
-    // No client waits for a reply.
-    if (message.replyEnd === message.replyStart) return;
-    const now = this.#clock.now();
-    const copy = copyOf(message);
-    const known = request.known(copy);
-    const connection = known === undefined ? undefined : this.#connectionOf(known.clientId);
-    this.#held.push({ request, message: copy, at: now, known, connection });
-    this.#bytes += copy.buffer.length;
-    let surplus = 0;
-    while (surplus < this.#held.length && this.#isEvictable(surplus, now)) {
-      this.#bytes -= this.#held[surplus++]!.message.buffer.length;
+  /** Drops the slabs in which every request `isDecided`, so that a later {@link take} has little to do. */
+  *dropDecided(isDecided: (request: Buffered<Tag>) => boolean): Steps {
+    for (const slab of [...this.#slabs]) {
+      const at = this.#slabs.indexOf(slab);
+      if (at >= 0 && slab.requests.every(isDecided)) {
+        this.#slabs.splice(at, 1);
+        this.#bytes -= slab.bytes.length;
+      }
+      yield;
     }
-    if (surplus > 0) this.#held = this.#held.slice(surplus);
   }
 
-  /** Whether the request at position `before` must be evicted once those before it are. */
-  #isEvictable(before: number, now: Millis): boolean {
-    return this.#held[before]!.at < now - AGE_MAX || this.#held.length - before > REQUESTS_MAX ||
-      this.#bytes > BYTES_MAX;
+  /** Frees expired slabs while no requests arrive. */
+  maintain(now: Millis): void {
+    this.#evict(now);
   }
 
   clear(): void {
-    this.#held = [];
+    this.#slabs = [];
     this.#bytes = 0;
   }
+
+  /** Returns the slab to write to. Starting a new slab drops or reuses old ones. */
+  #slabFor(length: number, now: Millis): Slab<Tag> {
+    const last = this.#slabs[this.#slabs.length - 1];
+    if (last !== undefined && last.used + length <= last.bytes.length && last.tags.length < last.times.length) {
+      return last;
+    }
+    const reusable = this.#evict(now);
+    const wanted = Math.max(length, Math.min(Math.max(SLAB_BYTES_MIN, this.#bytes), SLAB_BYTES));
+    const slab = reusable !== undefined && length <= SLAB_BYTES ? reusable : new Slab<Tag>(wanted);
+    slab.used = slab.tags.length = 0;
+    this.#slabs.push(slab);
+    this.#bytes += slab.bytes.length;
+    return slab;
+  }
+
+  /** Drops the slabs that are too old or exceed the limit. Returns one that can be reused. */
+  #evict(now: Millis): Slab<Tag> | undefined {
+    let reusable: Slab<Tag> | undefined;
+    for (let slab = this.#slabs[0]; slab !== undefined; slab = this.#slabs[0]) {
+      if (newestOf(slab) >= now - this.#maxAge && this.#bytes <= this.#maxBytes) break;
+      this.#slabs.shift();
+      this.#bytes -= slab.bytes.length;
+      if (slab.bytes.length === SLAB_BYTES) reusable = slab;
+    }
+    return reusable;
+  }
+}
+
+function newestOf({ times, tags }: Slab<unknown>): Millis {
+  return times[tags.length - 1]!;
 }

@@ -1,172 +1,56 @@
-/** Requests that are buffered until this node leads, in virtual time. */
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
-import { CloseRequest, ConnectRequest } from "../../protocol/client_messages.ts";
-import { serverInfo } from "../../protocol/subjects.ts";
-import { RecentRequests } from "../replica/recent_requests.ts";
-import { RequestLedger } from "../publish/request_ledger.ts";
-import { clientRequests } from "../stan/router.ts";
-import { RequestBuffer } from "./request_buffer.ts";
+import { runAtOnce } from "../../protocol/steps.ts";
+import { type Buffered, RequestBuffer } from "./request_buffer.ts";
 
-const encoder = new TextEncoder();
-
-class Fixture {
-  readonly clock = new VirtualClock();
-  readonly client = new MemoryNet(this.clock);
-  readonly bus = this.client.connect("client");
-  readonly recent = new RecentRequests();
-  readonly told: string[] = [];
-  readonly connections = new Map<string, object>();
-  readonly buffer: RequestBuffer;
-
-  constructor() {
-    const note = (what: string) => ({ buffer, payloadStart, payloadEnd }: Inbound) => {
-      const { clientId } = CloseRequest.decode(buffer, payloadStart, payloadEnd);
-      this.told.push(`${what} ${clientId}`);
-    };
-    const sessions = {
-      connect: note("connect"),
-      connectedBefore: note("connected before"),
-      close: note("close"),
-      closedBefore: note("closed before"),
-    };
-    const subscriptions = {
-      subscribe: note("subscribe"),
-      unsubscribe: note("unsubscribe"),
-      endedBefore: note("ended before"),
-    };
-    const handlers = { sessions, subscriptions } as never;
-    const node = this.client.connect("node");
-    const connectionOf = (clientId: string) => this.connections.get(clientId);
-    this.buffer = new RequestBuffer({
-      clock: this.clock,
-      recent: this.recent,
-      ledger: new RequestLedger(),
-      connectionOf,
-    });
-    for (const request of clientRequests(handlers, serverInfo("cid", "_STAN.discover", ""))) {
-      node.subscribe(request.subject, (message) => this.buffer.keep(request, message));
-    }
-  }
-
-  async ask(subject: string, clientId: string, reply = "r", more = 0): Promise<void> {
-    const payload = ConnectRequest.encode({ clientId, heartbeatInbox: "h".repeat(more) });
-    const to = encoder.encode(`_STAN.${subject}.cid`);
-    if (reply === "") this.bus.publish(to, payload);
-    else this.bus.publishRequest(to, encoder.encode(reply), payload);
-    await this.clock.settle();
-  }
-
-  /** Releases the buffer and returns the resulting calls. */
-  release(): string[] {
-    this.told.length = 0;
-    this.buffer.release();
-    return this.told;
-  }
+/** A message as the bus delivers it: inside a buffer with other messages. */
+function inbound(subject: string, reply: string, payload: string): Inbound {
+  const buffer = new TextEncoder().encode(`before ${subject} ${reply} ${payload} after`);
+  const replyStart = 8 + subject.length;
+  const payloadStart = replyStart + reply.length + 1;
+  return {
+    ...{ buffer, subjectStart: 7, subjectEnd: 7 + subject.length, replyStart, replyEnd: replyStart + reply.length },
+    ...{ headersStart: payloadStart, payloadStart, payloadEnd: payloadStart + payload.length, noResponders: false },
+  };
 }
 
-Deno.test("buffered requests are executed once and in order", async () => {
-  const fixture = new Fixture();
-  await fixture.ask("discover", "a");
-  await fixture.ask("close", "b");
-  assert.deepEqual(fixture.told, []);
-  assert.deepEqual(fixture.release(), ["connect a", "close b"]);
-  assert.deepEqual(fixture.release(), []);
+function shown({ message: m, at, tag, key }: Buffered<string>): string {
+  const text = (from: number, to: number) => new TextDecoder().decode(m.buffer.subarray(from, to));
+  const parts = [
+    text(m.subjectStart, m.subjectEnd),
+    text(m.replyStart, m.replyEnd),
+    text(m.payloadStart, m.payloadEnd),
+  ];
+  return [...parts, at, tag, key].join();
+}
+
+Deno.test("requests are taken once, in order and intact", () => {
+  const buffer = new RequestBuffer<string>(1_000, 1 << 20);
+  const large = "x".repeat(100_000);
+  buffer.keep(inbound("a.0", "in", "old"), "", 0);
+  buffer.keep(inbound("a.1", "in", "+ACK"), "one", 1, 7);
+  buffer.keep(inbound("a.2", "", large), "two", 2);
+  buffer.keep(inbound("a.3", "in", ""), "three", 3, 0, false);
+  assert.deepEqual(buffer.take(1).map(shown), ["a.1,in,+ACK,1,one,7", `a.2,,${large},2,two,0`, ",in,,3,three,0"]);
+  assert.deepEqual(buffer.take(0), []);
 });
 
-Deno.test("expired requests and requests without a reply subject are not executed", async () => {
-  const fixture = new Fixture();
-  await fixture.ask("discover", "old");
-  await fixture.ask("discover", "silent", "");
-  await fixture.clock.advance(1_501);
-  await fixture.ask("discover", "young");
-  assert.deepEqual(fixture.release(), ["connect young"]);
+Deno.test("the oldest requests are dropped by age and by size, and reused slabs keep the others intact", () => {
+  for (const [maxAge, maxBytes] of [[4_000, Infinity], [Infinity, 512 * 1024]] as const) {
+    const buffer = new RequestBuffer<string>(maxAge, maxBytes);
+    for (let i = 0; i < 20_000; i++) buffer.keep(inbound(`a.${i}`, "in", "+ACK"), "", i);
+    const left = buffer.peek(0).map(shown);
+    assert.ok(left.length >= 4_000 && left.length <= 5_120, `${left.length}`);
+    assert.deepEqual(left, left.map((_, i) => 20_000 - left.length + i).map((i) => `a.${i},in,+ACK,${i},,0`));
+    buffer.maintain(30_000);
+    assert.equal(buffer.isEmpty, maxAge < Infinity);
+  }
 });
 
-Deno.test("an executed request only gets its reply again, and a second identical one is executed", async () => {
-  const fixture = new Fixture();
-  await fixture.ask("close", "a");
-  await fixture.ask("close", "a");
-  fixture.recent.record({ kind: "disconnect", clientId: "a" }, fixture.clock.now());
-  assert.deepEqual(fixture.release(), ["closed before a", "close a"]);
-});
-
-Deno.test("a request from before its client reconnected is not executed", async () => {
-  const fixture = new Fixture();
-  const connId = new Uint8Array(0);
-  await fixture.ask("close", "a");
-  await fixture.ask("close", "b");
-  await fixture.ask("discover", "a");
-  await fixture.ask("sub", "a");
-  await fixture.ask("close", "b");
-  fixture.recent.record({
-    ...{ kind: "connect", clientId: "a", heartbeatInbox: "", connId, protocol: 1 },
-    ...{ pingInterval: 5, pingMaxOut: 3, replace: true },
-  }, fixture.clock.now());
-  assert.deepEqual(fixture.release(), ["close b", "connected before a", "subscribe a", "close b"]);
-});
-
-Deno.test("a close that was executed without a reply gets one", async () => {
-  const fixture = new Fixture();
-  fixture.connections.set("a", {});
-  await fixture.ask("close", "a");
-  fixture.recent.record({ kind: "disconnect", clientId: "a" }, fixture.clock.now());
-  fixture.connections.delete("a");
-  assert.deepEqual(fixture.release(), ["closed before a"]);
-});
-
-Deno.test("a request from a replaced connection is not executed, even if the new connect was not received", async () => {
-  const fixture = new Fixture();
-  for (const client of ["a", "b"]) fixture.connections.set(client, {});
-  for (const client of ["a", "b", "c"]) await fixture.ask("close", client);
-  fixture.connections.set("a", {});
-  // Connected before, but not here yet.
-  fixture.connections.set("c", {});
-  assert.deepEqual(fixture.release(), ["close b", "close c"]);
-});
-
-Deno.test("a request that precedes an executed request of the same client stays refused", async () => {
-  const fixture = new Fixture();
-  await fixture.ask("sub", "a");
-  await fixture.ask("sub", "b");
-  await fixture.ask("unsub", "a");
-  await fixture.ask("close", "a");
-  fixture.recent.record(
-    { kind: "unsubscribe", clientId: "a", channel: "", inbox: "", remove: false },
-    fixture.clock.now(),
-  );
-  assert.deepEqual(fixture.release(), ["subscribe b", "ended before a", "close a"]);
-});
-
-Deno.test("a repeated connect request is executed once", async () => {
-  const fixture = new Fixture();
-  const connId = new Uint8Array(0);
-  for (let i = 0; i < 3; i++) await fixture.ask("discover", "a");
-  for (let i = 0; i < 2; i++) await fixture.ask("discover", "b");
-  fixture.recent.record({
-    ...{ kind: "connect", clientId: "b", heartbeatInbox: "", connId, protocol: 1 },
-    ...{ pingInterval: 5, pingMaxOut: 3, replace: false },
-  }, fixture.clock.now());
-  assert.deepEqual(fixture.release(), ["connect a", "connected before b", "connected before b"]);
-});
-
-Deno.test("requests that a snapshot may include are not executed", async () => {
-  const fixture = new Fixture();
-  await fixture.ask("close", "before");
-  fixture.buffer.replaced();
-  await fixture.clock.advance(500);
-  await fixture.ask("close", "perhaps");
-  await fixture.clock.advance(600);
-  await fixture.ask("close", "after");
-  assert.deepEqual(fixture.release(), ["close after"]);
-});
-
-Deno.test("the buffer is bounded and evicts the oldest requests first", async () => {
-  const fixture = new Fixture();
-  for (let i = 0; i < 20; i++) await fixture.ask("close", `c${i}`, "r", 500_000);
-  const taken = fixture.release();
-  assert.ok(taken.length >= 15 && taken.length <= 17, `${taken.length} of half a megabyte in 8`);
-  assert.equal(taken.at(-1), "close c19");
+Deno.test("dropping decided requests keeps every undecided one", () => {
+  const buffer = new RequestBuffer<string>(Infinity, Infinity);
+  for (let i = 0; i < 5_000; i++) buffer.keepParsed(i === 2_500 ? "open" : "decided", i, 10);
+  runAtOnce(buffer.dropDecided(({ tag }) => tag === "decided"));
+  const left = buffer.take(0);
+  assert.ok(left.length <= 512 && left.some(({ tag }) => tag === "open"));
 });

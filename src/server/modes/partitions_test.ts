@@ -304,7 +304,7 @@ Deno.test("arbitrary bytes are handled without an error", async () => {
   assert.match(await fixture.start("b", "foo"), /causes conflict/);
 });
 
-const token = fc.constantFrom("a", "b", "*");
+const token = fc.constantFrom("a", "東", "*");
 const pattern = fc.tuple(fc.array(token, { minLength: 1, maxLength: 3 }), fc.boolean())
   .map(([tokens, open]) => [...tokens, ...(open ? [">"] : [])].join("."));
 
@@ -313,7 +313,7 @@ function everySubject(): string[] {
   const all: string[] = [];
   for (let length = 1; length <= 4; length++) {
     for (let bits = 0; bits < 2 ** length; bits++) {
-      all.push(Array.from({ length }, (_, i) => (bits >> i & 1) === 0 ? "a" : "b").join("."));
+      all.push(Array.from({ length }, (_, i) => (bits >> i & 1) === 0 ? "a" : "東").join("."));
     }
   }
   return all;

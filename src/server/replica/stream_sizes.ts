@@ -2,13 +2,14 @@
  * Reads the sizes of a channel-backed stream's existing messages from the store: at a start, after a snapshot, and when a
  * channel becomes a stream. A store counts bytes in its own way, and a stream as nats-server does.
  */
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { type MessageLog, MessagesUnreadable } from "../../ports/store.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
-import { type Channel, ChannelContents, type Machine, sizeOf } from "../../streaming/mod.ts";
+import { ChannelContents, type Machine, sizeOf, type StreamChannel } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** A larger stream is not read, so that a start stays quick: its older messages count at their average size. */
 const READ_MAX = 64 * 1024 * 1024;
@@ -24,7 +25,7 @@ interface Dependencies {
 /** Measures the channel-backed streams among `names` that need it, and enforces their limits. */
 export function measureStreams(deps: Dependencies, names: Iterable<string>): Awaitable<void> {
   const { machine: { state, isClustered } } = deps;
-  const channels = [...names].map((name) => state.channels.get(name)).filter((channel): channel is Channel => {
+  const channels = [...names].map((name) => state.channels.get(name)).filter((channel): channel is StreamChannel => {
     const stream = channel?.stream;
     if (!(stream?.contents instanceof ChannelContents)) return false;
     // Without fsync, a checkpoint can outlive the messages that it describes.
@@ -34,7 +35,10 @@ export function measureStreams(deps: Dependencies, names: Iterable<string>): Awa
   if (channels.length > 0) return measureAll(deps, channels);
 }
 
-async function measureAll({ machine, recorder, outbound, clock }: Dependencies, channels: Channel[]): Promise<void> {
+async function measureAll(
+  { machine, recorder, outbound, clock }: Dependencies,
+  channels: StreamChannel[],
+): Promise<void> {
   const pauses = new Pauses(clock);
   for (const channel of channels) {
     const messages = recorder.channels.get(channel.name)?.messages;
@@ -45,9 +49,9 @@ async function measureAll({ machine, recorder, outbound, clock }: Dependencies, 
   await recorder.policy.flush();
 }
 
-async function measure({ stream }: Channel, messages: MessageLog, pauses: Pauses): Promise<void> {
-  const { sizing, config, checkpoints: { latest } } = stream!;
-  const contents = stream!.contents as ChannelContents;
+async function measure({ stream }: StreamChannel, messages: MessageLog, pauses: Pauses): Promise<void> {
+  const { sizing, config, checkpoints: { latest } } = stream;
+  const contents = stream.contents as ChannelContents;
   const last = contents.unmeasuredUpTo;
   contents.removeBefore(messages.first);
   let next = contents.first;

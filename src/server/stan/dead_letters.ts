@@ -31,6 +31,7 @@ import {
   splitStored,
 } from "../replica/mod.ts";
 import { commit, type Publisher, type StreamWrite } from "../publish/mod.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 type Letter = Extract<Effect, { kind: "dead letter" }>;
 
@@ -126,7 +127,7 @@ export class DeadLetters {
    */
   async #copyOf({ subscription, sequence, deliveries }: Letter): Promise<Uint8Array | undefined> {
     const { machine, reader, outbound } = this.#deps;
-    const { name: channel, stream } = subscription.channel;
+    const { name: channel } = subscription.channel;
     const subject = subjectOf(subscription);
     if (subject === undefined) return undefined;
     const consumer = subscription.group?.consumer;
@@ -139,9 +140,10 @@ export class DeadLetters {
       const parts = new MessageParts();
       parts.find(buffer, start, end);
       const names = consumer && {
-        stream: stream!.config.name,
+        stream: consumer.sub.channel.stream.config.name,
         consumer: consumer.name,
-        subject: stream!.contents.fixedSubject ?? decodeText(buffer, parts.subjectStart, parts.subjectEnd),
+        subject: consumer.sub.channel.stream.contents.fixedSubject ??
+          decodeText(buffer, parts.subjectStart, parts.subjectEnd),
       };
       const fields = fieldsUnder(new TextEncoder().encode(subject), original);
       parts.find(fields, 0, fields.length);
@@ -184,9 +186,10 @@ export class DeadLetters {
   /** A consumer's own dead letters go to the stream that captures their subject. */
   #channelFor(letter: Letter): string | undefined {
     const { channel: source, group } = letter.subscription;
-    const subject = group?.consumer?.config.dead_letter;
-    if (subject === undefined) return deadLetterChannelOf(source);
-    const { streams, subjects } = accountState(this.#deps.machine.state, source.stream!.account);
+    const consumer = group?.consumer;
+    const subject = consumer?.config.dead_letter;
+    if (consumer === undefined || subject === undefined) return deadLetterChannelOf(source);
+    const { streams, subjects } = accountState(this.#deps.machine.state, consumer.sub.channel.stream.account);
     const target = streams.get(subjects.findCovering(subject)?.value ?? "");
     if (target !== undefined && target !== source) return target.name;
     this.#failed(letter, "no other stream captures that subject");
@@ -200,7 +203,7 @@ export class DeadLetters {
     const done = publishes.filter((_, i) => reasons[i] === undefined);
     for (const [to, copies] of Map.groupBy(done, ({ channel }) => channel)) {
       const originals = copies.map(({ original }) => `${JSON.stringify(original!.channel)} ${original!.sequence}`);
-      this.#deps.log.notice(`Dead letters in channel ${JSON.stringify(to)} now: ${originals.join(", ")}`);
+      this.#deps.log.notice(`Dead letters in ${channelLabel(to)} now: ${originals.join(", ")}`);
     }
   }
 
@@ -212,8 +215,10 @@ export class DeadLetters {
 
   #failed({ subscription, sequence }: Letter, reason: string): void {
     const { clock, log } = this.#deps;
-    const [from, to] = [subscription.channel.name, subjectOf(subscription) ?? ""].map((name) => JSON.stringify(name));
-    const text = `message ${sequence} of channel ${from} cannot become a dead letter in channel ${to} yet: ${reason}`;
+    const isOwn = subscription.group?.consumer?.config.dead_letter !== undefined;
+    const to = `${isOwn ? "on subject" : "in channel"} ${JSON.stringify(subjectOf(subscription) ?? "")}`;
+    const from = channelLabel(subscription.channel.name);
+    const text = `message ${sequence} of ${from} cannot become a dead letter ${to} yet: ${reason}`;
     if (text !== this.problem) log.error(`${text}. It is tried again`);
     this.#problem = { at: clock.now(), text };
   }

@@ -1,4 +1,5 @@
 /** The channel lifecycle: creation, sequences, expiry, inactivity and deletion. */
+import { streamLabel } from "../../protocol/channel_labels.ts";
 import { capturedBy, caseConflict, Text } from "../../protocol/errors.ts";
 import { areSameLimits, type ChannelLimits, limitsOf } from "../../protocol/limits.ts";
 import { STREAM_CHANNEL_PREFIX, streamLimits } from "../../protocol/jetstream/mod.ts";
@@ -15,18 +16,19 @@ import {
 } from "../../protocol/operations.ts";
 import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { foldCase } from "../../protocol/subjects.ts";
-import type { Steps } from "../../protocol/steps.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import {
+  asStream,
   type Channel,
   type Context,
   countUsage,
   isIndexed,
   type State,
+  type Stream,
+  type StreamChannel,
   timestampsOf,
   unregisterStream,
-  unregisterSubjects,
 } from "../core/mod.ts";
 import { limit, sizeOf, trim, trimTo } from "./retention.ts";
 import { recordOrigins } from "./mirror_positions.ts";
@@ -112,10 +114,18 @@ export function createChannel(context: Context, operation: CreateChannel, index:
     const { last = 0 } = operation;
     if (last > 0) channel.expiredBefore = (channel.last = last) + 1;
     addChannel(state, channel);
-    context.log("notice", `Channel "${channel.name}" has been created`);
+    // An indexed stream is logged when it gets its configuration.
+    if (!channel.name.startsWith(STREAM_CHANNEL_PREFIX)) {
+      context.log("notice", `Channel "${channel.name}" has been created`);
+    }
     startIdling(context, channel, now);
   }
   return { kind: "channel created", incarnation: channel.incarnation };
+}
+
+/** Logs an event in the life of a stream. */
+export function logStream(context: Context, { account, config }: Stream, event: string): void {
+  context.log("notice", `${streamLabel(account, config.name).replace(/^s/, "S")} ${event}`);
 }
 
 /** Returns a channel's limits. A stream has its own, and is never deleted for inactivity. */
@@ -138,7 +148,7 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
   channel.lastActivity = now;
   const { unstored, previous, details, firstLeft, origins, rollups } = stagedPublish ?? {};
   if (firstLeft !== undefined) trimTo(context, channel, firstLeft);
-  if (origins !== undefined) recordOrigins(context, channel, origins);
+  if (origins !== undefined) recordOrigins(context, asStream(channel), origins);
   if (rollups !== undefined && context.leading) context.appliedRollups.push(...rollups);
   const outcome: Outcome = {
     kind: "published",
@@ -158,8 +168,13 @@ const parts = new MessageParts();
  * Adds stored messages to a channel-backed stream. It always discards old ones, so its limits are enforced once per
  * batch.
  */
-function retain(context: Context, channel: Channel, first: Sequence, { count, bytes, bounds }: PackedMessages): void {
-  const { contents, config, sizing } = channel.stream!;
+function retain(
+  context: Context,
+  channel: StreamChannel,
+  first: Sequence,
+  { count, bytes, bounds }: PackedMessages,
+): void {
+  const { contents, config, sizing } = channel.stream;
   for (let i = 0; i < count; i++) {
     parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
     contents.add(first + i, channel.name, sizeOf(parts, sizing));
@@ -213,22 +228,15 @@ export function deleteChannel(context: Context, operation: DeleteChannel, now: M
   state.channelsByFold.delete(foldCase(channel.name));
   if (channel.stream !== undefined) {
     countUsage(state, channel.stream, 0);
-    unregisterStream(state, channel, context.withoutSubjects.has(operation) ? [] : undefined);
+    unregisterStream(state, channel);
     for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer deleted", consumer });
     context.emit({ kind: "stream changed", channel: channel.name });
+    logStream(context, channel.stream, "has been deleted");
   }
-  context.log("notice", `Channel "${channel.name}" has been deleted`);
+  if (channel.stream === undefined || !channel.name.startsWith(STREAM_CHANNEL_PREFIX)) {
+    context.log("notice", `Channel "${channel.name}" has been deleted`);
+  }
   return { kind: "channel deleted" };
-}
-
-/** Unregisters the subjects of a stream that {@link deleteChannel} will delete, in steps. */
-export function* prepareDeleteChannel(context: Context, operation: DeleteChannel): Steps {
-  const channel = context.state.channels.get(operation.channel);
-  if (channel?.stream === undefined || channel.incarnation !== operation.incarnation || isInUse(channel, operation)) {
-    return;
-  }
-  yield* unregisterSubjects(context.state, channel.stream, channel.stream.config.subjects);
-  context.withoutSubjects.add(operation);
 }
 
 function isInUse(channel: Channel, operation: DeleteChannel): boolean {

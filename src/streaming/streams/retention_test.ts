@@ -11,8 +11,9 @@ import { sizeOf } from "./retention.ts";
 import { Machine } from "../machine.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { readPublishConditions, readStreamConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
-import { recoverState } from "../recovery.ts";
+import { recoverState } from "../recovery/recovery.ts";
 import { readSummary, type StreamSummary, summaryOf } from "./stream_summary.ts";
+import { asStream } from "../core/mod.ts";
 
 const CHANNEL = "$JS.s";
 const SETTINGS = { heartbeatInterval: 1_000, heartbeatTimeout: 100, heartbeatFailCount: 3 };
@@ -180,7 +181,7 @@ Deno.test("a channel-backed stream can gain subjects while no STAN client is sub
   assert.deepEqual([index!.sequences(), index!.lastOf("orders"), index!.bytes], [[2, 3], 3, 100]);
 });
 
-const SUBJECTS = ["a.x", "a.y", "a.y.z", "b"];
+const SUBJECTS = ["a.x", "a.y", "a.y.東", "b"];
 
 /** A naive reference model. */
 class Model {
@@ -233,7 +234,7 @@ Deno.test("random publishes, purges and limit changes end alike on replicas, aft
       for (const step of steps) {
         const { last, incarnation } = driver.channel(CHANNEL);
         if ("summary" in step) {
-          summary = Array.from(summaryOf(driver.channel(CHANNEL)), (piece) => piece.slice());
+          summary = Array.from(summaryOf(asStream(driver.channel(CHANNEL))), (piece) => piece.slice());
         } else if ("subject" in step) {
           const { subject, rollup } = step;
           const message = { subject, lines: rollup === undefined ? [] : [`Nats-Rollup: ${rollup}`] };

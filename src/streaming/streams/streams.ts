@@ -7,55 +7,54 @@ import {
   STREAM_KEY,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
-import {
-  EXACT_STREAMS_VERSION,
-  EXTENDED_STREAMS_VERSION,
-  JETSTREAM_VERSION,
-  OPERATIONS_VERSION,
-  type SetStream,
-  STRICT_STREAMS_VERSION,
-} from "../../protocol/operations.ts";
+import type { SetStream } from "../../protocol/operations.ts";
 import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { Text } from "../../protocol/errors.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import { accountOfChannel, isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
-import { limitChannel } from "./channel.ts";
+import { limitChannel, logStream } from "./channel.ts";
 import { ChannelContents, DeletedSequences, MessageIds, MessageSchedules, SubjectIndex } from "../contents/mod.ts";
 import {
   type Channel,
   CheckpointLog,
   type Context,
   countUsage,
+  indexOf,
   RecordedSet,
   registerStream,
   type State,
   type Stream,
   type StreamChange,
+  type StreamChannel,
   streamsOf,
   unregisterSubjects,
+  withStream,
 } from "../core/mod.ts";
-import { addIndex, buildIndex, needsIndex, seedOf } from "./index_building.ts";
-import { isStrict, limit, trim } from "./retention.ts";
+import { addIndex, needsIndex, seedOf } from "./index_building.ts";
+import { limit, trim } from "./retention.ts";
 import { enableSchedules } from "./schedules.ts";
+import { Feature, OPERATIONS_VERSION, supports } from "../../protocol/features.ts";
 export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
   const { state } = context;
-  const channel = state.channels.get(operation.channel);
-  if (channel === undefined) return refused(Text.channelBeingDeleted);
-  const change = context.streamChanges.get(operation) ?? runAtOnce(changeOf(context, channel, operation));
+  const known = state.channels.get(operation.channel);
+  if (known === undefined) return refused(Text.channelBeingDeleted);
+  const change = context.streamChanges.get(operation) ?? runAtOnce(changeOf(context, known, operation));
   context.streamChanges.delete(operation);
   if ("kind" in change) return change;
   const { config, version } = change;
-  if (channel.stream === undefined) channel.stream = createStream(channel, config, operation.created, version);
+  const isNew = known.stream === undefined;
+  const channel = isNew ? withStream(known, createStream(known, config, operation.created, version)) : known;
+  if (isNew) logStream(context, channel.stream, "has been created");
   else {
     if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
-    runAtOnce(unregisterSubjects(state, channel.stream, change.removedSubjects));
+    unregisterSubjects(state, channel.stream, change.removedSubjects);
     // The bytes are counted again after the operation, under the new configuration.
     countUsage(state, channel.stream, 0);
     channel.stream.config = config;
     channel.stream.version = version;
-    if (config.allow_batched !== true && version >= EXACT_STREAMS_VERSION) channel.stream.fastBatches.clear();
+    if (config.allow_batched !== true && supports(change, Feature.fastBatchesEnd)) channel.stream.fastBatches.clear();
   }
   enableSchedules(context, channel.stream, channel.last);
   registerStream(state, channel, change.addedSubjects);
@@ -66,19 +65,10 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   return { kind: "done" };
 }
 
-/** Checks the subjects, builds the index and unregisters the removed subjects for {@link setStream}, in steps. */
+/** Checks the subjects for {@link setStream}, in steps. */
 export function* prepareSetStream(context: Context, operation: SetStream): Steps {
   const channel = context.state.channels.get(operation.channel);
-  if (channel === undefined) return;
-  const change = yield* changeOf(context, channel, operation);
-  context.streamChanges.set(operation, "kind" in change ? change : { ...change, removedSubjects: [] });
-  if ("kind" in change) return;
-  if (needsIndex(channel, change.config, change.version)) {
-    context.builtIndexes.set(operation, yield* buildIndex(context, channel, operation));
-  }
-  if (channel.stream !== undefined) yield* unregisterSubjects(context.state, channel.stream, change.removedSubjects);
-  // Recording a long configuration takes a turn of its own.
-  yield;
+  if (channel !== undefined) context.streamChanges.set(operation, yield* changeOf(context, channel, operation));
 }
 
 function* changeOf(
@@ -89,24 +79,20 @@ function* changeOf(
   const { stream } = channel;
   const config = operation.config === "" ? stream?.config : JSON.parse(operation.config) as StreamConfig;
   if (config === undefined) return refused(ApiErrors.streamNotFound.description);
-  const proposed = settings.clustered === false ? OPERATIONS_VERSION : operation.version ?? JETSTREAM_VERSION;
+  const proposed = settings.clustered === false ? OPERATIONS_VERSION : operation.version ?? Feature.jetStream;
   const version = Math.max(proposed, stream?.version ?? 0);
   const captured = refusalToSet(state, channel, config, version) ?? (yield* checkSubjects(state, config, channel.name));
   if (!(captured instanceof SubjectMap)) return captured;
   if (stream === undefined) return { config, version, addedSubjects: captured, removedSubjects: [] };
-  const removedSubjects: string[] = [];
   // A subject that stays is registered already.
-  yield* findInSteps(
-    new Set(stream.config.subjects),
-    (each) => void (captured.delete(each) || removedSubjects.push(each)),
-  );
+  const removedSubjects = [...new Set(stream.config.subjects)].filter((each) => !captured.delete(each));
   return { config, version, addedSubjects: captured, removedSubjects };
 }
 
-function enforceLimits(context: Context, channel: Channel): void {
-  const stream = channel.stream!;
+function enforceLimits(context: Context, channel: StreamChannel): void {
+  const stream = channel.stream;
   // Nodes of earlier releases trim a sealed index, and the index is replicated.
-  if (stream.config.sealed && (isStrict(stream) || stream.index === undefined)) return;
+  if (stream.config.sealed && (supports(stream, Feature.sealedAtApply) || stream.index === undefined)) return;
   limit(stream.contents, stream.config);
   trim(context, channel);
 }
@@ -164,12 +150,13 @@ function* checkSubjects(
 
 /** Whether a new stream in this channel is an indexed one. */
 function startsIndexed({ name }: Channel, config: StreamConfig, version: number): boolean {
-  return !isChannel(config) || (version >= STRICT_STREAMS_VERSION && channelOf(config) !== name);
+  return !isChannel(config) || (supports({ version }, Feature.indexedLiterals) && channelOf(config) !== name);
 }
 
 function createStream(channel: Channel, config: StreamConfig, created: Nanos, version: number): Stream {
-  const sizing = version >= STRICT_STREAMS_VERSION ? config.storage : "file";
-  const omitsSubjects = (config.mirror !== undefined && version >= EXTENDED_STREAMS_VERSION) || undefined;
+  const sizing = supports({ version }, Feature.replicatedLimits) ? config.storage : "file";
+  const omitsSubjects = (config.mirror !== undefined && supports({ version }, Feature.mirrorsWithoutSubjects)) ||
+    undefined;
   return newStream(
     channel,
     { config, created, version, sizing, omitsSubjects },
@@ -224,7 +211,7 @@ export function encodeStreamRecord(stream: Stream): string {
     created: String(created),
     // A sealed channel-backed stream has a configuration that would otherwise imply an index.
     ...(index === undefined && isChannel(config) ? {} : { apart: index !== undefined }),
-    ...(version === JETSTREAM_VERSION ? {} : { version }),
+    ...(version === Feature.jetStream ? {} : { version }),
     ...(sizing === "file" ? {} : { sizing }),
     ...(omitsSubjects && { omitsSubjects }),
     ...(purgedUnused && { purgedUnused }),
@@ -235,23 +222,24 @@ export function encodeStreamRecord(stream: Stream): string {
 }
 
 /** Makes a channel, whose sequences are already restored, the stream that a metadata record describes. */
-export function restoreStream(state: State, channel: Channel, text: string): Stream {
+export function restoreStream(state: State, plain: Channel, text: string): Stream {
   const record = JSON.parse(text) as StreamRecord;
-  const { config, created, apart: indexed = !isChannel(config), version = JETSTREAM_VERSION, sizing = "file" } = record;
+  const { config, created, apart: indexed = !isChannel(config), version = Feature.jetStream, sizing = "file" } = record;
   const { schedulesAfter, omitsSubjects } = record;
-  channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing, omitsSubjects }, indexed);
+  const recorded = { config, created: BigInt(created), version, sizing, omitsSubjects };
+  const channel = withStream(plain, newStream(plain, recorded, indexed));
   if (record.purgedUnused) channel.stream.purgedUnused = true;
   if (record.inherited) channel.stream.inherited = record.inherited;
   if (schedulesAfter !== undefined) {
-    channel.stream.schedules = new MessageSchedules(channel.stream.index!, schedulesAfter);
+    channel.stream.schedules = new MessageSchedules(indexOf(channel.stream), schedulesAfter);
   }
   registerStream(state, channel);
   return channel.stream;
 }
 
 /** A standalone server has recovered the stream. It has no older peers, so the current rules apply from now on. */
-export function upgradeStream(context: Context, { name, stream }: Channel): void {
-  if (context.settings.clustered !== false || isStrict(stream!)) return;
-  stream!.version = STRICT_STREAMS_VERSION;
-  context.emit({ kind: "metadata", channel: name, key: STREAM_KEY, text: encodeStreamRecord(stream!) });
+export function upgradeStream(context: Context, { name, stream }: StreamChannel): void {
+  if (context.settings.clustered !== false || supports(stream, Feature.replicatedLimits)) return;
+  stream.version = Feature.replicatedLimits;
+  context.emit({ kind: "metadata", channel: name, key: STREAM_KEY, text: encodeStreamRecord(stream) });
 }

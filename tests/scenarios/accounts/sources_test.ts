@@ -1,4 +1,4 @@
-/** Streams whose messages come from other accounts. */
+/** Streams whose messages come from other accounts, or go there. */
 import assert from "node:assert/strict";
 import { eventually } from "../../support/deadline.ts";
 import { scenario } from "../../support/scenario.ts";
@@ -86,4 +86,48 @@ scenario("a fast batch keeps its id across a service import", async (fixture) =>
   for (const step of ["1.0", "2.2"]) b.connection.publish("S.a", "x", { reply: `inbox.b.10.fail.${step}.$FI` });
   const ack = await eventually(() => replies.find(({ stream }) => stream !== undefined), "the batch's ack");
   assert.deepEqual(ack, { stream: "S", seq: 2, batch: "b", count: 2 });
+});
+
+scenario("a stream stores a publish from another account without the description of its sender", async (fixture) => {
+  const { server } = await serverInProcess(
+    fixture,
+    accounts(
+      account("A", "enabled", 'exports: [{ service: "S.*" }]'),
+      account("B", "enabled", 'imports: [{ service: { account: A, subject: "S.*" }, share: true }]'),
+    ),
+  );
+  const [a, b] = await Promise.all([
+    Tenant.connect(fixture, server.url, "A"),
+    Tenant.connect(fixture, server.url, "B"),
+  ]);
+  await a.addStream("S", { max_msg_size: 4 });
+  assert.equal((await b.request("S.x", "data")).seq, 1);
+  const { message } = await a.request("$JS.API.STREAM.MSG.GET.S", JSON.stringify({ seq: 1 }));
+  assert.deepEqual([message.hdrs, atob(message.data)], [undefined, "data"]);
+});
+
+scenario("a pull from another account survives empty messages, and ends when its client has gone", async (fixture) => {
+  const pulls = "$JS.API.CONSUMER.MSG.NEXT.S.c";
+  const { server } = await serverInProcess(
+    fixture,
+    accounts(
+      account("A", "enabled", `exports: [{ service: "${pulls}", response: stream }]`),
+      account("B", "enabled", `imports: [{ service: { account: A, subject: "${pulls}" }, to: pull }]`),
+    ),
+  );
+  const [a, b] = await Promise.all([
+    Tenant.connect(fixture, server.url, "A"),
+    Tenant.connect(fixture, server.url, "B"),
+  ]);
+  await a.addStream("S");
+  await a.addConsumer("S", "c", { ack_policy: "none" });
+  const inbox = b.connection.subscribe("inbox");
+  b.connection.publish("pull", "10", { reply: "inbox" });
+  await eventually(async () => (await a.api("CONSUMER.INFO.S.c")).num_waiting === 1 || undefined, "the pull");
+  for (const data of ["", ""]) await a.request("S.x", data);
+  await eventually(() => inbox.getReceived() === 2 || undefined, "the empty messages");
+  await inbox.drain();
+  for (const data of ["one", "two"]) await a.request("S.x", data);
+  const { num_waiting: waiting, num_pending: pending } = await a.api("CONSUMER.INFO.S.c");
+  assert.deepEqual({ waiting, pending }, { waiting: 0, pending: 2 });
 });

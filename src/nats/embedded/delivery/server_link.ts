@@ -1,4 +1,5 @@
 /** Connections to other servers, and the rules for forwarding between them. */
+import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import type { Message } from "../message.ts";
 import type { Place, RemoteInterest } from "../subjects/mod.ts";
 
@@ -9,24 +10,29 @@ export type Relation = "member" | "leaf" | "hub";
 export interface Origin {
   readonly relation: Relation;
   /** The leaf cluster that the message was published in, or empty. That cluster's members already have the message. */
-  leafCluster: string;
+  leafCluster: ByteText;
+  /** Whether it is not told of the interest beyond other leaf connections. */
+  readonly isIsolated?: boolean;
 }
 
 /** A connection to another server, as delivery sees it. */
 export interface ServerLink extends Origin {
   /** Whether the connection has closed. Its interest may not be fully removed yet. */
   readonly closed: boolean;
+  /** Whether the other server traces the messages that it receives. */
+  readonly traces?: boolean;
   /** Whether the connection's permissions let the message through. */
   permits(message: Message): boolean;
   /**
    * Sends a message once, for the plain subscriptions there and for one member of each of `queues`. The message and the
-   * list are valid only during the call. Returns `false` if the message is not allowed there.
+   * list are valid only during the call. Returns `false` if the message is not allowed there. Its trace headers are
+   * disabled unless it `isTraced`.
    */
-  send(account: string, message: Message, queues: readonly string[]): boolean;
+  send(account: string, message: Message, queues: readonly string[], isTraced?: boolean): boolean;
 }
 
 /** The origin of a message that was published on another server of the cluster. */
-export const MEMBER: Origin = { relation: "member", leafCluster: "" };
+export const MEMBER: Origin = { relation: "member", leafCluster: NO_BYTES };
 
 /**
  * Whether a message is forwarded to an interested server. Messages from and to leaf nodes are forwarded. All other
@@ -39,7 +45,7 @@ export function passes(from: Origin, to: RemoteInterest<ServerLink>): boolean {
 }
 
 /** Counts the subscribers in one leaf cluster. An empty name means this server and leaf nodes outside a cluster. */
-export function ownListenersAt({ locals, remotes }: Place, leafCluster: string): number {
+export function ownListenersAt({ locals, remotes }: Place, leafCluster: ByteText): number {
   let count = leafCluster === "" ? locals.length : 0;
   for (const remote of remotes as RemoteInterest<ServerLink>[]) {
     if (remote.route.relation === "leaf" && remote.leafCluster === leafCluster) count += remote.weight;
@@ -48,7 +54,7 @@ export function ownListenersAt({ locals, remotes }: Place, leafCluster: string):
 }
 
 /** Returns the names of the leaf clusters that have interest. */
-export function leafClustersAt({ remotes }: Place): ReadonlySet<string> {
+export function leafClustersAt({ remotes }: Place): ReadonlySet<ByteText> {
   const named = (remotes as RemoteInterest<ServerLink>[]).filter(({ route, leafCluster }) =>
     route.relation === "leaf" && leafCluster !== ""
   );
@@ -58,6 +64,9 @@ export function leafClustersAt({ remotes }: Place): ReadonlySet<string> {
 /** Counts the subscribers that a message from `from` reaches through this server. */
 export function listenersAt({ locals, remotes }: Place, from: Origin): number {
   let count = locals.length;
-  for (const remote of remotes as RemoteInterest<ServerLink>[]) if (passes(from, remote)) count += remote.weight;
+  for (const remote of remotes as RemoteInterest<ServerLink>[]) {
+    const isHidden = from.isIsolated === true && (remote.route.relation !== "member" || remote.leafCluster !== "");
+    if (!isHidden && passes(from, remote)) count += remote.weight;
+  }
   return count;
 }

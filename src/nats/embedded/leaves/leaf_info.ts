@@ -4,12 +4,15 @@
  */
 import type { PermissionRules, SubjectRules } from "../embedded_nats_options.ts";
 import { type JsonFields, readFields, text, texts } from "../peers/mod.ts";
+import { TRACING_PROTOCOL } from "../trace_headers.ts";
 
 /** A hub's INFO. */
 export interface HubInfo {
   /** The server's name, or its id if it has none. */
   readonly serverName: string;
   readonly headers: boolean;
+  /** Whether it traces the messages that it receives. */
+  readonly traces: boolean;
   readonly tlsRequired: boolean;
   /** Its compression mode; empty if it names none. */
   readonly compression: string;
@@ -40,8 +43,11 @@ export interface LeafConnect {
   readonly serverName: string;
   readonly version: string;
   readonly headers: boolean;
+  /** Whether it traces the messages that it receives. */
+  readonly traces: boolean;
   /** Whether it acts as the hub. */
   readonly isHub: boolean;
+  readonly wantsIsolation: boolean;
   /** Its cluster; empty if it has none. */
   readonly cluster: string;
   /** The account that it has bound at its own end; empty if it does not say. */
@@ -79,6 +85,7 @@ export interface LeafPortInfo {
 /** What an authenticated leaf node is told. */
 export interface Welcome {
   readonly account: string;
+  readonly isSystemAccount: boolean;
   readonly rules: PermissionRules | undefined;
 }
 
@@ -95,7 +102,7 @@ export function hubInfoLine(
     server_id: own.serverId,
     server_name: own.serverName,
     version: own.version,
-    proto: 1,
+    proto: TRACING_PROTOCOL,
     go: "deno",
     host: port.host,
     port: port.port,
@@ -114,6 +121,7 @@ export function hubInfoLine(
     ...(welcome === undefined ? {} : {
       connect_info: true,
       remote_account: welcome.account,
+      ...(welcome.isSystemAccount ? { acc_is_sys: true } : {}),
       ...(welcome.rules?.subscribe === undefined ? {} : { import: welcome.rules.subscribe }),
       ...(welcome.rules?.publish === undefined ? {} : { export: welcome.rules.publish }),
     }),
@@ -129,6 +137,7 @@ export function readHubInfo(json: Uint8Array): HubInfo | undefined {
   return {
     serverName: text(raw["server_name"]) || text(raw["server_id"]),
     headers: raw["headers"] === true,
+    traces: Number(raw["proto"]) >= TRACING_PROTOCOL,
     tlsRequired: raw["tls_required"] === true,
     compression: text(raw["compression"]),
     nonce: text(raw["nonce"]),
@@ -151,6 +160,7 @@ export function compressionInfoLine({ serverId, serverName, version }: OwnLeafIn
 /** The options and credentials in CONNECT. */
 export interface LeafRequest {
   readonly isHub: boolean;
+  readonly wantsIsolation: boolean;
   readonly denied: readonly string[];
   readonly credentials: JsonFields;
   /** The local account. */
@@ -158,7 +168,8 @@ export interface LeafRequest {
 }
 
 /** The leaf's CONNECT. */
-export function leafConnectLine(own: OwnLeafInfo, { isHub, denied, credentials, account }: LeafRequest): Uint8Array {
+export function leafConnectLine(own: OwnLeafInfo, request: LeafRequest): Uint8Array {
+  const { isHub, wantsIsolation, denied, credentials, account } = request;
   const connect = {
     version: own.version,
     ...credentials,
@@ -167,8 +178,10 @@ export function leafConnectLine(own: OwnLeafInfo, { isHub, denied, credentials, 
     ...(own.domain === "" ? {} : { domain: own.domain }),
     name: own.serverName,
     ...(isHub ? { is_hub: true } : {}),
+    ...(wantsIsolation ? { isolate: true } : {}),
     ...(own.cluster === undefined ? {} : { cluster: own.cluster }),
     headers: own.headers,
+    protocol: TRACING_PROTOCOL,
     remote_account: account,
     ...(own.jetstream ? { jetstream: true } : {}),
     ...(denied.length === 0 ? {} : { deny_pub: denied }),
@@ -190,7 +203,9 @@ export function readLeafConnect(json: Uint8Array): LeafConnect | undefined {
     serverName: text(raw["name"]) || text(raw["server_id"]),
     version: text(raw["version"]),
     headers: raw["headers"] === true,
+    traces: Number(raw["protocol"]) >= TRACING_PROTOCOL,
     isHub: raw["is_hub"] === true,
+    wantsIsolation: raw["isolate"] === true,
     cluster: text(raw["cluster"]),
     remoteAccount: text(raw["remote_account"]),
     denied: texts(raw["deny_pub"]),

@@ -1,5 +1,4 @@
 /** The requests that create or update a consumer. */
-import { yieldAfter } from "../../../ports/clock.ts";
 import { readConsumerRequest, workQueueProblem } from "../../../protocol/jetstream/consumer_request.ts";
 import {
   type ApiError,
@@ -12,17 +11,24 @@ import {
   isSameConsumer,
   JsonFields,
   ORDER_NEEDS_INDEX,
+  parseApiTime,
   refusalToChangeConsumer,
 } from "../../../protocol/jetstream/mod.ts";
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
-import { EXTENDED_STREAMS_VERSION, type Operation, type Start } from "../../../protocol/operations.ts";
-import { type Awaitable, isLater } from "../../../protocol/units.ts";
-import { consumerGroup, filtersOf, SubjectPatterns } from "../../../streaming/mod.ts";
-import { runInSlices } from "../../replica/mod.ts";
+import type { Operation, Start } from "../../../protocol/operations.ts";
+import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
+import {
+  allConsumersOf,
+  consumerGroup,
+  excludesAll,
+  filtersOf,
+  type Machine,
+  type StreamChannel,
+  SubjectPatterns,
+} from "../../../streaming/mod.ts";
 import { withinAckLimit, withinConsumerLimit } from "../limits/account_quota.ts";
 import { type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
-import { startOf } from "./consumer_start.ts";
 import { refusalByVersion } from "../errors.ts";
 import { prepareCount } from "../read/message_search.ts";
 import { isDurableSourcing, type NamedConfig, planSourcing, sourcingConfig } from "../mirror/mirror_consumers.ts";
@@ -30,12 +36,12 @@ import { historyOf } from "../mirror/origin_history.ts";
 import { refusalOfReplicatedConsumer } from "../limits/replicated_assets.ts";
 import { sharedGroups } from "./shared_groups.ts";
 import { apiTime, readStored } from "../read/stored_copy.ts";
-import type { StreamChannel } from "./stream_info.ts";
-import { onStream } from "./streams.ts";
-import { refusalOfQueue, withDisjointFilters } from "./work_queue_consumers.ts";
-
-/** With more filters, metadata or backoff values, other work runs between the stages of a request. */
-const LONG_LIST = 500;
+import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
+import { Feature } from "../../../protocol/features.ts";
+import { runInSlices } from "../../../ports/time_slices.ts";
+import { contentsOf } from "../read/contents.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { KeyedQueue } from "../keyed_queue.ts";
 
 interface Asked {
   /** The name in the request's subject; empty if it has none. */
@@ -85,9 +91,7 @@ function withinLimits(
   if (isApiError(config)) return config;
   if (config.order_by !== undefined && stream.index === undefined) return ORDER_NEEDS_INDEX;
   const setting = extendedSettingOf(config);
-  const outdated = setting === undefined
-    ? undefined
-    : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, setting);
+  const outdated = setting === undefined ? undefined : refusalByVersion(deps.journal, Feature.consumerOptions, setting);
   return outdated ?? withinAckLimit(deps, stream.config, config, !new JsonFields(given).whole("max_ack_pending"));
 }
 
@@ -150,7 +154,6 @@ async function createOrReset(
 async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
   const { name } = asked;
   const filters = filtersOf(asked.config);
-  if (hasLongList(asked.config)) await yieldAfter(deps.clock, Infinity);
   if (filters.length > 0) await prepareCount(deps, channel, new SubjectPatterns(filters), 0);
   if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
@@ -195,9 +198,6 @@ async function setConsumer(
   const unfit = (present === undefined ? refusalOfQueue(channel, config) : undefined) ??
     refusalOfReplicatedConsumer(deps, channel, config);
   if (unfit !== undefined) return unfit;
-  // The checks, the commit and the reply each take a turn of their own.
-  const isLong = hasLongList(config);
-  if (isLong) await yieldAfter(deps.clock, Infinity);
   const shared = sharedGroups(channel).get(name)?.group.name;
   const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);
   const start = present === undefined ? await startOf(deps, channel, config) : undefined;
@@ -206,15 +206,100 @@ async function setConsumer(
   const refusal = await (present === undefined ? deps.services.whileCreating(channel, name, propose) : propose());
   if (refusal !== undefined) return refusal;
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
-  if (isLong) {
-    await yieldAfter(deps.clock, Infinity);
-    if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
-  }
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
 }
 
-function hasLongList({ filter_subjects: filters = [], metadata = {}, backoff = [] }: ConsumerConfig): boolean {
-  return filters.length + Object.keys(metadata).length + backoff.length > LONG_LIST;
+async function startOf(
+  deps: StreamDependencies,
+  channel: StreamChannel,
+  config: ConsumerConfig,
+): Promise<Start> {
+  // Messages that were removed before the consumer existed do not count as missed.
+  const from = (sequence: Sequence): Start => {
+    return { kind: "sequence", sequence: Math.max(1, sequence, contentsOf(channel, messagesOf(deps, channel)).first) };
+  };
+  switch (config.deliver_policy) {
+    case "all":
+      return from(1);
+    case "new":
+      return { kind: "new" };
+    case "by_start_sequence":
+      return from(config.opt_start_seq!);
+    case "by_start_time": {
+      const time = parseApiTime(config.opt_start_time!)!;
+      const first = await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall());
+      return from(firstMatching(channel, config, first));
+    }
+    case "last":
+    case "last_per_subject": {
+      const { contents } = channel.stream;
+      // A channel's last sequence need not hold a message for the consumer.
+      const lacksLast = contents.fixedSubject !== undefined &&
+        (contents.size === 0 || excludesAll(channel.stream, config));
+      return lacksLast ? from(1) : { kind: "last" };
+    }
+  }
+}
+
+/** As on nats-server, a start time before all of the consumer's messages moves to the first, unless that is the last. */
+function firstMatching(
+  { stream: { contents }, last }: StreamChannel,
+  config: ConsumerConfig,
+  from: Sequence,
+): Sequence {
+  const filters = filtersOf(config);
+  if (filters.length === 0) return from;
+  let first = last;
+  contents.visitMatching(new SubjectPatterns(filters), 0, last, (sequence) => (first = sequence, false));
+  return first > from && first < last ? first : from;
+}
+
+/** As on nats-server, a stream at its consumer limit reports that first. */
+function refusalOfQueue(
+  { stream: { config: stream }, consumers }: StreamChannel,
+  config: ConsumerConfig,
+): ApiError | undefined {
+  const problem = workQueueProblem(config, stream);
+  const isFull = stream.max_consumers > 0 && consumers.size >= stream.max_consumers;
+  return problem !== undefined && isFull ? ApiErrors.maximumConsumers : problem;
+}
+
+interface QueueDependencies {
+  readonly machine: Machine;
+  readonly clock: Clock;
+  readonly mutations: KeyedQueue;
+}
+
+/**
+ * Runs `commit`, which sets the consumer, unless its new filters overlap those of another consumer of a work queue.
+ *
+ * The state machine checks new consumers. An update is checked here, because nodes of earlier releases apply every
+ * update. No other consumer of the stream gets filters between that check and the commit.
+ */
+function withDisjointFilters<Reply>(
+  { machine, clock, mutations }: QueueDependencies,
+  channel: StreamChannel,
+  config: ConsumerConfig,
+  commit: () => Promise<Reply>,
+): Promise<Reply | ApiError> {
+  const { name: stream, retention } = channel.stream.config;
+  if (retention !== "workqueue") return commit();
+  // Stream and consumer names have no spaces.
+  const key = `filters of ${stream}`;
+  const isDeleted = () => machine.state.channels.get(channel.name) !== channel;
+  const commitIfPresent = (): Awaitable<Reply | ApiError> => isDeleted() ? ApiErrors.streamNotFound : commit();
+  const present = channel.consumers.get(config.name!);
+  if (present === undefined) return mutations.runShared(key, commitIfPresent);
+  const filters = filtersOrAll(config);
+  if (filters.join(" ") === filtersOrAll(present.config).join(" ")) return commit();
+  return mutations.run(key, async () => {
+    const overlaps = !isDeleted() && await runInSlices(allConsumersOf(channel).overlaps(filters, present), clock);
+    return overlaps ? ApiErrors.consumerWorkQueueNotUnique : commitIfPresent();
+  });
+}
+
+function filtersOrAll(config: ConsumerConfig): readonly string[] {
+  return config.filter_subjects ?? [config.filter_subject ?? ">"];
 }

@@ -1,5 +1,5 @@
 /** Sends one stream's archive to a client, in chunks of which a window may be unacknowledged. */
-import { Pauses, sleep } from "../../../ports/clock.ts";
+import { sleep } from "../../../ports/clock.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { shownConsumerConfig, shownStreamConfig } from "../../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -8,9 +8,10 @@ import type { SnapshotConsumer } from "./snapshot_consumers.ts";
 import { SnapshotMessages } from "./snapshot_messages.ts";
 import { sendStatus } from "../statuses.ts";
 import { apiTime } from "../read/stored_copy.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
 import type { LoaderDependencies } from "../load/stream_loader.ts";
 import { TransferAborted, TransferWait } from "./transfer_wait.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 const KIB = 1024;
 const CHUNK_SIZE = { min: KIB, usual: 128 * KIB, max: 1024 * KIB };

@@ -1,11 +1,12 @@
 /** Finds the messages that a loading stream must lose before it becomes visible. */
 import type { MessageLog } from "../../../ports/store.ts";
 import type { StreamConfig } from "../../../protocol/jetstream/mod.ts";
-import { EXACT_STREAMS_VERSION, type Operation } from "../../../protocol/operations.ts";
+import type { Operation } from "../../../protocol/operations.ts";
 import { runsOf } from "../../../protocol/sequence_runs.ts";
 import { millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
 import { NEVER } from "../../../streaming/mod.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
+import { Feature, supports } from "../../../protocol/features.ts";
 
 const REMOVED_AT_ONCE = 50_000;
 /** A channel-backed stream erases each message in its store. */
@@ -65,7 +66,7 @@ export async function unexpired(
   const due = new Set(index?.ending.due(millisFromNanos(now)));
   if (firstYoung <= contents.first && due.size === 0) return undefined;
   // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
-  const exemptFrom = version >= EXACT_STREAMS_VERSION ? NEVER : 0;
+  const exemptFrom = supports({ version }, Feature.maxAgeOverTtl) ? NEVER : 0;
   return (sequence) =>
     !due.has(sequence) && (sequence >= firstYoung || (index?.ending.get(sequence) ?? -1) >= exemptFrom);
 }

@@ -2,7 +2,6 @@
  * Loads streams through the journal, for restores and imports. A stream is either whole under its name or absent: a load that
  * fails, or that a crash or a leader change has interrupted, is deleted. It never merges with an existing channel.
  */
-import { Pauses } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
 import {
   type ApiError,
@@ -16,7 +15,6 @@ import {
   type StreamConfig,
 } from "../../../protocol/jetstream/mod.ts";
 import { isLoading, loadingName } from "../../../protocol/load_operations.ts";
-import { EXTENDED_STREAMS_VERSION } from "../../../protocol/operations.ts";
 import { runAtOnce } from "../../../protocol/steps.ts";
 import { type Channel, refusalToCapture } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
@@ -27,6 +25,9 @@ import { refusalToReserve } from "../limits/stream_capacity.ts";
 import { channelNameFor } from "../api/stream_channel_name.ts";
 import { type LoadDependencies, type LoadOptions, storedAs, StreamLoad } from "./stream_load.ts";
 import type { StreamDependencies } from "../api/streams.ts";
+import { channelLabel } from "../../../protocol/channel_labels.ts";
+import { Feature } from "../../../protocol/features.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 export type LoaderDependencies = LoadDependencies & Partial<Pick<StreamDependencies, "advisories" | "whenSubscribed">>;
 
@@ -56,7 +57,7 @@ export class StreamLoader {
   /** Returns why the stream cannot be loaded now. Changes nothing. */
   refusalOf(config: StreamConfig, { isTrusted, indexed }: LoadOptions = {}): ApiError | undefined {
     const { machine: { state }, journal, recorder } = this.#deps;
-    const outdated = refusalByAge(journal) ?? refusalByVersion(journal, EXTENDED_STREAMS_VERSION, "a restore");
+    const outdated = refusalByAge(journal) ?? refusalByVersion(journal, Feature.loads, "a restore");
     if (outdated !== undefined) return outdated;
     if (state.streams.has(config.name) || this.#active.has(loadingName(config.name))) return NAME_IN_USE;
     if (formsCycle(state, config)) return invalidStream("detected cycle");
@@ -65,7 +66,7 @@ export class StreamLoader {
     if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
     const channel = state.channels.get(name);
     if (channel !== undefined && !this.#isUnused(channel)) {
-      return restoreFailed(`channel "${name}" has messages or subscriptions: remove it, or name other subjects`);
+      return restoreFailed(`${channelLabel(name)} has messages or subscriptions: remove it, or name other subjects`);
     }
     const obstacle = channel === undefined ? recorder.obstacleTo(name) : undefined;
     if (obstacle !== undefined) return invalidStream(obstacle);
@@ -153,7 +154,7 @@ export class StreamLoader {
     const { state, leading } = this.#deps.machine;
     if (!leading) return;
     const abandoned = [...state.streams.values()]
-      .filter(({ stream }) => isLoading(stream) && !this.#active.has(stream!.config.name));
+      .filter(({ stream }) => isLoading(stream) && !this.#active.has(stream.config.name));
     if (abandoned.length > 0) {
       await (this.#cleanup = this.#deleteAll(abandoned).finally(() => this.#cleanup = undefined));
     }
@@ -162,7 +163,7 @@ export class StreamLoader {
   async #deleteAll(channels: readonly Channel[]): Promise<void> {
     try {
       for (const channel of channels) {
-        this.#deps.log.warn(`Deleting channel "${channel.name}": the stream in it was not loaded completely`);
+        this.#deps.log.warn(`Deleting ${channelLabel(channel.name)}: the stream in it was not loaded completely`);
         await this.#delete(channel);
       }
     } catch (error) {

@@ -1,13 +1,13 @@
 /** Runs the mirrors and sources of all streams while this server leads. */
 import type { Cancel } from "../../../ports/clock.ts";
 import { sourceKey, type StreamConfig, type StreamSource } from "../../../protocol/jetstream/mod.ts";
-import { findInSteps, runAtOnce, StepBudget, type Steps } from "../../../protocol/steps.ts";
-import type { Channel, Machine, Stream } from "../../../streaming/mod.ts";
-import { doInSlices } from "../../replica/mod.ts";
+import { StepBudget, type Steps } from "../../../protocol/steps.ts";
+import type { Machine, Stream, StreamChannel } from "../../../streaming/mod.ts";
 import { hasCycle, originsOf } from "./mirror_cycles.ts";
 import type { ConsumerIdentity } from "./mirror_origin.ts";
 import { consumerIdentities, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
 import { RequestThrottle } from "./request_throttle.ts";
+import { doInSlices } from "../../../ports/time_slices.ts";
 
 /** Starting or ending a writer costs as much as this many cheap items of a step. */
 const WRITER_COST = 4;
@@ -98,10 +98,6 @@ export class Mirrors {
 
   /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
   shown(channel: string): object {
-    return runAtOnce(this.shownInSteps(channel));
-  }
-
-  *shownInSteps(channel: string): Steps<object> {
     const { mirror, sources } = this.#streamOf(channel)?.config ?? {};
     const writers = this.#copies.get(channel)?.writers;
     const show = (origin: StreamSource) => {
@@ -109,10 +105,7 @@ export class Mirrors {
       return { ...shown, ...writers?.get(sourceKey(origin))?.status() ?? { lag: 0, active: -1 } };
     };
     if (mirror !== undefined) return { mirror: show(mirror) };
-    if (sources === undefined) return {};
-    const states: object[] = [];
-    yield* findInSteps(sources, (origin) => void states.push(show(origin)));
-    return { sources: states };
+    return sources === undefined ? {} : { sources: sources.map(show) };
   }
 
   #streamOf(channel: string): Stream | undefined {
@@ -142,17 +135,17 @@ export class Mirrors {
 }
 
 /** Returns the mirrors of local streams, by the name of their origin. It visits every stream. */
-export function localMirrors({ streams }: Machine["state"]): ReadonlyMap<string, readonly Channel[]> {
+export function localMirrors({ streams }: Machine["state"]): ReadonlyMap<string, readonly StreamChannel[]> {
   const mirrors = streams.values().filter(({ stream }) => {
-    const { mirror } = stream!.config;
+    const { mirror } = stream.config;
     return mirror !== undefined && mirror.external === undefined;
   });
-  return Map.groupBy(mirrors, ({ stream }) => stream!.config.mirror!.name);
+  return Map.groupBy(mirrors, ({ stream }) => stream.config.mirror!.name);
 }
 
 /** Returns whether local streams would copy a message in a loop if `config` took effect. */
 export function formsCycle({ streams }: Machine["state"], config: StreamConfig): boolean {
   // A cycle passes through a local origin, or through the stream itself.
   const isConnected = originsOf(config).some(({ name }) => name === config.name || streams.has(name));
-  return isConnected && hasCycle(config, [...streams.values()].map(({ stream }) => stream!.config));
+  return isConnected && hasCycle(config, [...streams.values()].map(({ stream }) => stream.config));
 }

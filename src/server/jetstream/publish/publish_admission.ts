@@ -10,9 +10,10 @@ import {
   sourceHeaderRanges,
   timesRepublishedBy,
 } from "../../../protocol/jetstream/mod.ts";
-import { type Channel, hasExactRules, type Machine } from "../../../streaming/mod.ts";
+import type { Machine, StreamChannel } from "../../../streaming/mod.ts";
 import { copyOf } from "../../publish/mod.ts";
 import { transformedSubject } from "../proposers/scheduled_message.ts";
+import { appliesTo, Feature } from "../../../protocol/features.ts";
 
 const decoder = new TextDecoder();
 /** One character per byte, so that offsets in the text are offsets in the buffer. */
@@ -25,24 +26,28 @@ const LOWER_CASE_BIT = 0x20;
  */
 export function admitPublish(
   machine: Machine,
-  channel: Channel,
+  channel: StreamChannel,
   message: Inbound,
 ): Inbound | ApiError | undefined {
   const { stream, last } = channel;
   const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart } = message;
-  const { config, contents } = stream!;
+  const { config, contents } = stream;
   const allowsCounters = config.allow_msg_counter === true;
   const hasPayload = message.payloadEnd > payloadStart;
   if (headersStart === payloadStart) return allowsCounters && hasPayload ? PublishErrors.incrementMissing : message;
   const block = buffer.subarray(headersStart, payloadStart);
   const hasReturned = config.republish !== undefined && replyStart === replyEnd &&
     timesRepublishedBy(config.name, decoder.decode(block)) > 0 &&
-    isInRepublishCycle(config, machine.state.streams.values().map(({ stream }) => stream!.config));
+    isInRepublishCycle(config, machine.state.streams.values().map(({ stream }) => stream.config));
   if (hasReturned) return undefined;
   const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) => contents.lastOf(pattern);
   const context = { stream: config.name, last, lastOf, allowsCounters, hasPayload };
   const storedSubject = () =>
-    transformedSubject(config, buffer.subarray(subjectStart, subjectEnd), hasExactRules(machine, channel));
+    transformedSubject(
+      config,
+      buffer.subarray(subjectStart, subjectEnd),
+      appliesTo(machine, channel.stream, Feature.byteTransforms),
+    );
   const problem = headersProblem(decoder.decode(block), context) ??
     scheduleProblem(config, block, storedSubject);
   if (problem !== undefined) return problem;

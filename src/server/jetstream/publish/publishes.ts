@@ -25,24 +25,25 @@ import { accountOfChannel } from "../../../protocol/jetstream/account_channels.t
 import { runAtOnce, StepBudget, type Steps } from "../../../protocol/steps.ts";
 import { type Awaitable, millisFromNanos } from "../../../protocol/units.ts";
 import {
-  type Channel,
   firstRefusalOfBatch,
-  hasExactRules,
   isIndexed,
   type Machine,
   type Stream,
+  type StreamChannel,
 } from "../../../streaming/mod.ts";
 import type { TakeLate } from "../../failover/mod.ts";
-import { runInSlices } from "../../replica/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../../publish/mod.ts";
 import type { Advisories } from "../advisories.ts";
 import { refusalOfFastBatch } from "./fast_batch_limits.ts";
 import { type AbandonReason, type OpenBatch, OpenBatches } from "./open_batches.ts";
 import { admitPublish } from "./publish_admission.ts";
 import { Republishing, SubjectRewriting } from "./republishing.ts";
+import { REQUEST_INFO, withoutRequestInfo } from "./request_info.ts";
 import { type CapacityDependencies, refusalToGrow } from "../limits/stream_capacity.ts";
 import { SubjectSubscriptions } from "./subject_subscriptions.ts";
 import { refuseUncaptured, type UncapturedDependencies } from "./uncaptured_publishes.ts";
+import { appliesTo, Feature } from "../../../protocol/features.ts";
+import { runInSlices } from "../../../ports/time_slices.ts";
 
 const encoder = new TextEncoder();
 /** Every header that makes a publish conditional has this prefix. */
@@ -77,6 +78,9 @@ interface Endpoint {
   /** The settings that this endpoint was built from, in JSON. */
   readonly settings: string;
   readonly transformSetting: string | undefined;
+  /** Nodes of earlier releases store the header of a service import, and all nodes must compute the same request key. */
+  readonly dropsRequestInfo: boolean;
+  hasKeptRequestInfo: boolean;
   /** The only subject of a channel-backed stream. */
   readonly literalSubject: Uint8Array | undefined;
   /** An ack up to its sequence number. */
@@ -122,12 +126,12 @@ export class StreamPublishes implements PlainReplies {
     if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
     const { subjects, subject_transform: transform, republish } = config;
     const { fixedSubject } = contents!;
-    const isExact = known !== undefined && hasExactRules(machine, known);
+    const isExact = known !== undefined && appliesTo(machine, known.stream, Feature.byteTransforms);
     const settings = JSON.stringify([subjects, transform, republish, fixedSubject, isExact]);
     if (previous?.settings === settings) return;
     const transformSetting = transform && JSON.stringify([transform, isExact]);
-    // Request keys cover the stored subject, and the leader may have applied either transform to a buffered publish.
-    if (previous !== undefined && previous.transformSetting !== transformSetting) {
+    // Request keys cover what is stored, and the leader may have applied either setting to a buffered publish.
+    if (previous !== undefined && (previous.transformSetting !== transformSetting || previous.hasKeptRequestInfo)) {
       publisher.replies.ledger.missedDecisions(clock.now());
     }
     const endpoint: Endpoint = {
@@ -135,6 +139,8 @@ export class StreamPublishes implements PlainReplies {
       subjects,
       settings,
       transformSetting,
+      dropsRequestInfo: isExact,
+      hasKeptRequestInfo: false,
       literalSubject: fixedSubject === undefined ? undefined : encoder.encode(fixedSubject),
       ackPrefix: this.#ackPrefixOf(config.name),
       keySeed: streamSeed(channel),
@@ -144,6 +150,7 @@ export class StreamPublishes implements PlainReplies {
     };
     this.#endpoints.set(channel, endpoint);
     endpoint.subscriptions.handler = (message) => this.#receive(channel, endpoint, message);
+    endpoint.subscriptions.stream = () => this.#isLeading ? config.name : undefined;
     endpoint.subscriptions.update(subjects);
   }
 
@@ -214,6 +221,10 @@ export class StreamPublishes implements PlainReplies {
   #receive(channel: string, endpoint: Endpoint, message: Inbound): void {
     // The ledger no longer counts decisions, so it would take a publish on a remaining subscription for undecided.
     if (this.#isUnsubscribed) return;
+    if (hasHeader(message, REQUEST_INFO)) {
+      if (endpoint.dropsRequestInfo) message = withoutRequestInfo(message);
+      else endpoint.hasKeptRequestInfo = true;
+    }
     if (!this.#isLeading) return this.#deps.keep?.(message, endpoint.buffered);
     const { ledger } = this.#deps.publisher.replies;
     // The publish may have reached the previous leader sooner than this one.
@@ -245,14 +256,14 @@ export class StreamPublishes implements PlainReplies {
     );
   }
 
-  #propose({ name, stream }: Channel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
+  #propose({ name, stream }: StreamChannel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
     if (this.#deps.publisher.handlePlain(name, storedSubject(endpoint, message), message, isConditional)) return;
-    this.#refuse(stream!, endpoint, message, TOO_MANY_WAITING);
+    this.#refuse(stream, endpoint, message, TOO_MANY_WAITING);
   }
 
   /** Every message of a fast batch goes through the log, which has the batch's progress: see `fast_batches.ts`. */
-  #admitFast(channel: Channel, endpoint: Endpoint, received: Inbound, admitted: Inbound | ApiError): void {
-    const stream = channel.stream!;
+  #admitFast(channel: StreamChannel, endpoint: Endpoint, received: Inbound, admitted: Inbound | ApiError): void {
+    const stream = channel.stream;
     const refusal = refusalOfFastBatch(this.#deps, stream, received);
     if (refusal !== undefined) return this.#refuse(stream, endpoint, received, refusal);
     const { requiredLevel = "0" } = headersOf(received) ?? {};
@@ -263,15 +274,15 @@ export class StreamPublishes implements PlainReplies {
   }
 
   #admitAtomic(
-    channel: Channel,
+    channel: StreamChannel,
     endpoint: Endpoint,
     received: Inbound,
     headers: PublishConditions,
     admitted: Inbound | ApiError,
   ): void {
     const { name, stream } = channel;
-    const { allow_atomic: isAllowed, no_ack: noAck } = stream!.config;
-    if (isAllowed !== true) return this.#refuse(stream!, endpoint, received, ApiErrors.atomicPublishDisabled);
+    const { allow_atomic: isAllowed, no_ack: noAck } = stream.config;
+    if (isAllowed !== true) return this.#refuse(stream, endpoint, received, ApiErrors.atomicPublishDisabled);
     const problem = "err_code" in admitted ? admitted : undefined;
     const message = copyOf("err_code" in admitted ? received : admitted);
     const batch = this.#batches.add(name, headers, { subject: storedSubject(endpoint, message), message }, problem);
@@ -280,16 +291,16 @@ export class StreamPublishes implements PlainReplies {
       if (reply.length > 0 && noAck !== true) this.#deps.bus.publish(reply, NONE);
       return;
     }
-    if ("err_code" in batch) return this.#refuse(stream!, endpoint, received, batch);
+    if ("err_code" in batch) return this.#refuse(stream, endpoint, received, batch);
     const refusal = this.#problemOf(channel, batch) ??
-      refusalToGrow(this.#deps, stream!, batch.bytes + batch.messages.length * RECORD_OVERHEAD_BYTES);
+      refusalToGrow(this.#deps, stream, batch.bytes + batch.messages.length * RECORD_OVERHEAD_BYTES);
     if (refusal === undefined && this.#deps.publisher.handleAtomic(name, batch.messages)) return;
     if (batch.messages.length > 1) this.#abandoned(batch, undefined);
-    this.#refuse(stream!, endpoint, received, refusal ?? TOO_MANY_WAITING);
+    this.#refuse(stream, endpoint, received, refusal ?? TOO_MANY_WAITING);
   }
 
   /** An earlier message may fail a condition, but that is certain only while no other publish is in flight. */
-  #problemOf(channel: Channel, { messages, problem }: OpenBatch): ApiError | undefined {
+  #problemOf(channel: StreamChannel, { messages, problem }: OpenBatch): ApiError | undefined {
     const { publisher, clock } = this.#deps;
     if (problem === undefined || publisher.unstoredByChannel().has(channel.name)) return problem?.error;
     const prefix = new PublishBatch(0);

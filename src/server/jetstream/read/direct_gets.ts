@@ -1,15 +1,13 @@
 /** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
-import { Pauses } from "../../../ports/clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import { JsonFields, SUBJECTS_MAX } from "../../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../../protocol/units.ts";
-import { type Machine, SubjectPatterns } from "../../../streaming/mod.ts";
+import { type Machine, type StreamChannel, SubjectPatterns } from "../../../streaming/mod.ts";
 import { sendWithAddedHeaders } from "./added_headers.ts";
 import { type ApiRequest, fieldsOf } from "../api/api.ts";
 import { matchingSubjects, prepareCount } from "./message_search.ts";
 import { sendStatus } from "../statuses.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
 import { findStream, type StreamDependencies } from "../api/streams.ts";
 import {
   findMessage,
@@ -20,6 +18,7 @@ import {
   selectsNothing,
   sequenceAt,
 } from "./wanted_message.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 
 /** The subjects that one `multi_last` request may match. */
 const MULTI_LAST_MAX = 1_024;

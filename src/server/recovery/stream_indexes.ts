@@ -1,0 +1,145 @@
+/**
+ * Rebuilds from a standalone server's store what a cluster has in its snapshots: the index of each indexed stream, and the
+ * message ids within each stream's duplicate window.
+ */
+import type { Clock } from "../../ports/clock.ts";
+import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
+import { deduplicatesSources, readPublishConditions, sourceKey } from "../../protocol/jetstream/mod.ts";
+import { MessageParts } from "../../protocol/message_headers.ts";
+import { isErased } from "../../protocol/erased_message.ts";
+import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
+import { VarintReader } from "../../protocol/varint.ts";
+import {
+  asStream,
+  conditionsOfCopy,
+  goneAt,
+  type Machine,
+  type Replay,
+  scheduleOf,
+  sizeOf,
+  type StreamChannel,
+} from "../../streaming/mod.ts";
+import { loadCounters } from "./counters.ts";
+import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
+import type { MessageReader, Outbound, Recorder } from "../replica/mod.ts";
+import { Pauses } from "../../ports/time_slices.ts";
+
+/** Other work runs after this many bytes were read. */
+const BYTES_AT_ONCE = 1024 * 1024;
+
+interface StreamDependencies {
+  /** The view of one account. */
+  readonly machine: Machine;
+  readonly recorder: Recorder;
+  readonly reader: MessageReader;
+  readonly outbound: Outbound;
+  readonly clock: Clock;
+}
+
+/** `failed` is called for each stream that cannot be read. The other streams are not affected. */
+export async function rebuildStreams(
+  deps: StreamDependencies,
+  failed: (stream: string, error: StoreFailed) => void,
+): Promise<void> {
+  for (const { name, stream } of [...deps.machine.state.streams.values()]) {
+    // The server is stopping, and its store may be closed.
+    if (!deps.outbound.leading) return;
+    try {
+      await rebuildStream(deps, name);
+    } catch (error) {
+      if (!(error instanceof StoreFailed)) throw error;
+      failed(stream.config.name, error);
+    }
+  }
+  try {
+    // A publish must not follow checkpoints that are not durable. A stalled channel refuses it.
+    await deps.recorder.policy.flush();
+    // After a kill, recovered messages may be only in the page cache, and a duplicate ack would vouch for them.
+    await deps.recorder.syncAll();
+  } catch (error) {
+    if (deps.outbound.leading) deps.recorder.policy.failedInBackground(error, "sync the recovered streams");
+  }
+}
+
+/** Reads all messages of an indexed stream, and those within the duplicate window of a channel-backed one. */
+async function rebuildStream(deps: StreamDependencies, name: string): Promise<void> {
+  const { machine, recorder, clock, outbound } = deps;
+  const messages = recorder.channels.get(name)?.messages;
+  if (messages === undefined) return;
+  const channel = asStream(machine.state.channels.get(name));
+  const stream = channel.stream;
+  const { mirror, duplicate_window: window } = stream.config;
+  const { first, last } = messages;
+  const summary = stream.recorded === undefined ? undefined : await findSummary(channel, messages);
+  const replay = machine.replay(name, first, summary);
+  const oldest = clock.wall() - BigInt(window);
+  // A mirror has the sequences of the stream that it mirrors.
+  if (replay !== undefined && mirror !== undefined && last > 0) {
+    machine.restoreSourcePosition(name, `${sourceKey(mirror)} ${last}`);
+  }
+  const take = messageVisitor(machine, channel, replay, oldest);
+  const from = replay === undefined ? await messages.sequenceAt(oldest) : Math.max(first, (summary?.last ?? 0) + 1);
+  let next = messages.count === 0 ? last + 1 : from;
+  const pauses = new Pauses(clock);
+  while (next <= last) {
+    next = await deps.reader.read(name, next, last, BYTES_AT_ONCE, take);
+    await pauses.pause();
+    // The server is stopping, or the stream was deleted.
+    if (!outbound.leading || recorder.channels.get(name)?.messages !== messages) return;
+  }
+  if (replay === undefined) return;
+  replay.end();
+  outbound.perform(machine.takeEffects());
+  if (isWorthKeeping(messages, from)) keepSummary(channel, messages);
+  await loadCounters(deps, channel);
+}
+
+/** Returns the visitor that takes a stream's stored messages. Ids of messages published before `oldest` no longer count. */
+function messageVisitor(
+  machine: Machine,
+  channel: StreamChannel,
+  replay: Replay | undefined,
+  oldest: Nanos,
+): MessageVisitor {
+  const { name } = channel;
+  const stream = channel.stream;
+  const { mirror, sources, allow_msg_ttl: hasTtl = false } = stream.config;
+  // In a stream without sources, a source header is the client's own.
+  const countsEveryId = sources === undefined || deduplicatesSources(stream.config);
+  const found = new MessageParts();
+  const time = new VarintReader();
+  return (sequence, buffer, start, end) => {
+    found.find(buffer, start, end);
+    const { subjectStart, subjectEnd, headersStart, headersEnd } = found;
+    // A message without a subject is a placeholder.
+    if (subjectEnd === subjectStart || isErased(buffer, subjectEnd, end)) return true;
+    const conditions = readPublishConditions(buffer, headersStart, headersEnd) ?? {};
+    const { id, source } = conditions;
+    let published: Nanos = 0n;
+    if (id !== undefined || hasTtl || stream.schedules !== undefined) {
+      time.reset(buffer, found.timeStart, end);
+      published = time.readInt64();
+    }
+    const at = Math.floor(millisFromNanos(published));
+    if (id !== undefined && (source === undefined || countsEveryId) && published >= oldest) {
+      machine.restoreMessageId(name, { id, sequence, time: at });
+    }
+    if (replay === undefined) return true;
+    // Up to the checkpoint, the metadata records have the source positions.
+    if (source !== undefined && sources !== undefined && sequence > replay.replayAfter) {
+      machine.restoreSourcePosition(name, source);
+    }
+    const { rollup, ttl } = source !== undefined || mirror !== undefined
+      ? conditionsOfCopy(stream, conditions)
+      : conditions;
+    const subject = { bytes: buffer, start: subjectStart, end: subjectEnd };
+    replay.take(sequence, {
+      subject,
+      size: sizeOf(found, stream.sizing),
+      rollup,
+      goneAt: hasTtl ? goneAt(ttl, at) : undefined,
+      schedule: scheduleOf(stream, buffer, found, at),
+    }, at);
+    return true;
+  };
+}
