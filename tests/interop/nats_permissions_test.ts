@@ -41,7 +41,8 @@ const literalOrStar = fc.array(token, { minLength: 1, maxLength: 3 }).map((token
 const command = fc.oneof(
   pattern.map((to) => `PUB ${to} 1\r\nx\r\n`),
   fc.tuple(literalOrStar, fc.constantFrom("", " q", " g.a", " other"), fc.nat(9)).map(([to, queue, sid]) =>
-    `SUB ${to}${queue} ${sid}\r\n`
+    // The sid shows which messages are for the group that deny lists name.
+    `SUB ${to}${queue} ${queue === " q" ? "q" : ""}${sid}\r\n`
   ),
 );
 
@@ -69,15 +70,20 @@ async function respond(port: number, user: number, commands: readonly string[]):
   }
   await client.close();
   await root.close();
-  // Which member of a group gets a message is arbitrary.
+  return text;
+}
+
+/** Which member of a group gets a message is arbitrary. */
+function comparable(text: string): string {
   return text.replace(/MSG (\S+) \S+ (reply\.\d+ )?1/g, "MSG $1 any 1").split(/(?=MSG |-ERR )/).sort().join("");
 }
 
 /** nats-server delivers a denied message if the subscription overlaps the deny entry without containing it. */
 function withoutDenied(text: string, { subscribe }: Rules): string {
   const denied = (frame: string) => {
-    const to = /^MSG (\S+)/.exec(frame)?.[1];
-    return to !== undefined && (subscribe?.deny ?? []).some((entry) => matches(utf8(entry), to as ByteText));
+    const [, to, sid = ""] = /^MSG (\S+) (\S+)/.exec(frame) ?? [];
+    const entries = (subscribe?.deny ?? []).map((entry) => sid.startsWith("q") ? entry.replace(/ q$/, "") : entry);
+    return to !== undefined && entries.some((entry) => matches(utf8(entry), to as ByteText));
   };
   return text.split(/(?=MSG |-ERR )/).filter((frame) => !denied(frame)).join("");
 }
@@ -95,7 +101,8 @@ Deno.test({
       let delivered = 0;
       for (const [i, talk] of talks.entries()) {
         const [expected, actual] = [await respond(real.port, i, talk), await respond(ours.address.port, i, talk)];
-        assert.equal(actual, withoutDenied(expected, users[i]!), JSON.stringify({ permissions: users[i], talk }));
+        const what = JSON.stringify({ permissions: users[i], talk });
+        assert.equal(comparable(actual), comparable(withoutDenied(expected, users[i]!)), what);
         refused += actual.split("-ERR").length - 1;
         delivered += actual.split("MSG").length - 1;
       }
