@@ -1,6 +1,7 @@
 /**
  * Users and permissions are reloaded while clients are connected. The embedded server must respond as nats-server does.
  */
+import { utf8 } from "../../src/nats/wire/frames.ts";
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { eventually } from "../support/deadline.ts";
@@ -10,7 +11,7 @@ import { optionsFrom } from "../support/configured_nats.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
 import { startEmbedded } from "../support/embedded_nats.ts";
 
-const token = fc.constantFrom("a", "b", "*");
+const token = fc.constantFrom("a", "ü", "*");
 const pattern = fc.array(token, { minLength: 1, maxLength: 3 }).map((tokens) => tokens.join("."));
 const entry = fc.tuple(pattern, fc.constantFrom("", "", " q")).map((parts) => parts.join(""));
 const rules: fc.Arbitrary<PermissionRules> = fc.record({
@@ -42,7 +43,7 @@ function configOf(users: Settings, more = ""): string {
   return `authorization { users = [\n{ user: root, password: p }\n${list.join("\n")}\n] }\n${more}`;
 }
 
-const subjects = ["a", "b", "a.a", "a.b", "b.a", "b.b", "*", "a.*", "*.a", "a.*.b", "a.a.a", "*.*"];
+const subjects = ["a", "ü", "a.a", "a.ü", "ü.a", "ü.ü", "*", "a.*", "*.a", "a.*.ü", "a.a.a", "*.*"];
 
 interface Side {
   readonly port: number;
@@ -99,13 +100,13 @@ async function story(side: Side, count: number, next: string): Promise<string[]>
     subjects.map((to, i) => `SUB ${to} ${i}\r\nSUB ${to} q${user} q${i}\r\n`).join("");
   for (let i = 0; i < count; i++) {
     const user = await RawNatsClient.connect(side.port);
-    heard.push(await user.ask(quietConnect({ user: `u${i}`, pass: "p" }) + subscribe(i)));
+    heard.push(await user.ask(quietConnect({ user: `u${i}`, pass: "p" }) + utf8(subscribe(i))));
     users.push(user);
   }
   await side.reload(next);
   const everything = subjects.map((to) => `PUB ${to} 1\r\nx\r\n`).join("");
   for (const [i, user] of users.entries()) {
-    const told = await user.ask(everything + subscribe(i));
+    const told = await user.ask(utf8(everything + subscribe(i)));
     heard[i] += `after\n${told}${user.closed ? "closed" : ""}`;
   }
   for (const user of users) await user.close();
