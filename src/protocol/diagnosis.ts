@@ -24,6 +24,7 @@ export const FINDING_CODES = [
   "not_serving",
   "node_silent",
   "node_behind",
+  "upgrade_pending",
   "data_lost",
   "alarm",
   "configuration",

@@ -24,14 +24,14 @@ scenario("three local nodes survive one kill, and doctor follows the failures", 
   const manager = await jetstreamManager(nc, { timeout: TEST_TIMEOUT });
   await manager.streams.add({ name: "ORDERS", subjects: ["orders.>"], num_replicas: 3 });
   await manager.consumers.add("ORDERS", { durable_name: "billing", ack_policy: "explicit" });
-  const healthy = await doctor();
+  const healthy = await doctor("--wait", "60s");
   assert.deepEqual([healthy.code, healthy.output], [0, "Examined 3 nodes, 1 stream, 1 consumer: no problems.\n"]);
 
   Deno.kill(first, "SIGKILL");
   await cluster.line(/^ {2}nats-streaming-server -js -sd cluster-data\/n1 /);
   await jetstream(nc, { timeout: TEST_TIMEOUT }).publish("orders.new");
   const { code, output } = await eventually(async () => {
-    const result = await doctor("--wait", "30s");
+    const result = await doctor();
     return result.output.includes('node "n1"') ? result : undefined;
   }, "a finding about n1");
   assert.equal(code, 3);

@@ -1,12 +1,17 @@
 /** `doctor`: prints the problems of a running server or cluster, each with its cause and its remedy. */
-import { bySeverity, type Diagnosis, type Examined, type Finding } from "../../protocol/diagnosis.ts";
+import { sleep } from "../../ports/clock.ts";
+import { bySeverity, type Diagnosis, type Examined, type Finding, type FindingCode } from "../../protocol/diagnosis.ts";
+import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 import { NO_REPLY } from "./admin_client.ts";
-import { type Invocation, singleCommand } from "./operator_command.ts";
+import { durationOf, type Invocation, singleCommand } from "./operator_command.ts";
 import { shown } from "./table.ts";
 
 /** The exit code if there is an error or a warning. */
 const UNHEALTHY = 3;
+/** The findings that end by themselves once every node runs. */
+const TRANSIENT: readonly FindingCode[] = ["node_silent", "node_behind", "upgrade_pending"];
+const RETRY_PAUSE: Millis = 250;
 
 export const doctor = singleCommand({
   name: "doctor",
@@ -15,12 +20,13 @@ export const doctor = singleCommand({
   details: [
     "",
     "Each finding has a cause and a remedy. A notice, such as a pause, may be intended.",
-    `The exit code is ${UNHEALTHY} if there is an error or a warning. Without --wait, a missing leader is reported after 5s.`,
+    `The exit code is ${UNHEALTHY} if there is an error or a warning. A missing leader is reported after 5s.`,
+    "--wait also waits for nodes that are down or behind, e.g. after a start or in a rolling restart.",
   ],
   words: [0, 2],
   wait: "5s",
   async run(call) {
-    const diagnosis = await examine(call).catch((error: unknown) => {
+    const diagnosis = await examineWhenCurrent(call).catch((error: unknown) => {
       if (error instanceof CommandFailed && error.code === NO_REPLY) {
         call.tell({ findings: [noReply(call)] }, textOf(noReply(call)));
       }
@@ -34,6 +40,16 @@ export const doctor = singleCommand({
     if (problems > 0) throw new CommandFailed(`${counted(problems, "problem")} found`, false, UNHEALTHY);
   },
 });
+
+/** With `--wait`, repeats the examination while a node is missing or catching up. */
+async function examineWhenCurrent(call: Invocation): Promise<Diagnosis> {
+  const end = call.clock.now() + durationOf(call.option("wait") ?? "0s");
+  for (;;) {
+    const diagnosis = await examine(call);
+    if (call.clock.now() >= end || !diagnosis.findings.some(({ code }) => TRANSIENT.includes(code))) return diagnosis;
+    await sleep(call.clock, RETRY_PAUSE);
+  }
+}
 
 /** With partitioning, the diagnoses of all servers are merged. */
 async function examine({ admin, words: [name, consumer] }: Invocation): Promise<Diagnosis> {

@@ -41,6 +41,8 @@ export interface Monitored {
   readonly nodeId?: string;
   /** The journal's view of the cluster; set when clustered. */
   readonly cluster?: ClusterPage;
+  /** Set on a leader while a member has not announced this release's operations version. */
+  readonly isUpgradePending?: boolean;
   /** Only the leader has the full state of subscriptions. */
   readonly leader: Leader;
   readonly now: Nanos;

@@ -35,8 +35,15 @@ function sentence(text: string): string {
   return (/^[a-z]+ /.test(text) ? capitalized(text) : text).replace(/\.?$/, ".");
 }
 
-export function diagnoseNodes({ cluster }: Monitored): Finding[] {
-  return cluster?.members.flatMap((member) => diagnoseNode(cluster, member) ?? []) ?? [];
+const UPGRADE_PENDING: Finding = {
+  ...{ code: "upgrade_pending", level: "notice", about: "cluster" },
+  cause: "Not every node has announced this release yet, so restores of streams and the newest features are refused.",
+  remedy: "Start the nodes that are down, and upgrade those of an older release.",
+};
+
+export function diagnoseNodes({ cluster, isUpgradePending }: Monitored): Finding[] {
+  const findings = cluster?.members.flatMap((member) => diagnoseNode(cluster, member) ?? []) ?? [];
+  return isUpgradePending === true ? [...findings, UPGRADE_PENDING] : findings;
 }
 
 function diagnoseNode(cluster: Cluster, { id, voter, match, silent }: Cluster["members"][number]): Finding | undefined {

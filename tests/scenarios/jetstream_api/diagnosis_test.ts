@@ -14,8 +14,8 @@ interface Examinable extends VirtualJetStream {
   doctor(request?: object): Promise<Json>;
 }
 
-/** Starts servers that have the stream `S` on `s.>`. Several names make a cluster. */
-function started(stream: object = {}, config = "", names = ["a"]): () => Promise<Examinable> {
+/** Starts servers that have the stream `S` on `s.>`. Several names make a cluster, whose `absent` peers never start. */
+function started(stream: object = {}, config = "", names = ["a"], absent: string[] = []): () => Promise<Examinable> {
   return async () => {
     const servers = new VirtualServers();
     const { clock, net } = servers;
@@ -27,7 +27,7 @@ function started(stream: object = {}, config = "", names = ["a"]): () => Promise
           "-cluster_node_id",
           name,
           "-cluster_peers",
-          names.join(),
+          [...names, ...absent].join(),
           "-cluster_links=false",
         ];
         const args = ["-js", "-store", "file", "-dir", "/store", "-c", "file", ...names.length > 1 ? cluster : []];
@@ -213,6 +213,10 @@ virtualTest("a node is silent and behind", started({}, "", ["a", "b", "c"]), asy
   await assertFindings(servers, new RegExp(`^warning node_behind node "${name}": It lacks 1\\d\\d log entries\\.$`));
   await servers.clock.advance(10_000);
   await assertFindings(servers, /^warning node_silent .* for \d+ s, and lacks 1\d\d log .* One more failure stops/);
+});
+
+virtualTest("a node has never announced its release", started({}, "", ["a", "b"], ["c"]), async (servers) => {
+  await assertFindings(servers, /^warning node_silent node "c"/, /^notice upgrade_pending cluster: /);
 });
 
 virtualTest("a request names one stream or consumer", started(), async (servers) => {
