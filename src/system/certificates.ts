@@ -15,8 +15,9 @@ export const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFI
 
 /** Returns the names in a certificate. */
 export function peerOf(certificate: X509Certificate): PeerCertificate {
-  const subject = distinguishedName(subjectAttributes(certificate.raw));
   const shortSubject = distinguishedName(attributesOf(certificate));
+  // Older runtimes do not give a certificate's bytes.
+  const subject = isCurrentRuntime ? distinguishedName(subjectAttributes(certificate.raw)) : shortSubject;
   return {
     subject,
     ...shortSubject === subject ? {} : { shortSubject },
