@@ -216,6 +216,7 @@ virtualTest("a node is silent and behind", started({}, "", ["a", "b", "c"]), asy
 });
 
 virtualTest("a node has never announced its release", started({}, "", ["a", "b"], ["c"]), async (servers) => {
+  await servers.clock.advance(10_000);
   await assertFindings(servers, /^warning node_silent node "c"/, /^notice upgrade_pending cluster: /);
 });
 
