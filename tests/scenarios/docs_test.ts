@@ -1,5 +1,6 @@
 /** Runs the manual's examples as a reader would, and checks its quoted log lines and links. */
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { parseCommandLine } from "../../src/config/mod.ts";
 import { FINDING_CODES } from "../../src/protocol/diagnosis.ts";
 import { scenario } from "../support/scenario.ts";
@@ -103,18 +104,18 @@ Deno.test("every quoted log line exists in the sources", () => {
 });
 
 Deno.test("every link between the pages has a target", () => {
+  const broken: string[] = [];
   const headings = (page: string) =>
     [...readPage(page).matchAll(/^#+ (.*)$/gm)].map(([, heading]) => anchorOf(heading!));
   for (const page of [...pagePaths(), "tests/interop/go_server_differences.md", "tests/differential/README.md"]) {
     const text = readPage(page).replaceAll(/^ *```[^]*?^ *```$|`[^`\n]*`/gm, "");
     for (const [link, path = "", anchor] of text.matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g)) {
       const target = path === "" ? page : new URL(path, `file:///${page}`).pathname.slice(1);
-      assert.ok(Deno.statSync(new URL(`../../${target}`, import.meta.url)).isFile, `${page}: ${link}`);
-      if (anchor !== undefined) {
-        assert.ok(headings(target).includes(anchor), `${page}: there is no heading for ${link}`);
-      }
+      const isFile = existsSync(new URL(`../../${target}`, import.meta.url));
+      if (!isFile || (anchor !== undefined && !headings(target).includes(anchor))) broken.push(`${page}: ${link}`);
     }
   }
+  assert.deepEqual(broken, []);
 });
 
 Deno.test("the README lists every page, and the manual every finding", () => {
