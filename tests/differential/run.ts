@@ -54,8 +54,10 @@ function parseOptions(args: string[]): Options {
   if (nodes !== 1 && nodes !== 3) throw new Error(`--nodes ${nodes} is neither 1 nor 3`);
   if (nodes === 3 && values.leaf) throw new Error("--leaf needs --nodes 1");
   if (!/^\d+(,\d+)*$/.test(values.seed ?? "1")) throw new Error(`--seed ${values.seed} is not a list of integers`);
-  const features = values.feature === "all" ? [...FEATURES.keys()] : (values.feature ?? "core").split(",");
-  if (!features.every((name) => FEATURES.has(name))) throw new Error(`--feature ${values.feature} is unknown`);
+  // nats-server does not reply to a reset through an import.
+  const usable = [...FEATURES.keys()].filter((name) => !values.leaf || name !== "reset");
+  const features = values.feature === "all" ? usable : (values.feature ?? "core").split(",");
+  if (!features.every((name) => usable.includes(name))) throw new Error(`--feature takes ${usable.join(", ")} or all`);
   return {
     features,
     seeds: values.seed?.split(",").map(Number) ??
