@@ -33,7 +33,12 @@ const serverLayers = [
   ["monitoring"],
 ].map(([folder, ...lower]) => ({
   place: `src/server/${folder}/`,
-  mayImport: [...belowServer, ...natsFormats, ...lower.map((name) => `src/server/${name}/mod.ts`)],
+  mayImport: [
+    ...belowServer,
+    ...natsFormats,
+    ...lower.map((name) => `src/server/${name}/mod.ts`),
+    ...folder === "jetstream" ? ["src/server/recovery/"] : [],
+  ],
   remedy: "folders of the server import lower ones only, through their mod.ts; see scripts/check_layers.ts",
 }));
 
@@ -47,7 +52,11 @@ const streamingLayers = ["contents", "core", "streams", "retention", "stan", "co
 /** The first entry that contains a file decides what it may import. Its own folder is always allowed. */
 const layers: readonly Layer[] = [
   { place: "src/protocol/", mayImport: [], remedy: "pass what it needs as an argument" },
-  { place: "src/raft/core/", mayImport: [], remedy: "pass what it needs as an argument, bytes and numbers only" },
+  {
+    place: "src/raft/core/",
+    mayImport: ["src/protocol/assert.ts"],
+    remedy: "pass what it needs as an argument, bytes and numbers only",
+  },
   { place: "src/config/", mayImport: ["src/protocol/"], remedy: "pass what it needs as an argument" },
   { place: "src/ports/", mayImport: ["src/protocol/"], remedy: "ports may use only the protocol's types" },
   ...streamingLayers,
@@ -69,6 +78,11 @@ const layers: readonly Layer[] = [
     place: "src/interop/migrate/",
     mayImport: [...natsFormats, "src/config/language/", "src/ports/", "src/protocol/"],
     remedy: "pass what it needs as an argument, or have src/commands connect the two",
+  },
+  {
+    place: "src/server/recovery/",
+    mayImport: [...belowServer, "src/server/replica/mod.ts", "src/server/server_dependencies.ts"],
+    remedy: "recovery runs before requests are served, and uses only the replica",
   },
   ...serverLayers,
   { place: "src/server/", mayImport: belowServer, remedy: throughPorts },

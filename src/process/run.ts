@@ -6,6 +6,7 @@ import {
   ConfigError,
   defaultStoreDir,
   type Options,
+  RELEASE,
   type ReloadResult,
   type StartRefusal,
   VERSION,
@@ -56,7 +57,6 @@ export interface ProcessRequest {
 
 /** Runs a server until a signal or a failure ends it, and returns the exit code. */
 export async function runProcess({ options, warnings, reread }: ProcessRequest): Promise<number> {
-  nameProcess();
   const log = await openServerLog(options).catch((error: unknown) => logUnavailable(error));
   if (log === undefined) return ExitCode.failed;
   onUncaught((error) => log.streaming.fatal(`This is a bug, please report it: ${error}`));
@@ -84,6 +84,8 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
     else if (running === undefined) deferred.add(signal);
     else act(signal, running);
   });
+  // Signals are addressed by this name, and would end the process before they are handled.
+  nameProcess();
   const host = hostOf({ options, log, files, onFatal: (_reason, code) => ended.resolve(code) });
   const reload = async () => {
     const refusal = running === undefined ? "the server is still starting" : await reloader.reload(running);
@@ -140,7 +142,7 @@ function warnOfFewFiles(limit: number, log: Log): void {
 async function refuse({ line, hint }: StartRefusal, options: Options, log: ServerLog): Promise<number> {
   const { clusterId } = options.streaming;
   const serverId = new Nuid(systemRandom()).next();
-  const identity = { clusterId, version: VERSION, serverId, runtime: runtimeVersion, build: BUILD };
+  const identity = { clusterId, release: RELEASE, version: VERSION, serverId, runtime: runtimeVersion, build: BUILD };
   for (const line of identityLines(identity)) log.streaming.notice(line);
   for (const error of options.process.securityErrors ?? []) log.streaming.error(error);
   if (hint !== undefined) log.streaming.warn(hint);

@@ -25,6 +25,7 @@ export const ADMIN_COMMANDS = [
   "cluster.add",
   "cluster.remove",
   "cluster.transfer",
+  "doctor.info",
   "backup.state",
   "backup.read",
   "backup.ids",
@@ -152,7 +153,7 @@ export interface CopiedPiece {
   readonly more: boolean;
 }
 
-/** The reply to a `restore.job` that does not end the job. */
+/** Each server's reply to `restore.job`. */
 export interface RestoreTarget {
   /** Whether every node can load streams. */
   readonly loads: boolean;

@@ -36,6 +36,7 @@ import {
 } from "./stan/mod.ts";
 import {
   accountState,
+  asStream,
   type Channel,
   checkpoint,
   checkpointAckState,
@@ -50,6 +51,7 @@ import {
   type MachineSettings,
   type State,
   type StoredMessages,
+  type StreamChannel,
   type Subscription,
   type WakeKey,
 } from "./core/mod.ts";
@@ -83,7 +85,7 @@ import {
 } from "./snapshot/mod.ts";
 import { applyOperation } from "./apply.ts";
 import { needsPreparation, prepare } from "./preparation.ts";
-import { Replay } from "./stream_replay.ts";
+import { Replay } from "./recovery/mod.ts";
 import { type FinishedMessages, retentionOperations } from "./retention/mod.ts";
 
 export type { MachineSettings } from "./core/mod.ts";
@@ -151,8 +153,8 @@ export class Machine {
   }
 
   /** Does the slow part of an operation in advance. Each step may have effects. The operation must be applied next. */
-  prepare(operation: Operation, now: Millis): Steps {
-    return prepare(this.#changing, operation, now);
+  prepare(operation: Operation): Steps {
+    return prepare(this.#changing.unreplicated, operation);
   }
 
   /**
@@ -326,11 +328,11 @@ export class Machine {
     const channel = this.state.channels.get(name);
     return channel?.stream?.recorded === undefined
       ? undefined
-      : new Replay(this.#changing.channel(channel), channel, first, summary);
+      : new Replay(this.#changing.channel(channel), asStream(channel), first, summary);
   }
 
   /** The sizes of a channel-backed stream's messages were read from the store. */
-  measured(channel: Channel): void {
+  measured(channel: StreamChannel): void {
     measured(this.#changing.channel(channel), channel);
   }
 
@@ -338,9 +340,9 @@ export class Machine {
    * Records a stream's removals so far, for a compaction or a clean stop. Returns `false` while its contents include
    * staged publishes or are incomplete.
    */
-  checkpoint(channel: Channel): boolean {
+  checkpoint(channel: StreamChannel): boolean {
     checkpoint(this.#changing.channel(channel), channel);
-    return isQuiescent(channel.stream!);
+    return isQuiescent(channel.stream);
   }
 
   /** Whether {@link apply} has left work to {@link doDeferredStep}. */

@@ -58,6 +58,7 @@ export {
   ackFloorOf,
   ackWait,
   allConsumersOf,
+  asStream,
   type Channel,
   type Client,
   type Consumer,
@@ -68,6 +69,8 @@ export {
   emptyState,
   excludesAll,
   filtersOf,
+  type IndexedChannel,
+  indexOf,
   isAhead,
   isIndexed,
   type KnownPublishes,
@@ -84,6 +87,7 @@ export {
   type StorageBytes,
   type StoredMessages,
   type Stream,
+  type StreamChannel,
   type StreamEffect,
   type StreamLimits,
   streamsOf,
@@ -107,10 +111,8 @@ export {
   firingMark,
   firstRefusalOfBatch,
   goneAt,
-  hasExactRules,
   isOfInterest,
   isRetained,
-  isStrict,
   lastOriginTime,
   type Micros,
   microsFromNanos,
@@ -136,10 +138,9 @@ export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
 export { isBackedUp, messageIds, streamState } from "./stream_state.ts";
 export { withPresumedAcks } from "./retention/mod.ts";
-export type { Replay } from "./stream_replay.ts";
 export { DIGEST_SCHEME } from "./digest.ts";
 export * from "./machine.ts";
-export * from "./recovery.ts";
+export * from "./recovery/mod.ts";
 export {
   type ChannelSnapshot,
   decodeSnapshot,
@@ -147,4 +148,4 @@ export {
   SnapshotWriter,
   type StateSnapshot,
 } from "./snapshot/mod.ts";
-export { counterBefore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";
+export { counterBefore, isLeftByRestore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";

@@ -1,12 +1,12 @@
 /** Copies of a message under another subject, for imports and mappings. */
+import { sliceBytes } from "../../protocol/byte_text.ts";
 import { copyBytes } from "../../protocol/bytes.ts";
 import { latin1Bytes } from "../wire/frames.ts";
 import type { Account } from "./delivery/mod.ts";
 import { Message } from "./message.ts";
+import { BUCKETS } from "./subjects/mod.ts";
 
 const DOLLAR = 36;
-/** KV and object store subjects, which clients prefix with the domain as they do API requests. */
-const BUCKETS = /^\$(KV|OBJ)\./;
 
 /** Returns the same payload under another subject, and with another reply subject if `reply` is given. */
 export function readdressed(from: Message, subject: Uint8Array, reply?: Uint8Array): Message {
@@ -52,7 +52,7 @@ export function mapped(message: Message, { map, domainPrefix }: Pick<Account, "m
   if (map === undefined && (domainPrefix === "" || message.buffer[message.subjectStart] !== DOLLAR)) return message;
   const subject = message.subjectText;
   const ours = subject.startsWith(domainPrefix) && BUCKETS.test(subject.slice(domainPrefix.length))
-    ? subject.slice(domainPrefix.length)
+    ? sliceBytes(subject, domainPrefix.length)
     : subject;
   const to = map?.(ours) ?? ours;
   return to === subject ? message : readdressed(message, latin1Bytes(to));

@@ -1,5 +1,5 @@
 /** Serves snapshots and messages to nodes that lack them. Every node does so, whatever its role. */
-import { type Clock, SLICE_TIME, yieldAfter } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { isLater } from "../../protocol/units.ts";
@@ -10,6 +10,7 @@ import { DIGEST_BYTES, digestOf } from "./message_digest.ts";
 import { BUSY_PIECE_BYTES, Pace } from "./pace.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { MessagesUnreadable, type MessageVisitor } from "../../ports/store.ts";
+import { SLICE_TIME, yieldAfter } from "../../ports/time_slices.ts";
 
 export interface BulkServiceDependencies {
   readonly bus: MessageBus;
@@ -26,7 +27,7 @@ export interface BulkServiceDependencies {
   work(): number;
 }
 
-/** A request for unreadable data gets no reply, so the requester tries another node. */
+/** A request that fails gets no reply. The requester tries another node, and concludes nothing about this one. */
 function unreadable(): void {}
 
 /** `deleted` means that the deletion is committed. */
@@ -194,9 +195,9 @@ export class BulkService {
       }
       return response.take();
     };
-    // Silence would tell the requester that the messages are corrupt here, so a failure that may pass gets a reply.
     const failed = (error: unknown) => {
-      if (!(error instanceof MessagesUnreadable && error.mayPass)) throw error;
+      if (!(error instanceof MessagesUnreadable)) throw error;
+      if (found.length === 0 && !error.mayPass) return new BulkReply("corrupt").take();
       return finish((found.at(-1)?.sequence ?? from - 1) + 1);
     };
     try {

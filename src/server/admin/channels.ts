@@ -2,7 +2,6 @@
 import type { ChannelView } from "../../protocol/administration.ts";
 import { isLoading } from "../../protocol/load_operations.ts";
 import { goDuration } from "../../protocol/measures.ts";
-import { EXTENDED_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import {
@@ -13,10 +12,11 @@ import {
   isIndexed,
   type SeenChannel,
 } from "../../streaming/mod.ts";
-import { type AdminHandlers, listInSlices, type Result } from "./handlers.ts";
+import type { AdminHandlers, Result } from "./handlers.ts";
 import { commit } from "../publish/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
+import { allSupport, Feature } from "../../protocol/features.ts";
 
 /** The attempts to delete a channel while messages are published to it. */
 const REMOVAL_TRIES = 5;
@@ -29,7 +29,11 @@ export function channelCommands(deps: AdminDependencies): AdminHandlers {
       const channels = [...state.channels.values()].filter(({ name }) => request.mayAccess(name)).sort((a, b) =>
         a.name < b.name ? -1 : 1
       );
-      return listInSlices(deps.clock, "channels", channels, (channel) => viewOf(deps, channel));
+      return Promise.resolve({
+        kind: "list",
+        name: "channels",
+        items: channels.map((channel) => viewOf(deps, channel)),
+      });
     },
     "channel.info": async (request) => {
       const channel = findChannel(deps, request);
@@ -119,14 +123,10 @@ function timeOf(text: string): bigint {
 async function remove(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const channel = findChannel(deps, request);
-    if ("kind" in channel) {
-      // A repeated request finds the channel gone, which is true only once its deletion is recorded.
-      if (!deps.machine.isClustered) await deps.recorder.policy.whenResumed(request.text("channel"));
-      return channel;
-    }
+    if ("kind" in channel) return channel;
     const operations = admitChannelRemoval(channel, request.flag("force"));
     if ("kind" in operations) return operations;
-    const ignoresLast = (deps.journal.operationsVersion ?? Infinity) >= EXTENDED_STREAMS_VERSION;
+    const ignoresLast = allSupport(deps.journal, Feature.deletionOfBusyChannels);
     const deletion = operations.map((each) =>
       ignoresLast && each.kind === "delete channel" ? { ...each, ignoresLast } : each
     );

@@ -1,11 +1,9 @@
 /** Builds the JetStream part of `/jsz`, on leaders and followers. */
-import { Pauses } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
 import { type AccountLimits, ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
-import { reservedBytes } from "../../streaming/mod.ts";
-import { runInSlices } from "../replica/mod.ts";
+import { reservedBytes, type StreamChannel } from "../../streaming/mod.ts";
 import { usageOf } from "./limits/account_quota.ts";
 import type { ConsumerDependencies } from "./api/consumer_commits.ts";
 import { consumersOf } from "./api/consumers.ts";
@@ -13,8 +11,9 @@ import { consumerInfo } from "./api/consumer_info.ts";
 import { contentsOf } from "./read/contents.ts";
 import { sharedGroups } from "./api/shared_groups.ts";
 import { apiTime } from "./read/stored_copy.ts";
-import { clusterInfo, type StreamChannel, streamInfo } from "./api/stream_info.ts";
+import { clusterInfo, streamInfo } from "./api/stream_info.ts";
 import { messagesOf } from "./api/streams.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 
 /** The options of `/jsz`. `consumers` implies `streams`, which implies `accounts`. */
 export interface PageQuery {
@@ -172,7 +171,7 @@ async function streamDetails(
       // Exporters add up `num_pending` over all servers, so only the leader reports it.
       consumerDetails.push(outbound.leading ? info : { ...info, num_pending: 0 });
     }
-    const origins = await runInSlices(mirrors.shownInSteps(channel.name), clock);
+    const origins = mirrors.shown(channel.name);
     details.push({
       name: config.name,
       created: apiTime(created),

@@ -28,10 +28,9 @@ import {
 import type { Arrivals } from "./arrivals.ts";
 import { storeLoaded } from "./loaded_messages.ts";
 import type { Outbound, RefusedRecord } from "./outbound.ts";
-import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { measureStreams } from "./stream_sizes.ts";
-import { doInSlices, runInSlices } from "./time_slices.ts";
+import { doInSlices, runInSlices } from "../../ports/time_slices.ts";
 
 /** A client's publish is applied sooner than this after it got its timestamp. */
 const RESTORED_AGE: Nanos = 10_000_000_000n;
@@ -43,8 +42,6 @@ export interface ApplierDependencies {
   readonly clock: Clock;
   /** Records the arrival of messages that expire by age. */
   readonly arrivals: Arrivals;
-  /** In a cluster: records the requests that took effect. */
-  readonly recent: RecentRequests | undefined;
   /** Called with the channels that got messages. */
   readonly published: (channels: ReadonlySet<string>) => void;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
@@ -69,7 +66,6 @@ export class OperationApplier {
   readonly #outbound: Outbound;
   readonly #clock: Clock;
   readonly #arrivals: Arrivals;
-  readonly #recent: RecentRequests | undefined;
   readonly #published: (channels: ReadonlySet<string>) => void;
   readonly #unverified: Set<string>;
   /** Set if the store was full for an operation of the current apply. */
@@ -84,7 +80,6 @@ export class OperationApplier {
     this.#outbound = deps.outbound;
     this.#clock = deps.clock;
     this.#arrivals = deps.arrivals;
-    this.#recent = deps.recent;
     this.#published = deps.published;
     this.#unverified = deps.unverified;
   }
@@ -158,8 +153,7 @@ export class OperationApplier {
 
   #prepare(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
     if (!this.#machine.needsPreparation(run[0]!)) return this.#applyRest(run, index, outcomes);
-    const steps = this.#machine.prepare(run[0]!, this.#clock.now());
-    const prepared = doInSlices(() => this.#performAfter(steps.next().done !== true), this.#clock);
+    const prepared = runInSlices(this.#machine.prepare(run[0]!), this.#clock);
     if (isLater(prepared)) return prepared.then(() => this.#applyRest(run, index, outcomes));
     return this.#applyRest(run, index, outcomes);
   }
@@ -341,7 +335,6 @@ export class OperationApplier {
     for (const operation of run) {
       const outcome = this.#machine.apply(operation, index, now);
       outcomes.push(outcome);
-      if (!isRefusal(outcome)) this.#recent?.record(operation, now);
       if (outcome.kind === "channel deleted" && operation.kind === "delete channel") {
         const reason = operation.byOperator === true ? "operator" : "max_inactivity";
         this.#recorder.removals[reason] += this.#messagesOf(operation.channel);
@@ -381,13 +374,12 @@ export class OperationApplier {
     if (waiting !== undefined) return Promise.all(waiting).then(() => undefined);
   }
 
-  readonly #doDeferredStep = (): boolean => this.#performAfter(this.#machine.doDeferredStep());
-
-  /** Performs the effects of a step, and passes on whether more steps follow. */
-  #performAfter(hasMore: boolean): boolean {
+  /** Returns whether more steps follow. */
+  readonly #doDeferredStep = (): boolean => {
+    const hasMore = this.#machine.doDeferredStep();
     this.#outbound.perform(this.#machine.takeEffects());
     return hasMore;
-  }
+  };
 
   /** Reads the sizes of the messages that the streams in these channels began with. No publish may be applied meanwhile. */
   measure(channels: Iterable<string>): Awaitable<void> {

@@ -2,11 +2,11 @@
  * The replicated state and its messages. It applies committed operations, takes and restores snapshots, and tracks
  * which stored messages are unverified.
  */
-import { type Clock, Pauses } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { Corruption, MessageVisitor, SpaceReserve } from "../../ports/store.ts";
-import { type DeliveryFact, type Operation, OPERATIONS_VERSION } from "../../protocol/operations.ts";
+import type { DeliveryFact, Operation } from "../../protocol/operations.ts";
 import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
@@ -24,11 +24,11 @@ import { inheritedSnapshot } from "./inherited_snapshot.ts";
 import { recordsOf } from "./state_records.ts";
 import type { MessageReader } from "./message_reader.ts";
 import type { Outbound } from "./outbound.ts";
-import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { restoreMessages } from "./restore.ts";
 import { StreamCompactor } from "./stream_compactor.ts";
-import { doInSlices, runInSlices } from "./time_slices.ts";
+import { OPERATIONS_VERSION } from "../../protocol/features.ts";
+import { doInSlices, Pauses, runInSlices } from "../../ports/time_slices.ts";
 
 /** What a replica tells the rest of the server. */
 export interface ReplicaListener {
@@ -78,7 +78,6 @@ export class Replica implements ReplicaPort {
       /** Records the cluster's identity in the store. */
       belongTo: (identity: string) => Awaitable<void>;
       /** In a cluster, records the requests that took effect. */
-      recent?: RecentRequests | undefined;
       /** Records the arrival of messages that expire by age. */
       arrivals?: Arrivals;
       /** The corruption that the store found. */
@@ -89,8 +88,7 @@ export class Replica implements ReplicaPort {
       limits?: ResolvedLimits;
     },
   ) {
-    const { machine, recorder, outbound, clock, listener, published, recent, damages = [], arrivals = new Arrivals() } =
-      deps;
+    const { machine, recorder, outbound, clock, listener, published, damages = [], arrivals = new Arrivals() } = deps;
     this.#machine = machine;
     this.#recorder = recorder;
     this.#reader = deps.reader;
@@ -111,7 +109,6 @@ export class Replica implements ReplicaPort {
       outbound,
       clock,
       arrivals,
-      recent,
       published: (channels) => {
         recorder.pins.published();
         this.#compactor.resume();
@@ -152,7 +149,8 @@ export class Replica implements ReplicaPort {
   get provenVersion(): number {
     let version = 0;
     for (const { stream } of this.#machine.state.streams.values()) {
-      if ((version = Math.max(version, stream!.version)) >= OPERATIONS_VERSION) break;
+      version = Math.max(version, stream.version);
+      if (version === OPERATIONS_VERSION) break;
     }
     return version;
   }

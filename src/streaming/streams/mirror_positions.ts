@@ -2,7 +2,7 @@
  * The replicated position of mirrors and sources. Each copied message carries its origin sequence and the sequence that
  * precedes it, so replicas store it once and in order, whichever leader proposes it.
  *
- * From `EXACT_STREAMS_VERSION` on it also carries its time at the origin. Only such a message has these rules, so
+ * With `Feature.originTimes` it also carries its time at the origin. Only such a message has these rules, so
  * earlier log entries keep their results:
  *
  * - A mirror stores it under its origin sequence, without placeholders for the sequences before it.
@@ -13,7 +13,7 @@ import { ApiErrors, type CounterSource } from "../../protocol/jetstream/mod.ts";
 import { MARKS, messageKind, type PackedMessages, type RestartSource } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { type Channel, checkpoint, type Context, type Stream } from "../core/mod.ts";
+import { type Channel, checkpoint, type Context, type Stream, type StreamChannel } from "../core/mod.ts";
 
 /** A wall time in microseconds, which unlike nanoseconds is a safe integer. */
 export type Micros = number;
@@ -86,9 +86,9 @@ export function restartSource(context: Context, operation: RestartSource): Outco
 const PREFIX = "origin/";
 
 /** Persists the positions, because the messages that record them may be removed before a restart. */
-export function recordOrigins(context: Context, { name, stream }: Channel, origins: Iterable<string>): void {
+export function recordOrigins(context: Context, { name, stream }: StreamChannel, origins: Iterable<string>): void {
   for (const origin of origins) {
-    const text = String(stream!.origins.get(origin));
+    const text = String(stream.origins.get(origin));
     context.emit({ kind: "metadata", channel: name, key: PREFIX + origin, text });
   }
 }

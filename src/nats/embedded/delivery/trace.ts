@@ -1,4 +1,5 @@
 /** What sessions and imports know of message tracing. The implementation is loaded with the first traced message. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Message } from "../message.ts";
 import type { NatsSubscription } from "../subjects/mod.ts";
 import type { Account } from "./account.ts";
@@ -18,7 +19,7 @@ export interface ServiceCrossing extends Crossing {
   readonly from: string;
   readonly to: string;
   /** Returns a subject in the exporting account whose messages go to `destination` in the importing one. */
-  returnPath(destination: string): string;
+  returnPath(destination: ByteText): ByteText;
 }
 
 /** Delivers an imported message to the interest that it was imported for. */
@@ -54,5 +55,5 @@ export interface TracedArrival {
   readonly mapped: Message;
   readonly queues: readonly string[];
   /** Whether the other server may publish to a subject. */
-  mayPublish(subject: string): boolean;
+  mayPublish(subject: ByteText): boolean;
 }

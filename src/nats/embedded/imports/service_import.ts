@@ -1,4 +1,5 @@
 /** A service import: forwards requests to the exporting account, and replies back. */
+import { type ByteText, byteText, sliceBytes } from "../../../protocol/byte_text.ts";
 import { type AccountExport, type AccountImport, namesOf } from "../../../protocol/imports_exports.ts";
 import { overlap } from "../../../protocol/subjects.ts";
 import type { Random } from "../../../ports/random.ts";
@@ -31,7 +32,7 @@ export class ServiceImport implements Target {
   readonly #importer: Account;
   readonly #isShared: boolean;
   readonly #exporter: Account;
-  readonly #outwards: (subject: string) => string;
+  readonly #outwards: (subject: ByteText) => ByteText;
   readonly #replies: ReplyRouter;
   readonly #allowsTrace: boolean;
   /** Returns the trace reports of other servers to the importer. */
@@ -56,7 +57,7 @@ export class ServiceImport implements Target {
     this.#outwards = outwards;
     this.#replies = new ReplyRouter(host, exporter, importer, relied);
     this.#allowsTrace = relied?.allowsTrace === true;
-    this.#subscription = new ImportSubscription(this, here, undefined, "");
+    this.#subscription = new ImportSubscription(this, here, undefined);
     importer.addService(this.#subscription);
   }
 
@@ -65,9 +66,9 @@ export class ServiceImport implements Target {
     const { domainPrefix } = this.#importer;
     const { subject } = this.#subscription;
     if (domainPrefix === "" || !subject.startsWith(JETSTREAM_API)) return;
-    const alias = domainPrefix + subject.slice(JETSTREAM_API.length);
+    const alias = byteText`${domainPrefix}${sliceBytes(subject, JETSTREAM_API.length)}`;
     if (all.some((other) => overlap(other.#subscription.subject, alias))) return;
-    this.#inDomain = new ImportSubscription(this, alias, undefined, "");
+    this.#inDomain = new ImportSubscription(this, alias, undefined);
     this.#importer.addService(this.#inDomain);
   }
 
@@ -75,7 +76,7 @@ export class ServiceImport implements Target {
     // A message from a route has already been forwarded by its server.
     if (message.origin === undefined || this.#busy) return false;
     const local = subscription === this.#inDomain
-      ? JETSTREAM_API + message.subjectText.slice(this.#importer.domainPrefix.length)
+      ? byteText`${JETSTREAM_API}${sliceBytes(message.subjectText, this.#importer.domainPrefix.length)}`
       : message.subjectText;
     const outwards = this.#outwards(local);
     const subject = this.#exporter.map?.(outwards) ?? outwards;
@@ -104,8 +105,13 @@ export class ServiceImport implements Target {
     return delivered;
   }
 
-  #deliverTraced(trace: Trace, names: { from: string; to: string }, interested: Interested, request: Message): boolean {
-    const returnPath = (destination: string): string => {
+  #deliverTraced(
+    trace: Trace,
+    names: { from: ByteText; to: ByteText },
+    interested: Interested,
+    request: Message,
+  ): boolean {
+    const returnPath = (destination: ByteText): ByteText => {
       this.#traceReports ??= new ReplyRouter(this.#host, this.#exporter, this.#importer, { manyReplies: true });
       const path = this.#traceReports.open(readdressed(request, latin1Bytes(names.to), latin1Bytes(destination)));
       return textOf(path, 0, path.length);

@@ -1,4 +1,5 @@
 /** Stream imports: each matching interest gets a shadow subscription in the exporting account. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import { type AccountImport, type ImportNames, namesOf, wantedThere } from "../../../protocol/imports_exports.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { Account, Carrier, Crossing, InterestListener, ServerLink, Trace } from "../delivery/mod.ts";
@@ -23,8 +24,8 @@ interface Stream extends ImportNames {
 class ShadowSubscription extends ImportSubscription {
   readonly exporter: Account;
 
-  constructor(target: Target, subject: string, { queue }: Interest, exporter: Account) {
-    super(target, subject, queue, "");
+  constructor(target: Target, subject: ByteText, { queue }: Interest, exporter: Account) {
+    super(target, subject, queue);
     this.exporter = exporter;
   }
 }

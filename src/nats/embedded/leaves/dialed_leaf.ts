@@ -1,4 +1,5 @@
 /** A leaf connection that this server has dialed. It authenticates, and learns its permissions. */
+import { NO_BYTES } from "../../../protocol/byte_text.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import type { Account } from "../delivery/mod.ts";
@@ -17,6 +18,7 @@ export interface LeafDial {
   /** The local account that is connected. */
   readonly account: Account;
   readonly isHub: boolean;
+  readonly isIsolated: boolean;
   readonly compression: LeafCompression;
   readonly denyImports: SubjectRules;
   readonly denyExports: SubjectRules;
@@ -79,14 +81,15 @@ export class DialedLeaf extends Leaf {
     this.#dial.welcomed();
     const { account, isHub, denyImports, denyExports } = this.#dial;
     const { maxPayload, headers, traces } = this.#info;
-    const own = ownSubjects(this.server.cluster);
+    const own = ownSubjects(this.server.cluster, account.sharesJetStream);
     this.join({
       account,
       relation: isHub ? "leaf" : "hub",
-      cluster: "",
+      cluster: NO_BYTES,
       headers: headers && this.server.headers,
       traces,
       maxPayload,
+      isIsolated: this.#dial.isIsolated,
       incoming: new SubjectFilter(subscribe, denyImports, { deny: own }),
       outgoing: new SubjectFilter(publish, denyExports, { deny: own }),
     });

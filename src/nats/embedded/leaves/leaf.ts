@@ -1,8 +1,8 @@
 /** A connection between a hub and a leaf node, on either side: the exchange of interest and messages. */
-import { yieldToInput } from "../../../ports/clock.ts";
+import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import { latin1Bytes, PING, PONG, quoted, readable, textOf } from "../../wire/frames.ts";
+import { latin1Bytes, PING, PONG, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
 import { Failure, type FrameLimits, type FrameParser } from "../../wire/parser.ts";
 import { leafVerbs, Verb } from "../../wire/verbs.ts";
@@ -26,6 +26,7 @@ import { LeafRights } from "./leaf_rights.ts";
 import type { LeafView } from "./leaf_table.ts";
 import { SubjectFilter } from "./subject_filter.ts";
 import { AnnouncedInterest } from "./announced_interest.ts";
+import { yieldToInput } from "../../../ports/time_slices.ts";
 
 /** The interval is short, so that a dead line is detected before much is sent into it. */
 const PINGS = { first: 1_000, longestInterval: 30_000, roundTripAge: 0 } satisfies Record<string, Millis>;
@@ -39,18 +40,18 @@ const MUCH = 65_536;
 const QUICK_WRITE: Millis = 50;
 /** An estimate of the bytes that a message takes beyond its payload. */
 const LINE_SIZE = 64;
-const VERBS: MessageVerbs = { plain: latin1Bytes("LMSG "), withHeader: latin1Bytes("HMSG ") };
+const VERBS: MessageVerbs = { plain: latin1Bytes(byteText`LMSG `), withHeader: latin1Bytes(byteText`HMSG `) };
 const NO_FILTER = new SubjectFilter();
 const ALL_RIGHTS = new LeafRights();
 
 /** What a leaf connection needs from the collection of all. */
 export interface LeafRegistry {
   /** Returns the account's loop detection subject. */
-  markOf(account: Account): string;
+  markOf(account: Account): ByteText;
   /** Called when the connection has joined its account. */
   joined(leaf: Leaf): void;
   /** Called once, whether it had joined or not. */
-  closed(leaf: Leaf): void;
+  closed(leaf: Leaf, reason: string): void;
 }
 
 /** The settings of a connection after the handshake. */
@@ -58,7 +59,7 @@ export interface LeafSettings {
   readonly account: Account;
   readonly relation: "leaf" | "hub";
   /** The leaf node's cluster; empty if it has none. */
-  readonly cluster: string;
+  readonly cluster: ByteText;
   readonly headers: boolean;
   /** Whether the peer traces the messages that it receives. */
   readonly traces: boolean;
@@ -67,13 +68,14 @@ export interface LeafSettings {
   /** The limits of the user that the other side has logged in as. */
   readonly userLimits?: Admission["limits"];
   readonly rights?: LeafRights;
+  readonly isIsolated: boolean;
   readonly incoming: SubjectFilter;
   readonly outgoing: SubjectFilter;
 }
 
 export abstract class Leaf extends Session<LeafHost> implements ServerLink, LeafView {
   relation: Relation = "leaf";
-  leafCluster = "";
+  leafCluster = NO_BYTES;
   /** The peer's server name; empty until it is known. */
   remoteName = "";
   protected readonly board: LeafRegistry;
@@ -119,6 +121,10 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
 
   get account(): Account | undefined {
     return this.#settings?.account;
+  }
+
+  get isIsolated(): boolean {
+    return this.#settings?.isIsolated === true;
   }
 
   get accountName(): string {
@@ -179,7 +185,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.#outgoing = outgoing;
     this.#rights = settings.rights ?? ALL_RIGHTS;
     this.relation = relation;
-    this.leafCluster = this.#message.leafCluster = relation === "leaf" ? cluster : "";
+    this.leafCluster = this.#message.leafCluster = relation === "leaf" ? cluster : NO_BYTES;
     // A leaf node accepts every message that its hub has accepted.
     const serverLimit = relation === "hub" ? Infinity : this.server.limits.maxPayload;
     const maxPayload = Math.min(serverLimit, settings.userLimits?.maxPayload ?? Infinity);
@@ -200,7 +206,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   }
 
   /** Whether messages for a subject or pattern may come from the peer. */
-  mayWant(subject: string): boolean {
+  mayWant(subject: ByteText): boolean {
     return subject.startsWith("$LDS.") || this.#incoming.admitsSome(subject);
   }
 
@@ -208,7 +214,9 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (!this.#outgoing.admits(message)) return false;
     if (this.#rights.mayReceive(message)) return true;
     // A mirror or source beyond the connection stops at this message, so the log must give the reason.
-    this.server.violations.error(() => `${this} - Subscription Violation - Subject ${quoted(message.shownText)}`);
+    this.server.violations.error(() =>
+      `${this} - Subscription Violation - Subject ${readable(quoted(message.shownText))}`
+    );
     return false;
   }
 
@@ -222,8 +230,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (this.closed || !this.permits(message)) return false;
     if (message.size > maxPayload) {
       this.server.violations.error(() =>
-        `${this} - A message of ${message.size} bytes on ${quoted(message.subjectText)} is left out: ` +
-        `${quoted(this.remoteName)} takes ${maxPayload} at most`
+        `${this} - A message of ${message.size} bytes on ${readable(quoted(message.subjectText))} is left out: ` +
+        `${JSON.stringify(this.remoteName)} takes ${maxPayload} at most`
       );
       return false;
     }
@@ -314,15 +322,15 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   #deliverTraced(account: Account, sent: Message): void {
     const received = this.#message;
     const arrival = { link: this, from: this, account, received, mapped: sent, queues: received.queues };
-    const mayPublish = (subject: string) => this.mayHear(textMessage(subject, ""));
+    const mayPublish = (subject: ByteText) => this.mayHear(textMessage(subject, NO_BYTES));
     const deliver = (tracer: Tracer) => this.closed || tracer.fromServer({ ...arrival, mayPublish });
     const { tracing } = this.server;
     if (tracing.tracer === undefined) this.waitFor(tracing.load(this, deliver));
     else deliver(tracing.tracer);
   }
 
-  #violated(subject: string): void {
-    this.server.violations.error(() => `${this} - Publish Violation - Subject ${quoted(subject)}`);
+  #violated(subject: ByteText): void {
+    this.server.violations.error(() => `${this} - Publish Violation - Subject ${readable(quoted(subject))}`);
   }
 
   /** Whether the peer may send this message. */
@@ -357,7 +365,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   /** This server's own interest has come back, so messages would circulate for ever. */
   protected foundLoop(account: Account): void {
     this.fail(
-      `Loop detected for leafnode account=${quoted(account.name)}. Delaying attempt to reconnect for 30s`,
+      `Loop detected for leafnode account=${quoted(utf8(account.name))}. Delaying attempt to reconnect for 30s`,
       "Protocol Violation",
     );
   }
@@ -375,7 +383,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     }
     this.#keepalive.stop();
     this.#wanted.clear(this.server.clock);
-    this.board.closed(this);
+    this.board.closed(this, reason);
   }
 
   protected logClose(text: string): void {
@@ -392,6 +400,6 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   }
 }
 
-function token(parser: FrameParser, index: number): string {
+function token(parser: FrameParser, index: number): ByteText {
   return textOf(parser.buffer, parser.tokens[2 * index]!, parser.tokens[2 * index + 1]!);
 }

@@ -1,4 +1,5 @@
 /** The recently closed connections, for monitoring. The oldest are evicted first. */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { ConnectionView, SubscriptionFacts } from "./connection_view.ts";
 
 /** Connections are evicted early if their texts are longer than this on average, as with many subscriptions. */
@@ -33,7 +34,7 @@ const PLAIN = [
   "subscriptionCount", "name", "lang", "version", "user", "account", "jwt", "tlsVersion", "tlsCipher",
 ] as const;
 
-type StoredSubscription = [subject: string, queue: string | null, sid: string, delivered: number, max: number];
+type StoredSubscription = [subject: ByteText, queue: ByteText | null, sid: ByteText, delivered: number, max: number];
 
 function factsOf([subject, queue, sid, delivered, max]: StoredSubscription): SubscriptionFacts {
   return { subject, queue: queue ?? undefined, sid, delivered, max };

@@ -1,7 +1,7 @@
 /** One server's report on one message, in nats-server's format. Strings have one character per byte. */
-import { gzipSync } from "node:zlib";
+import { encoded } from "../content_encoding.ts";
+import { type ByteText, byteText } from "../../../protocol/byte_text.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { encodeChunks, STREAM_IDENTIFIER } from "../../../protocol/s2_stream.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
 import { setHeaders } from "../imports/mod.ts";
@@ -52,9 +52,9 @@ export class TraceReport {
   }
 
   /** The path of the next server that will report. */
-  get nextHop(): string {
+  get nextHop(): ByteText {
     const { hop } = this.request;
-    return `${hop}${hop === "" ? "" : "."}${this.#hops + 1}`;
+    return hop === "" ? byteText`${this.#hops + 1}` : byteText`${hop}.${this.#hops + 1}`;
   }
 
   add(event: TraceEvent): void {
@@ -63,23 +63,17 @@ export class TraceReport {
   }
 
   /** `server` describes this server. */
-  toMessage(destination: string, server: object): Message {
+  toMessage(destination: ByteText, server: object): Message {
     const request = JSON.stringify({ header: Object.fromEntries(this.request.headers), msgsize: this.#size });
     const hops = this.#hops === 0 ? "" : `"hops":${this.#hops},`;
     const events = JSON.stringify(this.#events);
-    const text = `{"server":${utf8(JSON.stringify(server))},"request":${request},${hops}"events":${events}}`;
+    const text = `{"server":${
+      utf8(JSON.stringify(server))
+    },"request":${request},${hops}"events":${events}}` as ByteText;
     if (this.request.encoding === "") return textMessage(destination, text);
-    const [encoding, body] = encoded(text, this.request.encoding);
-    const message = textMessage(destination, body);
-    setHeaders(message, ["NATS/1.0", `Content-Encoding: ${encoding}`]);
+    const [encoding, body] = encoded(latin1Bytes(text), this.request.encoding);
+    const message = textMessage(destination, textOf(body, 0, body.length));
+    setHeaders(message, ["NATS/1.0", `Content-Encoding: ${encoding}`].map(utf8));
     return message;
   }
-}
-
-function encoded(text: string, accepted: string): readonly [encoding: string, body: string] {
-  const asText = (bytes: Uint8Array): string => textOf(bytes, 0, bytes.length);
-  if (/snappy|s2/i.test(accepted)) {
-    return ["snappy", asText(STREAM_IDENTIFIER) + asText(encodeChunks(latin1Bytes(text), true))];
-  }
-  return /gzip/i.test(accepted) ? ["gzip", asText(gzipSync(latin1Bytes(text)))] : ["identity", text];
 }

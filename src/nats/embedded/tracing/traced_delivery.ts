@@ -2,6 +2,7 @@
  * Delivers a traced message within one account, and records its recipients. Of another account, the report shows only the
  * import that leads there, unless that account allows more.
  */
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Random } from "../../../ports/random.ts";
 import { assert } from "../../../protocol/assert.ts";
 import { utf8 } from "../../wire/frames.ts";
@@ -43,7 +44,7 @@ export interface DeliveryHost {
 export interface TracedPlace {
   readonly account: Account;
   /** The subject in this account that reaches the tracer. Without one, other servers must not trace the message. */
-  readonly destination: string | undefined;
+  readonly destination: ByteText | undefined;
   /** The subscription that a stream import has matched in the exporting account. */
   readonly shadow?: NatsSubscription;
 }

@@ -1,4 +1,5 @@
 /** Decides whether an arriving message is traced, and publishes the report. */
+import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { LimitedLog } from "../../../ports/limited_log.ts";
 import { isReservedDestination } from "../../../protocol/reserved_subjects.ts";
@@ -20,11 +21,11 @@ export interface TracerHost extends DeliveryHost {
 /** A trace that is about to begin. */
 interface Ingress {
   readonly request: TraceRequest;
-  readonly destination: string;
+  readonly destination: ByteText;
   readonly account: Account;
   readonly end: TracedEnd;
   /** Before the account's mappings. */
-  readonly subject: string;
+  readonly subject: ByteText;
   readonly size: number;
 }
 
@@ -57,7 +58,7 @@ export class MessageTracer implements Tracer {
       return DROPPED;
     }
     const [end, subject] = [endOfClient(client), message.subjectText];
-    const ingress = { request: { ...request, hop: "" }, destination, account, end, subject, size };
+    const ingress = { request: { ...request, hop: NO_BYTES }, destination, account, end, subject, size };
     return {
       refuse: (error) => this.#publish(this.#begin(ingress, error), destination),
       deliver: (interested, mapped) =>
@@ -79,7 +80,7 @@ export class MessageTracer implements Tracer {
     } else if (request?.isOnly !== true) deliver(this.#host.delivery, untraced(mapped));
   }
 
-  #destinationFrom({ link, account, mayPublish }: TracedArrival, request: TraceRequest): string | undefined {
+  #destinationFrom({ link, account, mayPublish }: TracedArrival, request: TraceRequest): ByteText | undefined {
     // Only the first server samples a `traceparent`. It adds the hop header if it traces the message.
     if (request.destination === undefined && request.hop === "") return undefined;
     const destination = destinationOf(request, account);
@@ -111,7 +112,7 @@ export class MessageTracer implements Tracer {
     return report;
   }
 
-  #publish(report: TraceReport, destination: string): void {
+  #publish(report: TraceReport, destination: ByteText): void {
     if (isReservedDestination(destination)) return;
     const { name, cache } = report.account;
     const message = report.toMessage(destination, this.#describeServer());
@@ -120,13 +121,13 @@ export class MessageTracer implements Tracer {
     this.#host.delivery.fromClient(name, cache.find(message.buffer, 0, message.subjectEnd), message);
   }
 
-  #violated(sender: object, destination: string): void {
-    this.#host.violations.error(() => readable(`${sender} - Publish Violation - Subject ${quoted(destination)}`));
+  #violated(sender: object, destination: ByteText): void {
+    this.#host.violations.error(() => `${sender} - Publish Violation - Subject ${readable(quoted(destination))}`);
   }
 }
 
 /** Returns `undefined` if there is no valid destination. */
-function destinationOf(request: TraceRequest, account: Account): string | undefined {
+function destinationOf(request: TraceRequest, account: Account): ByteText | undefined {
   const destination = request.destination ?? utf8(account.said?.options.trace?.destination ?? "");
   return publishable(latin1Bytes(destination)) ? destination : undefined;
 }

@@ -1,3 +1,4 @@
+import type { ByteText } from "../../../protocol/byte_text.ts";
 import assert from "node:assert/strict";
 import { gunzipSync } from "node:zlib";
 import { optionsFrom } from "../../../../tests/support/configured_nats.ts";
@@ -51,7 +52,7 @@ async function openLeaf(server: NatsServer, user: string, protocol: number): Pro
 }
 
 function reportsIn(response: string): Report[] {
-  return [...readable(response).matchAll(/^\{"server".*\}$/gm)].map(([text]) => JSON.parse(text));
+  return [...readable(response as ByteText).matchAll(/^\{"server".*\}$/gm)].map(([text]) => JSON.parse(text));
 }
 
 /** Returns each report as one line per event, without times and ids. */

@@ -11,7 +11,6 @@ import { LimitedLog } from "../../../ports/limited_log.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
 import { StoreFailed } from "../../../ports/store.ts";
-import { TurnQueue } from "../../../ports/turn_queue.ts";
 import { latin1 } from "../../../protocol/bytes.ts";
 import { JSON_LENGTH_MAX, jsonLimitProblem } from "../../../protocol/client_json.ts";
 import {
@@ -32,8 +31,9 @@ import type { Outbound } from "../../replica/mod.ts";
 import { type Publisher, replyTo } from "../../publish/mod.ts";
 import { Advisories } from "../advisories.ts";
 import { apiPrefixes, routeOf } from "./api_subjects.ts";
-import { type HeldPull, HeldRequests } from "./held_requests.ts";
+import { type HeldPull, RequestReplay } from "./request_replay.ts";
 import { sendStatus } from "../statuses.ts";
+import { TurnQueue } from "../../../ports/time_slices.ts";
 
 /** Further requests are refused while this many are in flight. */
 const IN_FLIGHT_MAX = 10_000;
@@ -127,7 +127,7 @@ interface Rejection {
 export class Api {
   readonly #deps: ApiDependencies;
   readonly #operations: ReadonlyMap<string, ApiOperation>;
-  readonly #held: HeldRequests;
+  readonly #held: RequestReplay;
   readonly #advisories: Advisories;
   readonly #failures: LimitedLog;
   readonly #requests: TurnQueue;
@@ -144,7 +144,7 @@ export class Api {
   constructor(deps: ApiDependencies, operations: ApiOperations) {
     this.#deps = deps;
     this.#operations = new Map(Object.entries(operations));
-    this.#held = new HeldRequests(
+    this.#held = new RequestReplay(
       deps.clustered ? { replies: deps.publisher.replies, clock: deps.clock, account: deps.account } : undefined,
     );
     this.#requests = new TurnQueue(deps.clock, REQUESTS_PER_TURN);

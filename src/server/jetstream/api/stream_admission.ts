@@ -1,5 +1,5 @@
 /** Validates a request that creates or updates a stream against the cluster and the other streams, before it is proposed. */
-import { type Clock, Pauses, sleep } from "../../../ports/clock.ts";
+import { type Clock, sleep } from "../../../ports/clock.ts";
 import type { Journal } from "../../../ports/journal.ts";
 import {
   type ApiError,
@@ -12,19 +12,19 @@ import {
   type StreamConfig,
 } from "../../../protocol/jetstream/mod.ts";
 import { type ServerLimits, withinWindowLimit } from "../../../protocol/jetstream/server_limits.ts";
-import { EXTENDED_STREAMS_VERSION, STRICT_STREAMS_VERSION } from "../../../protocol/operations.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import {
-  type Channel,
   filtersOf,
   type Machine,
   type Stream,
+  type StreamChannel,
   type Subject,
   SubjectPatterns,
 } from "../../../streaming/mod.ts";
-import { runInSlices } from "../../replica/mod.ts";
 import { type ApiRequest, isApiError } from "./api.ts";
 import { refusalByVersion } from "../errors.ts";
+import { allSupport, Feature } from "../../../protocol/features.ts";
+import { Pauses, runInSlices } from "../../../ports/time_slices.ts";
 
 export interface AdmissionDependencies {
   readonly machine: Machine;
@@ -37,8 +37,6 @@ export interface AdmissionDependencies {
 /** How long a request waits for the nodes of a new cluster to become voters. Clients wait 5 s by default. */
 const VOTERS_TIMEOUT: Millis = 3_000;
 const VOTERS_POLL_INTERVAL: Millis = 50;
-/** With more subjects, sources, metadata or tags, other work runs between the validation and the commit. */
-const LONG_LIST = 500;
 /** A scan of subjects reads the clock after this many. */
 const CLOCK_INTERVAL = 256;
 
@@ -60,13 +58,12 @@ export async function admitStream(
   };
   const unlimited = await read(Infinity);
   if (isApiError(unlimited)) return unlimited;
-  if (hasLongList(unlimited)) await pauses.pause();
   const isDefaultWindow = !new JsonFields(given).whole("duplicate_window");
   const requested = withinWindowLimit(deps.serverLimits ?? {}, unlimited, isDefaultWindow);
   if (isApiError(requested)) return requested;
   // The `nats` tool sets `allow_atomic` unasked, so during an upgrade the reply shows it off and batches are refused.
   const { allow_atomic: _atomic, ...withoutAtomic } = requested;
-  const isUpgrading = (journal.operationsVersion ?? Infinity) < EXTENDED_STREAMS_VERSION;
+  const isUpgrading = !allSupport(journal, Feature.publishOptions);
   const config = isUpgrading && configOf(name)?.allow_atomic !== true ? withoutAtomic : requested;
   if (config.name !== name) return ApiErrors.streamMismatch;
   const voters = () => journal.describe?.().members.filter(({ voter }) => voter).length ?? 1;
@@ -83,21 +80,17 @@ export async function admitStream(
   const unwanted = action === "update"
     ? await retentionProblem(config, machine.state.streams.get(name), pauses)
     : undefined;
-  const hasOldNodes = (journal.operationsVersion ?? Infinity) < STRICT_STREAMS_VERSION;
+  const hasOldNodes = !allSupport(journal, Feature.unrestrictedConfigs);
   const setting = hasOldNodes ? settingOfNewerRelease(config, configOf(name)) : undefined;
   const option = extendedPublishOption(config);
   const problem = (action === "create" ? creationProblem(config) : undefined) ?? messageSizeProblem(config, configOf) ??
     unwanted ??
-    (setting === undefined ? undefined : refusalByVersion(journal, STRICT_STREAMS_VERSION, setting)) ??
-    (option === undefined ? undefined : refusalByVersion(journal, EXTENDED_STREAMS_VERSION, option));
+    (setting === undefined ? undefined : refusalByVersion(journal, Feature.unrestrictedConfigs, setting)) ??
+    (option === undefined ? undefined : refusalByVersion(journal, Feature.publishOptions, option));
   if (problem !== undefined) return problem;
   const { mirror } = config;
   const origin = mirror === undefined || mirror.external !== undefined ? undefined : configOf(mirror.name);
   return origin === undefined ? config : { ...config, mirror_direct: origin.allow_direct };
-}
-
-export function hasLongList({ subjects, sources = [], metadata = {}, placement }: StreamConfig): boolean {
-  return subjects.length + sources.length + Object.keys(metadata).length + (placement?.tags?.length ?? 0) > LONG_LIST;
 }
 
 function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConfig): ApiError | undefined {
@@ -110,16 +103,16 @@ function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConf
 /** Interest retention would delete the messages that no consumer's filter matches, although nobody has read them. */
 async function retentionProblem(
   { retention }: StreamConfig,
-  channel: Channel | undefined,
+  channel: StreamChannel | undefined,
   pauses: Pauses,
 ): Promise<ApiError | undefined> {
-  if (retention !== "interest" || channel === undefined || channel.stream!.config.retention !== "limits") return;
+  if (retention !== "interest" || channel === undefined || channel.stream.config.retention !== "limits") return;
   const filters = [...channel.consumers.values()].filter(({ config }) => config.direct !== true)
     .flatMap(({ config }) => filtersOf(config).length === 0 ? [">"] : filtersOf(config));
   if (filters.includes(">")) return;
   const patterns = new SubjectPatterns([...new Set(filters)]);
   let count = 0;
-  for (const subject of subjectsOf(channel.stream!)) {
+  for (const subject of subjectsOf(channel.stream)) {
     if (filters.length > 0 && patterns.matches(subject.bytes)) {
       if (++count % CLOCK_INTERVAL === 0 && pauses.isDue) await pauses.pause();
       continue;

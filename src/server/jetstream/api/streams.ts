@@ -1,5 +1,4 @@
 /** The stream requests of the JetStream API. */
-import { Pauses } from "../../../ports/clock.ts";
 import type { Journal } from "../../../ports/journal.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import type { MessageLog } from "../../../ports/store.ts";
@@ -14,20 +13,20 @@ import {
   type StreamConfig,
   streamNotDeleted,
 } from "../../../protocol/jetstream/mod.ts";
-import {
-  EXTENDED_STREAMS_VERSION,
-  type Operation,
-  OPERATIONS_VERSION,
-  type SetStream,
-  STRICT_STREAMS_VERSION,
-} from "../../../protocol/operations.ts";
+import type { Operation, SetStream } from "../../../protocol/operations.ts";
 import { isLoading } from "../../../protocol/load_operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import { foldCase, overlap } from "../../../protocol/subjects.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import { UNLIMITED_ACCOUNT } from "../../../protocol/jetstream/account_limits.ts";
-import { admitChannelRemoval, type Machine, needsIndex, refusalToCapture } from "../../../streaming/mod.ts";
-import { type Outbound, type Recorder, runInSlices } from "../../replica/mod.ts";
+import {
+  admitChannelRemoval,
+  type Machine,
+  needsIndex,
+  refusalToCapture,
+  type StreamChannel,
+} from "../../../streaming/mod.ts";
+import type { Outbound, Recorder } from "../../replica/mod.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { limitsOf } from "../limits/account_quota.ts";
 import type { Advisories } from "../advisories.ts";
@@ -37,11 +36,13 @@ import { KeyedQueue } from "../keyed_queue.ts";
 import { pageOf } from "./lists.ts";
 import { apiTime, type MessageStores } from "../read/stored_copy.ts";
 import { formsCycle, localMirrors, type Mirrors } from "../mirror/mirrors.ts";
-import { admitStream, hasLongList } from "./stream_admission.ts";
+import { admitStream } from "./stream_admission.ts";
 import { type CapacityDependencies, refusalToReserve } from "../limits/stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
-import { type StreamChannel, streamInfo } from "./stream_info.ts";
+import { streamInfo } from "./stream_info.ts";
 import { purge } from "./stream_purge.ts";
+import { allSupport, Feature, supports, versionOf } from "../../../protocol/features.ts";
+import { Pauses, runInSlices } from "../../../ports/time_slices.ts";
 
 export interface StreamDependencies extends CommitDependencies, MessageStores, CapacityDependencies {
   readonly machine: Machine;
@@ -169,10 +170,7 @@ async function infoOf(
   const { journal, domain, mirrors, machine, clusterName, clock } = deps;
   const cluster = journal.describe?.();
   const info = await streamInfo(deps, channel, cluster, details);
-  const pauses = new Pauses(clock);
-  const origins = await runInSlices(mirrors.shownInSteps(channel.name), clock);
-  // Encoding a long list takes a turn of its own.
-  if (pauses.isDue) await pauses.pause();
+  const origins = mirrors.shown(channel.name);
   const copies = cluster && (knownMirrors ?? localMirrors(machine.state)).get(channel.stream.config.name);
   const alternates = [channel, ...copies ?? []];
   return {
@@ -183,7 +181,7 @@ async function infoOf(
     // Its mirrors can serve its messages too.
     ...(alternates.length < 2 ? {} : {
       alternates: alternates.map(({ stream }) => ({
-        name: stream!.config.name,
+        name: stream.config.name,
         ...(domain === "" ? {} : { domain }),
         cluster: clusterName,
       })),
@@ -209,10 +207,9 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
     return isSameStream(present.stream.config, config) ? createdInfo(deps, request) : ApiErrors.streamExists;
   }
   if (formsCycle(state, config)) return invalidStream("detected cycle");
-  const isStrict = versionOf(deps) >= STRICT_STREAMS_VERSION;
-  const place = isStrict ? channelNameFor(state, config) : channelOf(config);
-  // This check avoids creating a channel in vain. The operation repeats it, so a long list is checked only there.
-  const checked = hasLongList(config) ? undefined : runInSlices(refusalToCapture(state, config, place), deps.clock);
+  const place = allSupport(deps.journal, Feature.indexedLiterals) ? channelNameFor(state, config) : channelOf(config);
+  // This check avoids creating a channel in vain. The operation repeats it.
+  const checked = runInSlices(refusalToCapture(state, config, place), deps.clock);
   const overlapping = isLater(checked) ? await checked : checked;
   if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
   const channel = state.channels.get(place);
@@ -241,10 +238,6 @@ async function removeUnused(deps: StreamDependencies, name: string): Promise<voi
   }
 }
 
-function versionOf({ journal }: StreamDependencies): number {
-  return journal.operationsVersion ?? OPERATIONS_VERSION;
-}
-
 /** Nodes of the first JetStream release enforce new limits on a sealed stream, and index it for `discard: new`. */
 function sealedForOldNodes(config: StreamConfig, { stream }: StreamChannel): StreamConfig {
   const { max_msgs, max_bytes, max_msgs_per_subject, discard } = stream.config;
@@ -258,7 +251,8 @@ async function update(deps: StreamDependencies, request: ApiRequest): Promise<Ap
   if (present === undefined) return ApiErrors.streamNotFound;
   if (formsCycle(deps.machine.state, config)) return invalidStream("detected cycle");
   const previousRetention = present.stream.config.retention;
-  const hasOldNodes = Math.max(versionOf(deps), present.stream.version) < STRICT_STREAMS_VERSION;
+  const hasOldNodes = !allSupport(deps.journal, Feature.sealedAtApply) &&
+    !supports(present.stream, Feature.sealedAtApply);
   const proposed = config.sealed && hasOldNodes ? sealedForOldNodes(config, present) : config;
   const refusal = refusalToChange(present.stream.config, config) ?? await set(deps, proposed, present.name, false);
   if (refusal !== undefined) return refusal;
@@ -295,20 +289,18 @@ async function proposeStream(
   if (unavailable !== undefined) return unavailable;
   const { first_seq: first = 1 } = config;
   const created = deps.clock.wall();
-  const pauses = new Pauses(deps.clock);
   const setting: Operation = {
     kind: "set stream",
     channel,
     config: JSON.stringify(config),
     created,
-    version: versionOf(deps),
+    version: versionOf(deps.journal),
     ...contentsFor(deps, channel, config),
   };
   const outcomes = await commit(
     deps,
     isNew ? [{ kind: "create channel", channel, last: first - 1 }, setting] : [setting],
   );
-  if (hasLongList(config)) await pauses.pause();
   const refusal = outcomes.find(isRefusal);
   return refusal === undefined ? undefined : errorOf(refusal, invalidStream);
 }
@@ -321,10 +313,12 @@ function contentsFor(
 ): Pick<SetStream, "first" | "size" | "sizes"> {
   const channel = deps.machine.state.channels.get(name);
   if (channel?.stream === undefined) return {};
-  if (!needsIndex(channel, config, Math.max(versionOf(deps), channel.stream.version))) return {};
+  if (!needsIndex(channel, config, Math.max(versionOf(deps.journal), channel.stream.version))) return {};
   const { contents } = channel.stream;
   const first = contents.first || channel.last + 1;
-  const length = versionOf(deps) < EXTENDED_STREAMS_VERSION ? 0 : Math.min(channel.last + 1 - first, EXACT_SIZES_MAX);
+  const length = !allSupport(deps.journal, Feature.exactSizes)
+    ? 0
+    : Math.min(channel.last + 1 - first, EXACT_SIZES_MAX);
   const sizes = Array.from({ length }, (_, i) => contents.sizeAt(first + i));
   return { first, size: contents.size === 0 ? 0 : Math.ceil(contents.bytes / contents.size), sizes };
 }
@@ -345,7 +339,7 @@ async function remove(deps: StreamDependencies, channel: StreamChannel): Promise
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const operations = admitChannelRemoval(channel);
     if ("kind" in operations) return streamNotDeleted(operations.text);
-    const ignoresLast = versionOf(deps) >= EXTENDED_STREAMS_VERSION;
+    const ignoresLast = allSupport(deps.journal, Feature.deletionOfBusyChannels);
     const deletion = operations.map((each) => ignoresLast ? { ...each, ignoresLast } : each);
     if ((await commit(deps, deletion)).at(-1)!.kind !== "channel deleted") continue;
     deps.advisories.stream(name, "delete");

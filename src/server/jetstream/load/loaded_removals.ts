@@ -4,7 +4,9 @@ import type { StreamConfig } from "../../../protocol/jetstream/mod.ts";
 import type { Operation } from "../../../protocol/operations.ts";
 import { runsOf } from "../../../protocol/sequence_runs.ts";
 import { millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
-import type { StreamChannel } from "../api/stream_info.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
+import { NEVER } from "../../../streaming/mod.ts";
+import { Feature, supports } from "../../../protocol/features.ts";
 
 const REMOVED_AT_ONCE = 50_000;
 /** A channel-backed stream erases each message in its store. */
@@ -54,7 +56,7 @@ export function* removals(
  * expiry that leaves a marker is a publish, so it has to wait until the stream is visible.
  */
 export async function unexpired(
-  { stream: { index, contents } }: StreamChannel,
+  { stream: { index, contents, version } }: StreamChannel,
   config: StreamConfig,
   messages: MessageLog,
   now: Nanos,
@@ -63,6 +65,8 @@ export async function unexpired(
   const firstYoung = config.max_age > 0 ? await messages.sequenceAt(now - BigInt(config.max_age) + 1n, now) : 0;
   const due = new Set(index?.ending.due(millisFromNanos(now)));
   if (firstYoung <= contents.first && due.size === 0) return undefined;
-  // A message's own TTL takes the place of `max_age`.
-  return (sequence) => index?.ending.has(sequence) ? !due.has(sequence) : sequence >= firstYoung;
+  // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
+  const exemptFrom = supports({ version }, Feature.maxAgeOverTtl) ? NEVER : 0;
+  return (sequence) =>
+    !due.has(sequence) && (sequence >= firstYoung || (index?.ending.get(sequence) ?? -1) >= exemptFrom);
 }

@@ -25,15 +25,13 @@ import { accountOfChannel } from "../../../protocol/jetstream/account_channels.t
 import { runAtOnce, StepBudget, type Steps } from "../../../protocol/steps.ts";
 import { type Awaitable, millisFromNanos } from "../../../protocol/units.ts";
 import {
-  type Channel,
   firstRefusalOfBatch,
-  hasExactRules,
   isIndexed,
   type Machine,
   type Stream,
+  type StreamChannel,
 } from "../../../streaming/mod.ts";
 import type { TakeLate } from "../../failover/mod.ts";
-import { runInSlices } from "../../replica/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../../publish/mod.ts";
 import type { Advisories } from "../advisories.ts";
 import { refusalOfFastBatch } from "./fast_batch_limits.ts";
@@ -44,6 +42,8 @@ import { REQUEST_INFO, withoutRequestInfo } from "./request_info.ts";
 import { type CapacityDependencies, refusalToGrow } from "../limits/stream_capacity.ts";
 import { SubjectSubscriptions } from "./subject_subscriptions.ts";
 import { refuseUncaptured, type UncapturedDependencies } from "./uncaptured_publishes.ts";
+import { appliesTo, Feature } from "../../../protocol/features.ts";
+import { runInSlices } from "../../../ports/time_slices.ts";
 
 const encoder = new TextEncoder();
 /** Every header that makes a publish conditional has this prefix. */
@@ -126,7 +126,7 @@ export class StreamPublishes implements PlainReplies {
     if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
     const { subjects, subject_transform: transform, republish } = config;
     const { fixedSubject } = contents!;
-    const isExact = known !== undefined && hasExactRules(machine, known);
+    const isExact = known !== undefined && appliesTo(machine, known.stream, Feature.byteTransforms);
     const settings = JSON.stringify([subjects, transform, republish, fixedSubject, isExact]);
     if (previous?.settings === settings) return;
     const transformSetting = transform && JSON.stringify([transform, isExact]);
@@ -256,14 +256,14 @@ export class StreamPublishes implements PlainReplies {
     );
   }
 
-  #propose({ name, stream }: Channel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
+  #propose({ name, stream }: StreamChannel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
     if (this.#deps.publisher.handlePlain(name, storedSubject(endpoint, message), message, isConditional)) return;
-    this.#refuse(stream!, endpoint, message, TOO_MANY_WAITING);
+    this.#refuse(stream, endpoint, message, TOO_MANY_WAITING);
   }
 
   /** Every message of a fast batch goes through the log, which has the batch's progress: see `fast_batches.ts`. */
-  #admitFast(channel: Channel, endpoint: Endpoint, received: Inbound, admitted: Inbound | ApiError): void {
-    const stream = channel.stream!;
+  #admitFast(channel: StreamChannel, endpoint: Endpoint, received: Inbound, admitted: Inbound | ApiError): void {
+    const stream = channel.stream;
     const refusal = refusalOfFastBatch(this.#deps, stream, received);
     if (refusal !== undefined) return this.#refuse(stream, endpoint, received, refusal);
     const { requiredLevel = "0" } = headersOf(received) ?? {};
@@ -274,15 +274,15 @@ export class StreamPublishes implements PlainReplies {
   }
 
   #admitAtomic(
-    channel: Channel,
+    channel: StreamChannel,
     endpoint: Endpoint,
     received: Inbound,
     headers: PublishConditions,
     admitted: Inbound | ApiError,
   ): void {
     const { name, stream } = channel;
-    const { allow_atomic: isAllowed, no_ack: noAck } = stream!.config;
-    if (isAllowed !== true) return this.#refuse(stream!, endpoint, received, ApiErrors.atomicPublishDisabled);
+    const { allow_atomic: isAllowed, no_ack: noAck } = stream.config;
+    if (isAllowed !== true) return this.#refuse(stream, endpoint, received, ApiErrors.atomicPublishDisabled);
     const problem = "err_code" in admitted ? admitted : undefined;
     const message = copyOf("err_code" in admitted ? received : admitted);
     const batch = this.#batches.add(name, headers, { subject: storedSubject(endpoint, message), message }, problem);
@@ -291,16 +291,16 @@ export class StreamPublishes implements PlainReplies {
       if (reply.length > 0 && noAck !== true) this.#deps.bus.publish(reply, NONE);
       return;
     }
-    if ("err_code" in batch) return this.#refuse(stream!, endpoint, received, batch);
+    if ("err_code" in batch) return this.#refuse(stream, endpoint, received, batch);
     const refusal = this.#problemOf(channel, batch) ??
-      refusalToGrow(this.#deps, stream!, batch.bytes + batch.messages.length * RECORD_OVERHEAD_BYTES);
+      refusalToGrow(this.#deps, stream, batch.bytes + batch.messages.length * RECORD_OVERHEAD_BYTES);
     if (refusal === undefined && this.#deps.publisher.handleAtomic(name, batch.messages)) return;
     if (batch.messages.length > 1) this.#abandoned(batch, undefined);
-    this.#refuse(stream!, endpoint, received, refusal ?? TOO_MANY_WAITING);
+    this.#refuse(stream, endpoint, received, refusal ?? TOO_MANY_WAITING);
   }
 
   /** An earlier message may fail a condition, but that is certain only while no other publish is in flight. */
-  #problemOf(channel: Channel, { messages, problem }: OpenBatch): ApiError | undefined {
+  #problemOf(channel: StreamChannel, { messages, problem }: OpenBatch): ApiError | undefined {
     const { publisher, clock } = this.#deps;
     if (problem === undefined || publisher.unstoredByChannel().has(channel.name)) return problem?.error;
     const prefix = new PublishBatch(0);
