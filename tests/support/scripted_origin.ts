@@ -73,6 +73,12 @@ export class ScriptedOrigin {
     this.send("status", "", `NATS/1.0 100 Idle Heartbeat\r\nNats-Last-Consumer: ${this.#number}\r\n\r\n`);
   }
 
+  /** A heartbeat of a consumer that still waits for the reply to its last flow control request. */
+  stalledHeartbeat(): void {
+    const stalled = `Nats-Consumer-Stalled: $JS.FC.O.c.${this.#requests}\r\n`;
+    this.send("status", "", `NATS/1.0 100 Idle Heartbeat\r\nNats-Last-Consumer: ${this.#number}\r\n${stalled}\r\n`);
+  }
+
   send(subject: string, reply: string, headers: string, data = ""): void {
     const to = encoder.encode(this.created.at(-1)!.deliver_subject);
     const payload = encoder.encode(headers + data);

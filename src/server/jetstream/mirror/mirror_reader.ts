@@ -33,6 +33,7 @@ const RETRY_LAST: Millis = 10_000;
 const REMOVAL_TIMEOUT: Millis = 3_600_000;
 const HEARTBEAT_OR_FLOW_CONTROL = 100;
 const SILENT = failure(`timeout: no heartbeat from the origin for ${SILENCE_MAX / 1_000} s`);
+const NO_FLOW_CONTROL = failure("flow control replies do not reach the origin: import or allow $JS.FC.>");
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -82,7 +83,10 @@ interface Session {
   readonly position: Sequence;
   /** The last delivery that was accepted. Its `sequence` never decreases. */
   last: Pick<DeliveryInfo, "sequence" | "number" | "pending">;
-  hasSeenFlowControl: boolean;
+  /** The subject of the last flow control request. */
+  lastFlowSubject: string | undefined;
+  /** Set while only heartbeats repeat that request. `isDrained`: the reply has had the time to reach the origin. */
+  stall: { readonly cancel: Cancel; isDrained: boolean } | undefined;
   /** Heartbeats are overdue, and the origin is being probed. */
   isSilent: boolean;
   /** The flow control request whose reply waits for the sink. */
@@ -152,12 +156,13 @@ export class MirrorReader {
       consumer,
       position,
       last: { sequence: 0, number: 0, pending: consumer.pending },
-      hasSeenFlowControl: false,
+      lastFlowSubject: undefined,
+      stall: undefined,
       isSilent: false,
       openFlowSubject: undefined,
       held: undefined,
     };
-    this.error = undefined;
+    if (this.error !== NO_FLOW_CONTROL) this.error = undefined;
     this.pending = consumer.pending;
     this.heardAt = clock.now();
     this.#watch(session);
@@ -198,6 +203,7 @@ export class MirrorReader {
     this.#epoch++;
     this.#timer?.();
     this.#api.abandon();
+    if (this.#session !== undefined) endStall(this.#session);
     this.#subscription?.unsubscribe();
     this.#subscription = this.#session = undefined;
   }
@@ -287,6 +293,7 @@ export class MirrorReader {
 
   #handleDelivery(session: Session, message: OriginMessage): void {
     const { consumer, position, last } = session;
+    endStall(session);
     // A delivery was lost in transit, or the origin has a new leader.
     if (message.number !== last.number + 1) return this.reconnect();
     // Treating these as duplicates would acknowledge messages that were never stored.
@@ -297,7 +304,7 @@ export class MirrorReader {
     const expected = Math.max(last.sequence, position || consumer.sequence) + 1;
     if (!consumer.mayReorder || message.sequence <= expected) return this.#accept(session, message);
     // Such an origin reorders once flow control has stalled it, and a new consumer starts with an open window.
-    if (session.hasSeenFlowControl) return this.reconnect();
+    if (session.lastFlowSubject !== undefined) return this.reconnect();
     // Before that it skips only messages that it cannot send, which makes the pending count drop by more than one.
     if (message.pending === last.pending - 1) return this.#accept(session, message);
     void this.#verifyGap(session, expected, message);
@@ -335,22 +342,45 @@ export class MirrorReader {
     if (code === 0) return;
     const { last } = session;
     if (code !== HEARTBEAT_OR_FLOW_CONTROL || (lastNumber ?? last.number) !== last.number) return this.reconnect();
+    if (flowSubject !== (session.lastFlowSubject ?? flowSubject) || flowSubject === undefined) {
+      endStall(session);
+      if (this.error === NO_FLOW_CONTROL) this.error = undefined;
+    }
     if (flowSubject === undefined) {
       // The origin is idle and not stalled, so whatever was pending has left it.
       if (lastNumber !== undefined) this.pending = 0;
       return;
     }
     if (flowSubject === session.openFlowSubject) return;
-    session.hasSeenFlowControl = true;
-    session.openFlowSubject = flowSubject;
+    if (session.stall?.isDrained === true) {
+      // A new consumer starts with an open window. A durable one needs the replies as its acks.
+      if (!session.consumer.isDurable) return this.reconnect(NO_FLOW_CONTROL);
+      this.error = NO_FLOW_CONTROL;
+    }
+    session.lastFlowSubject = session.openFlowSubject = flowSubject;
     this.#sink.whenStored(() => {
       if (session !== this.#session) return;
       if (session.openFlowSubject === flowSubject) session.openFlowSubject = undefined;
       const { bus } = this.#deps;
       const to = encoder.encode(flowSubject);
-      if (!session.consumer.isDurable || last.sequence === 0) return void bus.publish(to, NONE);
-      const headers = encoder.encode(ackHeaders(last));
-      bus.publishAs!(to, to, NONE, headers, 0, headers.length, headers.length);
+      if (session.consumer.isDurable && last.sequence > 0) {
+        const headers = encoder.encode(ackHeaders(last));
+        bus.publishAs!(to, to, NONE, headers, 0, headers.length, headers.length);
+      } else bus.publish(to, NONE);
+      const isStillStalled = lastNumber !== undefined && session.last === last &&
+        session.lastFlowSubject === flowSubject;
+      if (!isStillStalled || session.stall !== undefined) return;
+      // The probe follows the reply, so a heartbeat that arrives after its answer was sent in spite of the reply.
+      const stall: NonNullable<Session["stall"]> = {
+        isDrained: false,
+        cancel: this.#api.whenDrained(() => stall.isDrained = true),
+      };
+      session.stall = stall;
     });
   }
+}
+
+function endStall(session: Session): void {
+  session.stall?.cancel();
+  session.stall = undefined;
 }

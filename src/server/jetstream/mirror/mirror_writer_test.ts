@@ -108,6 +108,26 @@ Deno.test("a work queue gets its ack only after the commit, and the lag counts w
   assert.equal(status().lag, 0);
 });
 
+Deno.test("if flow control replies have no effect, a copy says so, and continues unless they are its acks", async () => {
+  for (const [kind, starts] of [["limits", [1, 3]], ["work queue", [1]]] as const) {
+    const { clock, origin, status } = await fixture(kind, SOURCE, [1, 2, 3]);
+    origin.deliver([1, 2]);
+    origin.requestFlowControl();
+    await clock.advance(5_000);
+    // These were sent before the reply could arrive.
+    for (let i = 0; i < 3; i++) origin.stalledHeartbeat();
+    await clock.advance(5_000);
+    assert.deepEqual([origin.starts, status().error], [[1], undefined]);
+    origin.stalledHeartbeat();
+    await clock.advance(1_000);
+    assert.deepEqual(origin.starts, starts);
+    assert.match(status().error?.description ?? "", /\$JS\.FC\.>/);
+    origin.heartbeat();
+    await clock.advance(1);
+    assert.equal(status().error, undefined);
+  }
+});
+
 Deno.test("a commit with an unknown outcome is repeated without a duplicate", async () => {
   const { clock, origin, hooks, stored } = await fixture("work queue", SOURCE, [1, 2, 3]);
   hooks.after = () => {
