@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { latin1Bytes, textOf } from "../../wire/frames.ts";
+import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import { readdressed } from "../readdressed.ts";
 import { textMessage } from "../text_message.ts";
 import { ReplyRouter } from "./reply_router.ts";
@@ -11,12 +11,13 @@ Deno.test("a long chain of reply subjects between two accounts is not followed",
     const host = { delivery, clock, random, measures, uniqueId: () => server.uniqueId(), requesterOf: () => undefined };
     const [a, b] = [server.account("A"), server.account("B")];
     const routers = [new ReplyRouter(host, b, a), new ReplyRouter(host, a, b)];
-    let reply: Uint8Array = latin1Bytes("inbox");
+    const text = utf8("s");
+    let reply: Uint8Array = latin1Bytes(text);
     for (let i = 0; i < 5_000; i++) {
-      for (const router of routers) reply = router.open(readdressed(textMessage("s", ""), latin1Bytes("s"), reply));
+      for (const router of routers) reply = router.open(readdressed(textMessage(text, text), latin1Bytes(text), reply));
     }
     assert.equal(a.isHeard(reply), false);
-    const message = textMessage(textOf(reply, 0, reply.length), "x");
+    const message = textMessage(textOf(reply, 0, reply.length), text);
     assert.equal(delivery.fromClient("A", a.cache.find(reply, 0, reply.length), message), false);
   });
 });
