@@ -58,6 +58,12 @@ export class PriorityGroup {
     return (minPending > 0 && waiting >= minPending) || (minAckPending > 0 && unacknowledged >= minAckPending);
   }
 
+  /** Whether the request carries the id of a pin that has been removed. */
+  hasFormerPin({ priorityOptions }: PullRequest): boolean {
+    const id = priorityOptions?.id ?? "";
+    return this.isPinning && id !== "" && id !== this.#pin?.id;
+  }
+
   /** Returns how many messages the requests may receive in total. */
   wanted(requests: readonly PullRequest[], load: Load): number {
     const admitted = requests.filter((request) => this.admits(request, load));

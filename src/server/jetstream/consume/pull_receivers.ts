@@ -25,6 +25,8 @@ export class PullReceivers implements Receivers {
   readonly #consumer: Consumer;
   readonly #requests = new PullRequests();
   readonly #priorityGroup: PriorityGroup;
+  /** A client was unpinned, and no message has been offered since. */
+  #mayHaveFormerPins = false;
 
   constructor(deps: PullDependencies) {
     this.#deps = deps;
@@ -57,11 +59,15 @@ export class PullReceivers implements Receivers {
 
   get demand(): number {
     if (!this.#priorityGroup.areThere) return this.#requests.left;
-    return this.#priorityGroup.wanted(this.#requests.all, this.#load);
+    const { all } = this.#requests;
+    const wanted = this.#priorityGroup.wanted(all, this.#load);
+    // The next message ends a request with a former pin, even if no other request takes the message.
+    return wanted === 0 && all.some((request) => this.#priorityGroup.hasFormerPin(request)) ? 1 : wanted;
   }
 
   send(message: OutgoingMessage, now: Millis): boolean {
     const { size } = message;
+    if (this.#mayHaveFormerPins) this.#finishFormerPins();
     for (let request = this.#nextRequest(); request !== undefined; request = this.#nextRequest()) {
       const pin = this.#priorityGroup.isPinning ? this.#priorityGroup.pin?.id ?? this.#deps.uniqueId() : "";
       if (request.until <= now) this.#finish(request, "408 Request Timeout");
@@ -132,9 +138,13 @@ export class PullReceivers implements Receivers {
   }
 
   #unpin(reason: "admin" | "timeout"): void {
-    const id = this.#priorityGroup.unpin(reason);
-    if (id === undefined) return;
-    for (const request of this.#requests.takeOver(({ priorityOptions }) => priorityOptions?.id === id)) {
+    if (this.#priorityGroup.unpin(reason) !== undefined) this.#mayHaveFormerPins = true;
+  }
+
+  /** Runs only when a message is ready. An unpinned client that pulled again earlier could be pinned again. */
+  #finishFormerPins(): void {
+    this.#mayHaveFormerPins = false;
+    for (const request of this.#requests.takeOver((request) => this.#priorityGroup.hasFormerPin(request))) {
       this.#finish(request, WRONG_PIN);
     }
   }
