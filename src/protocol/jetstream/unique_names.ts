@@ -2,6 +2,8 @@
 
 /** JetStream allows 255 characters; the rest is reserved for the suffix that makes a name unique. */
 const LONGEST = 200;
+/** As on nats-server. The name is part of every delivery's reply subject. */
+const GENERATED_LENGTH = 8;
 
 /** Assigns each text a unique name, which is stable for the lifetime of this object. */
 export class Names {
@@ -23,6 +25,17 @@ export class Names {
     this.#names.set(text, name);
     this.#taken.add(name);
     return name;
+  }
+}
+
+/**
+ * Returns a name for a consumer whose request gives none. It is the end of a NUID's counter, which does not repeat within
+ * a process. `isTaken` excludes the names that clients and other processes have chosen.
+ */
+export function generatedConsumerName(nuid: () => string, isTaken: (name: string) => boolean): string {
+  for (;;) {
+    const name = nuid().slice(-GENERATED_LENGTH);
+    if (!isTaken(name)) return name;
   }
 }
 

@@ -15,6 +15,7 @@ import {
   refusalToChangeConsumer,
 } from "../../../protocol/jetstream/mod.ts";
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
+import { generatedConsumerName } from "../../../protocol/jetstream/unique_names.ts";
 import type { Operation, Start } from "../../../protocol/operations.ts";
 import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
 import {
@@ -97,7 +98,11 @@ function withinLimits(
 
 function createOn(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Awaitable<ApiReply> {
   const { config: stream } = channel.stream;
-  const config = sourcingConfig(asked.config, asked.name || asked.config.name || "", stream, () => deps.nuid.next());
+  const given = asked.name || asked.config.name || "";
+  const uniqueId = () => deps.nuid.next();
+  const isTaken = (name: string) => channel.consumers.has(name) || sharedGroups(channel).has(name);
+  const unusedName = () => generatedConsumerName(uniqueId, isTaken);
+  const config = sourcingConfig(asked.config, given, stream, given === "" ? unusedName : uniqueId);
   const { name } = config;
   // The request is checked, not the stored form: a `direct` consumer may start anywhere in a work queue.
   const problem = isDurableSourcing(config) ? workQueueProblem(asked.config, stream) : undefined;
