@@ -27,6 +27,7 @@ import {
   filtersOf,
   firstUndelivered,
   forgetCounts,
+  isExhausted,
   isIndexed,
   ordersByKey,
   pendingInOrder,
@@ -68,7 +69,9 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   const config = JSON.parse(operation.config) as ConsumerConfig;
   const present = channel.consumers.get(operation.consumer);
   if (present !== undefined) {
+    const isMoved = config.deliver_subject !== present.config.deliver_subject;
     reconfigure(context, present, config);
+    if (isMoved && context.leading) redeliverPending(context, present, now);
     return DONE;
   }
   const limit = channel.stream.config.max_consumers;
@@ -130,6 +133,18 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
   dispatch.deadlines.shift(shift);
   if (sub.pending.size > 0) dispatch.ackState = "changed";
   armAtMost(context, sub, dispatch.deadlines.next);
+}
+
+/** The subscriber of the former deliver subject is gone, so its messages go to the new one before any later message. */
+function redeliverPending(context: Context, consumer: Consumer, now: Millis): void {
+  const { sub, config } = consumer;
+  // With ack policy `flow_control`, the receiver resets the consumer. With ordering by key, a pending message may not be
+  // ready to send.
+  if (config.ack_policy === "flow_control" || ordersByKey(consumer)) return;
+  for (const sequence of pendingInOrder(sub)) {
+    if (!isExhausted(sub, sequence)) queueRedelivery(consumer, sequence, now);
+  }
+  context.askDispatch(consumer);
 }
 
 /** The new filters apply after the cursor, so an interest stream need not keep the earlier messages that they add. */
