@@ -151,6 +151,12 @@ export interface MessageBus {
   claim?(): (() => void) | undefined;
 
   /**
+   * Describes the publisher of the current message, as `Nats-Request-Info` does. Returns `undefined` unless it is
+   * connected to this server. A publisher in another account is described only as far as its import shares.
+   */
+  requester?(): object | undefined;
+
+  /**
    * Calls `listener` when a batch of received messages ends: after each read with one busy connection, and at the end
    * of the turn with several. There is one listener.
    */

@@ -44,6 +44,7 @@ const FORWARDED = [
   "caughtUp",
   "holdBack",
   "claim",
+  "requester",
   "onTopology",
 ];
 

@@ -4,6 +4,7 @@ import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { NatsEndpoint } from "../../ports/message_bus.ts";
 import type { Account, Delivery } from "./delivery/mod.ts";
 import type { InProcessBus } from "./in_process_bus.ts";
+import type { Message } from "./message.ts";
 import type { Turn } from "./output/mod.ts";
 
 /** `api`: subscriptions to `$JS.…` receive nothing and announce no interest. `all`: the bus is disconnected. */
@@ -27,6 +28,8 @@ export interface BusHost {
   readonly way: NatsEndpoint;
   readonly limits: { readonly maxPayload: number; readonly maxPending: number };
   uniqueId(): string;
+  /** See `MessageBus.requester`. `account` is that of the bus. Absent if the bus serves no API. */
+  requesterOf?(message: Message, account: string): object | undefined;
   /** `branch` is the account of a branch; `undefined` for any other bus. */
   suspension(branch: Account | undefined): Suspension;
   openBranch(root: InProcessBus, account: string): InProcessBus;

@@ -68,6 +68,8 @@ export class InProcessBus implements MessageBus, Target {
   /** The message whose handler is running, and the subject of that subscription. */
   #current: Message | undefined;
   #currentSubject = "";
+  /** As `#current`, but also set if the handler got a copy. */
+  #handled: Message | undefined;
   /** The last subject published to, which is known to be valid. */
   readonly #recent = new RecentSubject();
   /** The head of the message being published: `subject reply size CR LF`. */
@@ -224,6 +226,10 @@ export class InProcessBus implements MessageBus, Target {
     return this.#current && claim(this.#current, this.#currentSubject, this.#account, this.#host.delivery);
   }
 
+  requester(): object | undefined {
+    return this.#handled && this.#host.requesterOf?.(this.#handled, this.accountName);
+  }
+
   flush(): Promise<void> {
     if (!this.#open) return Promise.reject(new Error("the bus is closed"));
     return new Promise((resolve) => this.#host.clock.soon(resolve));
@@ -293,9 +299,11 @@ export class InProcessBus implements MessageBus, Target {
     root.#publisher = message.origin;
     if (!root.#handedOut) this.#host.turn.touch();
     root.#handedOut = true;
+    this.#handled = message;
     if (message.payload !== message.buffer || message.shownEnd > message.shownStart) {
       // The message comes from another account, or its parts are not contiguous.
       (subscription as BusSubscription).handler(copyOf(message));
+      this.#handled = undefined;
       return true;
     }
     const inbound = this.#inbound;
@@ -311,7 +319,7 @@ export class InProcessBus implements MessageBus, Target {
     this.#current = message;
     this.#currentSubject = subscription.subject;
     (subscription as BusSubscription).handler(inbound);
-    this.#current = undefined;
+    this.#current = this.#handled = undefined;
     return true;
   }
 

@@ -9,6 +9,7 @@ import { type Account, RaftGuard } from "./delivery/mod.ts";
 import { newNonce } from "./identity.ts";
 import { InProcessBus } from "./in_process_bus.ts";
 import { JetStreamGrants } from "./jetstream_grants.ts";
+import type { Message } from "./message.ts";
 import { hasNoCredentials, type OwnLogin } from "./security/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 
@@ -17,6 +18,7 @@ export class LocalBuses extends ServerComponent implements BusHost {
   /** Anonymous in the global account until {@link logIn}. */
   own: BusHost["own"];
   readonly jetStream: JetStreamGrants;
+  readonly #describe: (origin: object) => object | undefined;
   readonly #accounts: AccountRegistry;
   readonly #ports: () => ClientPorts;
   /** The last warning about the account's JetStream claims, so that it is logged once. */
@@ -34,8 +36,10 @@ export class LocalBuses extends ServerComponent implements BusHost {
     accounts: AccountRegistry,
     ports: () => ClientPorts,
     load: (account: string) => void,
+    describe: (origin: object) => object | undefined,
   ) {
     super(server);
+    this.#describe = describe;
     this.#load = load;
     this.#accounts = accounts;
     this.#ports = ports;
@@ -82,6 +86,13 @@ export class LocalBuses extends ServerComponent implements BusHost {
       this.#share();
     }
     return bus;
+  }
+
+  requesterOf({ requester, origin }: Message, account: string): object | undefined {
+    if (requester !== undefined || origin === undefined) return requester;
+    const view = this.#describe(origin);
+    // A stream import or a service's reply shares nothing about its publisher.
+    return view !== undefined && "acc" in view && view.acc === account ? view : undefined;
   }
 
   busClosed(bus: InProcessBus): void {

@@ -61,6 +61,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
       accounts,
       () => clients.clientPorts,
       (name) => authority.load(name),
+      (origin) => requesterOf(origin, true),
     );
     const authority: Authority = this.#authority = new Authority(this, {
       operatorMode: ports.operatorMode,

@@ -38,9 +38,11 @@ export interface AuditedRequest {
   readonly subject: string;
   readonly request: string;
   readonly response: string;
+  readonly client: object | undefined;
 }
 
 const encoder = new TextEncoder();
+const AUDIT = encoder.encode("$JS.EVENT.ADVISORY.API");
 
 export class Advisories {
   readonly #deps: AdvisoryDependencies;
@@ -49,9 +51,14 @@ export class Advisories {
     this.#deps = deps;
   }
 
-  /** The bus does not say who sent a request, so `client` is empty. */
-  audit({ request, ...rest }: AuditedRequest): void {
-    this.#publish("API", "api_audit", { ...rest, client: {}, request: request || undefined });
+  /** Describes the client of the request that is being received, if the audit has a subscriber. */
+  auditedClient(): object | undefined {
+    const { bus } = this.#deps;
+    return bus.isHeard?.(AUDIT) === true ? bus.requester?.() : undefined;
+  }
+
+  audit({ request, client = {}, ...rest }: AuditedRequest): void {
+    this.#publish("API", "api_audit", { ...rest, client, request: request || undefined });
   }
 
   /** `until`: RFC 3339. */

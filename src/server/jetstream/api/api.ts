@@ -66,6 +66,8 @@ export interface ApiRequest {
   readonly reply: Uint8Array;
   /** For the audit advisory and the log. */
   readonly subject?: string;
+  /** For the audit advisory. */
+  readonly client?: object | undefined;
 }
 
 /** A JSON reply, or `undefined` if the handler has replied by other means. */
@@ -210,7 +212,8 @@ export class Api {
     const route = routeOf(this.#operations, subject.slice(prefix.length));
     const size = payloadEnd - payloadStart;
     const text = size > JSON_LENGTH_MAX ? "" : decodeText(buffer, payloadStart, payloadEnd).trim();
-    const request = { names: route?.names ?? [], text, reply, subject };
+    const client = route?.operation.replyType === "" ? undefined : this.#advisories.auditedClient();
+    const request = { names: route?.names ?? [], text, reply, subject, client };
     const rejection = route?.isWellFormed === true
       ? payloadRejection(size, text) ?? levelRejection(message, route.operation, text)
       : { error: badRequest(`this server does not support ${subject}`), status: "503" };
@@ -322,7 +325,7 @@ export class Api {
     else if (this.#deps.outbound.leading) sendStatus(this.#deps.bus, request.reply, status);
   }
 
-  #send(type: string, { reply, subject = "", text }: ApiRequest, result: object): void {
+  #send(type: string, { reply, subject = "", text, client }: ApiRequest, result: object): void {
     const { bus, outbound, journal } = this.#deps;
     if (!outbound.leading) return;
     const response = this.#jsonOf(type, result);
@@ -331,7 +334,8 @@ export class Api {
     if (bytes.length <= bus.maxPayload) bus.publish(reply, bytes);
     else bus.publishAs!(reply, reply, NONE, bytes, 0, 0, bytes.length);
     // The audit advisory must not reveal messages to its subscribers.
-    if (!("message" in result)) this.#advisories.audit({ server: journal.nodeId, subject, request: text, response });
+    if ("message" in result) return;
+    this.#advisories.audit({ server: journal.nodeId, client, subject, request: text, response });
   }
 
   #jsonOf(type: string, result: object): string {
