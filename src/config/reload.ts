@@ -107,8 +107,6 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
   if (webSocket !== undefined) return webSocket;
   const leafNodes = fixedLeafPort(before.nats, after.nats);
   if (leafNodes !== undefined) return leafNodes;
-  const storage = loweredStorageLimit(before.nats, after.nats);
-  if (storage !== undefined) return storage;
   const changes = RELOADABLE.filter(({ field }) => !same(before.nats[field], after.nats[field]));
   const lines = ["Reloaded: authorization users", "Reloaded: accounts"];
   for (const { line } of changes) if (line !== undefined) lines.push(`Reloaded: ${line(after.nats)}`);
@@ -161,15 +159,6 @@ function fixedLeafPort({ leafNodes: old }: NatsOptions, { leafNodes: now }: Nats
   if (old.host !== now.host) return refused("leafnodes host", old.host, now.host);
   const [was, is] = [old.tls !== undefined, now.tls !== undefined];
   return was === is ? undefined : refused("leafnodes tls", was, is);
-}
-
-/** As on nats-server, a storage limit cannot be lowered: the streams may have reserved all of it. */
-function loweredStorageLimit(before: NatsOptions, after: NatsOptions): ReloadRefused | undefined {
-  for (const storage of ["file", "memory"] as const) {
-    const [old, now] = [before.jetstreamLimits?.[storage] ?? -1, after.jetstreamLimits?.[storage] ?? -1];
-    if (now >= 0 && now < old) return refused("decreasing jetstream max memory and store", old, now);
-  }
-  return undefined;
 }
 
 /** The options that cannot be reloaded, with their names in errors. The value `unset` is shown as empty. */

@@ -188,12 +188,3 @@ Deno.test("a reload removes no_auth_user only with its user, and keeps the defau
   assert.equal(reload("", 'default_js_domain { "$G": hub }\n').kind, "refused");
   assert.deepEqual(applied("", "server_metadata { rack: a }\n").lines, [...ALWAYS, "Reloaded: metadata"]);
 });
-
-Deno.test("a reload sets, raises or removes a storage limit, but does not lower it", () => {
-  for (const key of ["max_file_store", "max_memory_store"]) {
-    const limit = (size: string) => `jetstream { store_dir: data, ${size && `${key}: ${size}`} }\n`;
-    const kindOf = (first: string, second: string) => reload(limit(first), limit(second)).kind;
-    assert.deepEqual([kindOf("", "1MB"), kindOf("1MB", "2MB"), kindOf("1MB", "")], ["applied", "applied", "applied"]);
-    assert.equal(kindOf("2MB", "1MB"), "refused");
-  }
-});

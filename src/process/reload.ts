@@ -42,20 +42,12 @@ export class Reloader {
       const result = this.#reread(this.#inUse);
       if (result.kind === "applied") return void await this.#apply(result, server);
       this.#log.nats.error(result.line);
-      this.#logAsNatsServer(result.line);
       return result.line;
     } catch (error) {
       const reason = `Reload: ${error instanceof Error ? error.message : error}`;
       this.#log.streaming.error(reason);
-      this.#logAsNatsServer(reason);
       return reason;
     }
-  }
-
-  /** With JetStream the server may replace a nats-server, whose operators watch the log for this line. */
-  #logAsNatsServer(line: string): void {
-    if (!this.#inUse.nats.jetstream) return;
-    this.#log.nats.error(`Failed to reload server configuration: ${line.replace(/^(STREAM: )?Reload: /, "")}`);
   }
 
   async #apply({ options, changed, warnings, lines }: ReloadApplied, server: RunningServer): Promise<void> {

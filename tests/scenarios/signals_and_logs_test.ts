@@ -252,7 +252,7 @@ async function startWithFile(fixture: Scenario, text = ""): Promise<{ server: Se
   return { server, url: await server.natsUrl() };
 }
 
-scenario("a reload raises max_file_store, but does not lower it", async (fixture) => {
+scenario("a reload raises max_file_store", async (fixture) => {
   const limit = (size: string) => `jetstream { store_dir: data, max_file_store: ${size} }\n`;
   const { server, url } = await startWithFile(fixture, limit("10MB"));
   const nc = await connect({ servers: url, reconnect: false });
@@ -260,7 +260,6 @@ scenario("a reload raises max_file_store, but does not lower it", async (fixture
   const create = async () => (await apiReply(nc, "STREAM.CREATE.S", { name: "S", max_bytes: 15e6 })).error?.err_code;
   assert.equal(await create(), 10047);
   await reload(fixture, server, limit("100MB"), /Reloaded server configuration$/);
-  await reload(fixture, server, limit("10MB"), /\[ERR\] Failed to reload server configuration: config .* decreasing/);
   assert.equal(await create(), undefined);
 });
 
