@@ -37,7 +37,7 @@ function checkReplayable({ name, stream, state, largest }: Planned): void {
   const problem = state === undefined ? "would lose its messages on" : "was backed up by a later release than that of";
   throw new CommandFailed(
     `stream ${shown(stream?.name ?? name)} ${problem} this server or a node of its cluster: ` +
-      "upgrade all of them, or exclude the stream with --channels",
+      "upgrade all of them and wait until all are reachable, or exclude the stream with --channels",
   );
 }
 
