@@ -161,3 +161,24 @@ scenario(
     });
   },
 );
+
+scenario("a restored schedule does not repeat its last occurrence after a restart", async (fixture) => {
+  const store = ["-js", "-sd", "target"];
+  const [origin, target] = await Promise.all([fixture.server(["-js"]), fixture.server(store)]);
+  const schedule = (pattern: string) => ({ "Nats-Schedule": pattern, "Nats-Schedule-Target": "timed.out" });
+  await ApiClient.use(origin.url, async (client) => {
+    await client.create("timed", { subjects: ["timed.*"], allow_msg_schedules: true });
+    await client.consumer("timed", "c", { filter_subject: "timed.out" });
+    const soon = new Date(Date.now() + 2_000);
+    const daily = `${soon.getUTCSeconds()} ${soon.getUTCMinutes()} ${soon.getUTCHours()} * * *`;
+    await client.request("timed.daily", "daily", schedule(daily));
+    await client.ack(await client.next("timed", "c"));
+  });
+  await adminClientOf(origin.url)("backup", `${fixture.folder}/copy`, "--fast");
+  await adminClientOf(target.url)("restore", `${fixture.folder}/copy`);
+  await target.server.terminate();
+  await ApiClient.use((await fixture.server(store)).url, async (client) => {
+    await client.request("timed.once", "once", schedule(`@at ${new Date().toISOString()}`));
+    assert.equal((await client.next("timed", "c")).string(), "once");
+  });
+});

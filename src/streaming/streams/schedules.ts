@@ -50,11 +50,11 @@ export function scheduleFiredBy(messages: PackedMessages, i: number): Sequence |
 
 /** Gives a stream its schedules when its configuration first allows them. `last` is its last sequence. */
 export function enableSchedules({ settings }: Context, stream: Stream, last: Sequence): void {
-  if (stream.config.allow_msg_schedules !== true || stream.schedules !== undefined || stream.index === undefined) {
-    return;
+  if (stream.config.allow_msg_schedules === true && stream.index !== undefined) {
+    stream.schedules ??= new MessageSchedules(stream.index, last);
   }
-  stream.schedules = new MessageSchedules(stream.index, last);
-  if (settings.clustered === false) stream.schedules.unrecorded = new Set();
+  // A loaded stream has its schedules from its record already.
+  if (stream.schedules !== undefined && settings.clustered === false) stream.schedules.unrecorded ??= new Set();
 }
 
 /** Returns the part of an {@link Arrival} that concerns schedules, for the message that `parts` has found in `bytes`. */
