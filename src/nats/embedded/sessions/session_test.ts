@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
+import { withEmbedded, withStillTime } from "../../../../tests/support/embedded_nats.ts";
 import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
 import { pipeOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
 import { Failure, type FrameParser } from "../../wire/parser.ts";
@@ -60,5 +60,26 @@ Deno.test("an accepted verb without a handler is an error", async () => {
     session!.frame({ verb: Verb.RouteMessage } as FrameParser);
     await client.until((received) => received === "-ERR 'Unknown Protocol Operation'\r\n");
     await client.close();
+  });
+});
+
+Deno.test("an oversized message is read to its end, unless it is many times too large", async () => {
+  await withStillTime({ maxPayload: 100_000 }, async (server, clock) => {
+    const network = new MemoryNetwork().host("10.0.0.1");
+    const listener = await network.listen({ host: "10.0.0.1", port: 1 });
+    for (const [size, isRead] of [[300_000, true], [1_000_000, false]] as const) {
+      const client = new RawNatsClient(pipeOf(await network.dial(listener.address, { timeout: 1_000 })));
+      const connection = await listener.accept();
+      assert.ok(connection);
+      const session = new PingedSession(1, connection, server);
+      session.write(new TextEncoder().encode("PONG\r\n"));
+      await client.send(`PUB a ${size}\r\n${"x".repeat(size)}\r\n`);
+      await session.run();
+      await client.until((received) => received !== "");
+      await clock.advance(100);
+      await session.ended;
+      assert.equal(await connection.read(new Uint8Array(1)) === 0, isRead, `${size} bytes`);
+    }
+    listener.close();
   });
 });

@@ -20,6 +20,8 @@ const CHANGES_PER_TURN = 500;
  * the error.
  */
 const LINGER_TIME: Millis = 100;
+/** Reading stops after this many times the maximum payload, so that the write of a far larger message fails. */
+const LINGER_PAYLOADS = 4;
 
 /** What every session needs from its server. */
 export interface SessionHost {
@@ -218,7 +220,12 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     this.server.clock.wakeAt(this.server.clock.now() + LINGER_TIME, () => this.#disconnect());
     const rest = new Uint8Array(64 * 1024);
     const drop = async () => {
-      while (await this.connection.read(rest) > 0);
+      let allowance = LINGER_PAYLOADS * this.server.limits.maxPayload;
+      while (allowance > 0) {
+        const count = await this.connection.read(rest);
+        if (count === 0) return;
+        allowance -= count;
+      }
     };
     // The connection is being closed anyway.
     drop().catch(() => {});
