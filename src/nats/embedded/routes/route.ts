@@ -144,6 +144,8 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     this.registered = true;
     this.registeredAt = this.server.clock.now();
     this.parser.limits = PEER_LIMITS;
+    // The prefixes depend on the peer's INFO.
+    this.#verbs.clear();
   }
 
   /** Probes the peer. */
@@ -233,7 +235,13 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
       this.close("Slow Consumer (Pending Bytes)");
       return false;
     }
-    writePeerMessage(this.outbox, this.#verbsFor(account, message.leafCluster), message, queues, this.peer!.headers);
+    writePeerMessage(
+      this.outbox,
+      this.#verbsFor(account, message.leafCluster),
+      message,
+      queues,
+      this.peer?.headers === true,
+    );
     this.received(message.size);
     if (!this.outbox.dirty) this.server.turn.mark(this.outbox);
     slowDown(this, message, this.server.limits.maxPending);
@@ -255,11 +263,11 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   }
 
   #verbsFor(account: string, leafCluster: ByteText): MessageVerbs {
-    const isNamed = leafCluster !== "" && this.peer!.knowsLeafClusters;
+    const isNamed = leafCluster !== "" && this.peer?.knowsLeafClusters === true;
     const key = isNamed ? `${leafCluster} ${account}` : account;
     let verbs = this.#verbs.get(key);
     if (verbs === undefined) {
-      const name = accountOnRoute(account, this.peer!.sameKind);
+      const name = accountOnRoute(account, this.peer?.sameKind === true);
       const plain = latin1Bytes(isNamed ? byteText`LMSG ${leafCluster} ${name} ` : byteText`RMSG ${name} `);
       const withHeader = isNamed ? plain : latin1Bytes(byteText`HMSG ${name} `);
       this.#verbs.set(key, verbs = { plain, withHeader, isExplicit: isNamed });

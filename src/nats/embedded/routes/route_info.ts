@@ -109,8 +109,8 @@ export const UNKNOWN_ROUTE = -1;
 
 const encoder = new TextEncoder();
 
-/** The INFO line of this server. */
-export function ownInfoLine(own: OwnInfo): Uint8Array {
+/** The INFO line of this server. The protocol has a `nonce` in the first one of a connection, which no peer signs. */
+export function ownInfoLine(own: OwnInfo, nonce?: string): Uint8Array {
   const info = {
     server_id: own.serverId,
     server_name: own.serverName,
@@ -124,6 +124,7 @@ export function ownInfoLine(own: OwnInfo): Uint8Array {
     ...(own.tls ? { tls_required: true, tls_verify: true } : {}),
     max_payload: own.maxPayload,
     ...(own.advertise === undefined ? {} : { ip: `nats-route://${own.advertise}/` }),
+    ...(nonce === undefined ? {} : { nonce }),
     ...(own.cluster === undefined ? {} : { cluster: own.cluster }),
     ...(own.connectUrls.length === 0 ? {} : { connect_urls: own.connectUrls }),
     ...(own.webSocketUrls.length === 0 ? {} : { ws_connect_urls: own.webSocketUrls }),

@@ -23,6 +23,8 @@ export class RouteSession extends Route {
   /** The origin of the current message. */
   readonly #origin = { ...MEMBER };
   #verbose = false;
+  /** Whether its CONNECT has passed the checks of credentials and cluster name. */
+  #isConnected = false;
 
   override frame(parser: FrameParser): boolean {
     if (this.closed) return false;
@@ -110,7 +112,8 @@ export class RouteSession extends Route {
       if (!yes) return this.fail("Authorization Violation", "Authentication Failure");
       this.admitted();
       if (connect.received !== undefined) return this.mesh.resume(this, connect.name, connect.received);
-      if (this.mesh.named(this, connect)) this.#ok();
+      this.#isConnected = this.mesh.named(this, connect);
+      if (this.#isConnected) this.#ok();
     };
     const done = isLater(admitted) ? admitted.then(go) : go(admitted);
     if (done !== undefined) this.waitFor(done);
@@ -182,9 +185,14 @@ export class RouteSession extends Route {
     else deliver(tracing.tracer);
   }
 
-  /** Returns the account that the line names; `undefined` if it is unknown or the route is not registered. */
+  /** Whether the peer's interest and messages count: on a registered route, and between its CONNECT and its INFO. */
+  get #isServed(): boolean {
+    return this.registered || (this.#isConnected && this.peer === undefined);
+  }
+
+  /** Returns the account that the line names; `undefined` if it is unknown or the peer is not served. */
   #account(parser: FrameParser, index = 0): Account | undefined {
-    if (!this.registered) return undefined;
+    if (!this.#isServed) return undefined;
     const { buffer, tokens } = parser;
     const [start, end] = [tokens[2 * index]!, tokens[2 * index + 1]!];
     // It is nearly always the previous line's account, and comparing bytes is much cheaper than making a string.

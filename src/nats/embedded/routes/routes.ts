@@ -35,6 +35,7 @@ import { RoutePermissions } from "./route_permissions.ts";
 import { securedRoute } from "./route_tls.ts";
 import type { Route, RouteMesh } from "./route.ts";
 import { RouteSession } from "./route_session.ts";
+import { newNonce } from "../identity.ts";
 import { acceptConnections } from "../accepted_connections.ts";
 
 const DEFAULT_AUTH_TIMEOUT: Millis = 2_000;
@@ -407,7 +408,7 @@ export class Routes implements RouteMesh, RouteTable {
   }
 
   hello(session: Route): Uint8Array {
-    const info = ownInfoLine(this.#ownInfo());
+    const info = ownInfoLine(this.#ownInfo(), newNonce(this.#host.random));
     return session.dialed === undefined ? info : concatenated(this.#connectLine(session), info);
   }
 

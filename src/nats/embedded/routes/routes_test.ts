@@ -1,5 +1,6 @@
 /** The route port at the level of protocol lines, compared with the Go server's replies. */
 import assert from "node:assert/strict";
+import { TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
 import { routePort, startMember } from "../../../../tests/support/mesh.ts";
 import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/raw_route_peer.ts";
 import { probeRoute, quietClient, withCluster } from "../../../../tests/support/route_port.ts";
@@ -87,7 +88,9 @@ Deno.test("a route that the server closes has a line in the log that says why", 
 Deno.test("INFO on a route has what other servers need, and nothing that newer ones would misread", async () => {
   await withCluster({}, async (server, port) => {
     const peer = await RawNatsClient.connect(port);
-    assert.deepEqual(peer.info, {
+    const { nonce, ...info } = peer.info;
+    assert.match(String(nonce), /^[\w-]{15}$/);
+    assert.deepEqual(info, {
       server_id: server.serverId,
       server_name: "us",
       version: "2.9.24",
@@ -308,5 +311,23 @@ Deno.test("the shown subject travels after the reply subject, in both directions
     assert.equal(seen, "MSG to@example 7 $JS.ACK.s@t.c.1.1.1.9.0 2\r\nhi\r\nMSG here 7 a@b 2\r\nho\r\n");
     await client.close();
     await peer.close();
+  });
+});
+
+Deno.test("a peer is served from its accepted CONNECT on, before its INFO", async () => {
+  const lines = "RS+ $G out\r\nRMSG $G in 1\r\nx\r\n";
+  const login = { user: "ru", pass: "rp" };
+  await withCluster({ authorization: { user: "ru", password: "rp", timeout: TEST_TIMEOUT } }, async (server, port) => {
+    const client = await quietClient(server);
+    await client.ask("SUB in 1\r\n");
+    for (const first of ["", peerConnect({ ...login, pass: "no" }), peerConnect({ ...login, cluster: "other" })]) {
+      const [, isClosed] = await probeRoute(port, first + lines);
+      assert.deepEqual([isClosed, await client.ask("")], [true, ""], first);
+    }
+    const peer = await RawNatsClient.connect(port);
+    await peer.ask(peerConnect(login) + lines);
+    assert.equal(await client.ask("PUB out 1\r\ny\r\n"), "MSG in 1 1\r\nx\r\n");
+    assert.equal(await peer.ask(""), "RMSG $G out 1\r\ny\r\n");
+    await Promise.all([client.close(), peer.close()]);
   });
 });
