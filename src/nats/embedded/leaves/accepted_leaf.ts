@@ -63,6 +63,8 @@ export class AcceptedLeaf extends Leaf {
   async run(hasSentInfo: boolean): Promise<void> {
     this.server.log.notice(`${this} - Leafnode connection created`);
     if (!hasSentInfo) this.write(this.#port.hello(this));
+    // The peer waits for INFO, so its time to log in begins when that is sent.
+    this.outbox.flush();
     this.expectIdentity(this.#port.authTimeout);
     await this.serve();
   }
