@@ -62,3 +62,8 @@ export function userTokenView(jwt: string) {
   const tags = new Fields(nats).texts("tags");
   return { issuer_key: issuer, ...(name === "" ? {} : { name_tag: name }), ...(tags.length === 0 ? {} : { tags }) };
 }
+
+/** Returns the `name_tag` of a connection in events and monitoring: its account's name, or its key if it has none. */
+export function accountTagView(account: string, jwt: string | undefined) {
+  return jwt === undefined ? {} : { name_tag: claimsIn(jwt)?.name || account };
+}

@@ -40,6 +40,7 @@ export interface ConnectionView {
   readonly account: string;
   /** Empty without one. */
   readonly jwt: string;
+  readonly accountJwt?: string | undefined;
   readonly tlsVersion: string;
   readonly tlsCipher: string;
 }
@@ -89,6 +90,7 @@ function viewWith(session: Client, subscriptions: ConnectionView["subscriptions"
     user: session.user,
     account: session.account.name,
     jwt: session.user === "" ? "" : request.jwt,
+    accountJwt: session.account.said?.options.jwt,
     tlsVersion: connection.tls?.version ?? "",
     tlsCipher: connection.tls?.cipher ?? "",
   };

@@ -12,7 +12,7 @@ import {
   subsParameter,
   timeText,
 } from "./page_texts.ts";
-import { userTokenView } from "./account_view.ts";
+import { accountTagView, userTokenView } from "./account_view.ts";
 import { ClosedClient } from "./closed_clients.ts";
 import { type ConnectionView, viewOfBus, viewOfOpenSession } from "./connection_view.ts";
 import type { Client } from "../clients/mod.ts";
@@ -179,7 +179,7 @@ function view(
     ...named("tls_cipher_suite", row.tlsCipher),
     ...(auth ? named("authorized_user", row.user) : {}),
     ...(auth && row.account !== GLOBAL_ACCOUNT ? { account: row.account } : {}),
-    ...(auth ? userTokenView(row.jwt) : {}),
+    ...(auth ? { ...userTokenView(row.jwt), ...accountTagView(row.account, row.accountJwt) } : {}),
     ...(listed.length === 0
       ? {}
       : subs.detail

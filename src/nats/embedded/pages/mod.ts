@@ -3,7 +3,7 @@
  * Knows the format of the Go server's pages, and reads the server through `shown_server.ts`.
  * Must not know HTTP, and must not change the server.
  */
-export { userTokenView } from "./account_view.ts";
+export { accountTagView, userTokenView } from "./account_view.ts";
 export { trafficOf } from "./accountz.ts";
 export { ClosedClients } from "./closed_clients.ts";
 export { viewOfSession } from "./connection_view.ts";

@@ -3,7 +3,7 @@ import { claimsIn } from "../../../protocol/nats_jwt.ts";
 import { nanosFromMillis } from "../../../protocol/units.ts";
 import type { Client } from "../clients/mod.ts";
 import type { LeafView } from "../leaves/mod.ts";
-import { type ShownServer, timeText, userTokenView } from "../pages/mod.ts";
+import { accountTagView, type ShownServer, timeText, userTokenView } from "../pages/mod.ts";
 import { REPLY_EXPIRY } from "../security/mod.ts";
 
 /** `seq` counts this server's system messages. */
@@ -26,7 +26,7 @@ export function serverView(server: ShownServer, seq: number) {
 export function requesterView(client: Client, isShared: boolean, server: ShownServer) {
   const rtt = Number(nanosFromMillis(client.roundTrip));
   if (!isShared) return { acc: client.account.name, ...(rtt === 0 ? {} : { rtt }) };
-  const { jwt: _, ...view } = clientView(client) as ReturnType<typeof clientView> & { jwt?: string };
+  const { jwt: _, ...view } = loginView(client) as ReturnType<typeof loginView> & { jwt?: string };
   return {
     ...view,
     server: server.serverName,
@@ -45,7 +45,13 @@ export function leafView(leaf: LeafView, isShared: boolean, server: ShownServer)
   };
 }
 
+/** Describes a client in an event. `name_tag` names its account here, and its user in a request. */
 export function clientView(client: Client) {
+  const { name, said } = client.account;
+  return { ...loginView(client), ...accountTagView(name, said?.options.jwt) };
+}
+
+function loginView(client: Client) {
   const { request, user, stopped } = client;
   const isOverWebSocket = client.connection.isWebSocket === true;
   return {
