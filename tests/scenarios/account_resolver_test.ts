@@ -134,7 +134,7 @@ for (const type of ["full", "cache"]) {
         revocations: { "*": Math.floor(Date.now() / 1_000) + 600 },
       });
       await system.send(`PUB $SYS.REQ.CLAIMS.UPDATE in ${jwt.length}\r\n${jwt}\r\n`);
-      assert.match(await system.untilClosed(), /Authorization Violation/);
+      assert.match(await system.untilClosed(), /User Authentication Revoked/);
       assert.match((await connectAs(port, operator.systemAccount)).heard, /Authorization Violation/);
     });
     await Deno.remove(dir, { recursive: true });
@@ -152,5 +152,45 @@ Deno.test("an account imports its own CONNZ from a system account without export
     await client.send("SUB in 1\r\nPUB own in 0\r\n\r\n");
     assert.match(await client.until((text) => text !== ""), /"num_connections": ?1,/);
     assert.match(await client.ask("SUB none 2\r\nPUB other none 0\r\n\r\n"), /HMSG none .*\r\nNATS\/1.0 503/);
+  });
+});
+
+Deno.test("a deleted account returns only with a newer JWT, also if another server has missed the deletion", async () => {
+  const [operator, shop] = [new Operator(), createAccount()];
+  const folder = await Deno.makeTempDir();
+  const now = Math.floor(Date.now() / 1_000);
+  const issued = (age: number) => operator.account(shop, {}, { iat: now - age });
+  const jwt = issued(10);
+  const one = await start(operator, `${folder}/1`);
+  const system = await connectAs(one.address.port, operator.systemAccount);
+  const login = async () => (await connectAs(one.address.port, shop)).heard;
+  await ask(system, "$SYS.REQ.CLAIMS.UPDATE", jwt);
+  const deletion = token(operator.key, operator.key, "generic", { accounts: [shop.getPublicKey()] });
+  await ask(system, "$SYS.REQ.CLAIMS.DELETE", deletion);
+  for (const old of [jwt, issued(20)]) {
+    assert.match(await ask(system, "$SYS.REQ.CLAIMS.UPDATE", old), /"code":500.*was deleted/);
+  }
+  await Deno.mkdir(`${folder}/2`);
+  await Deno.writeTextFile(`${folder}/2/${shop.getPublicKey()}.jwt`, jwt);
+  const two = await start(operator, `${folder}/2`, one);
+  await meshed(one, two);
+  assert.match(await login(), /Authorization Violation/);
+  assert.match(await ask(system, "$SYS.REQ.CLAIMS.UPDATE", issued(0)), /"code":200/);
+  assert.equal(await login(), "");
+  await closeAll(one, two);
+  await Deno.remove(folder, { recursive: true });
+});
+
+Deno.test("the name tag of a connection is its account's name, or its key", async () => {
+  const [operator, shop, unnamed] = [new Operator(), createAccount(), createAccount()];
+  await withConfigured(operator.config([[shop, {}, { name: "SHOP" }], [unnamed, {}, { name: "" }]]), async (server) => {
+    const system = await connectAs(server.address.port, operator.systemAccount);
+    await system.ask("SUB $SYS.ACCOUNT.*.CONNECT 1\r\n");
+    for (const [account, tag] of [[shop, "SHOP"], [unnamed, unnamed.getPublicKey()]] as const) {
+      await connectAs(server.address.port, account, { more: { name: "olga" } });
+      const expected = new RegExp(`"name_tag": ?"${tag}"`);
+      assert.match(await system.ask(""), expected);
+      assert.match(await ask(system, "$SYS.REQ.SERVER.PING.CONNZ", '{"auth":true}'), expected);
+    }
   });
 });

@@ -279,3 +279,12 @@ export function endsOf({ expires, imports }: AccountClaims): number[] {
 export function isCurrent({ expires, notBefore }: Pick<Claims, "expires" | "notBefore">, now: number): boolean {
   return (expires === 0 || now < expires) && now >= notBefore;
 }
+
+/** Whether a JWT is the same as `before`, or was issued earlier. */
+export function isNoNewer({ claims, text }: Jwt, before: string): boolean {
+  try {
+    return before === text || parseJwt(before).claims.issuedAt > claims.issuedAt;
+  } catch {
+    return false;
+  }
+}

@@ -4,6 +4,7 @@ import type { Awaitable, Millis } from "../../../protocol/units.ts";
 import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { AccountStore } from "../embedded_nats_options.ts";
+import { isNoNewer } from "./account_claims.ts";
 import type { ClaimedAccounts } from "./claimed_accounts.ts";
 
 const SYNC_INTERVAL: Millis = 60_000;
@@ -91,8 +92,9 @@ export class AccountExchange {
     const { accounts } = this.#deps;
     const account = await accounts.read(text);
     if (typeof account === "string") return account;
+    if (accounts.isDeleted(account)) return "the account was deleted, and needs a newer JWT";
     const before = this.#store?.get(account.key);
-    if (before !== undefined && isOlder(account.jwt, before)) return undefined;
+    if (before !== undefined && isNoNewer(account.jwt, before)) return undefined;
     try {
       this.#store?.put(account.key, account.jwt.text);
     } catch (cause) {
@@ -120,8 +122,9 @@ export class AccountExchange {
     const keys = new Fields(nats).texts("accounts");
     if (keys.includes(systemAccount)) return failed("not allowed to delete system account");
     for (const key of keys) {
+      const stored = this.#store.get(key);
       this.#store.remove(key);
-      accounts.forget(key);
+      accounts.forget(key, stored);
     }
     return this.#said(undefined, 200, `deleted ${keys.length} accounts`);
   }
@@ -146,13 +149,5 @@ export class AccountExchange {
       });
       this.#exchangeLater();
     });
-  }
-}
-
-function isOlder({ claims, text }: Jwt, before: string): boolean {
-  try {
-    return before === text || parseJwt(before).claims.issuedAt > claims.issuedAt;
-  } catch {
-    return false;
   }
 }

@@ -12,6 +12,7 @@ import {
   endsOf,
   exportsFor,
   isCurrent,
+  isNoNewer,
   provisionalClaims,
 } from "./account_claims.ts";
 
@@ -42,6 +43,8 @@ export class ClaimedAccounts {
   readonly #options = new Map<string, AccountOptions>();
   readonly #inFlight = new Map<string, Promise<AccountClaims | undefined>>();
   readonly #expiries = new Map<string, Cancel>();
+  /** The last JWT of each account that an operator has deleted since the start. */
+  readonly #deleted = new Map<string, string>();
   #verifier: Verifier | undefined;
 
   constructor(operators: OperatorOptions, host: ClaimedAccountsHost) {
@@ -139,9 +142,17 @@ export class ClaimedAccounts {
     }
   }
 
-  /** Removes a deleted account and disconnects its clients. */
-  forget(key: string): void {
+  /** Removes a deleted account and disconnects its clients. `stored` is the JWT that the store had. */
+  forget(key: string, stored: string | undefined): void {
+    const last = stored ?? this.#known.get(key)?.jwt.text;
+    if (last !== undefined) this.#deleted.set(key, last);
     if (this.#drop(key)) this.#host.expired(key);
+  }
+
+  /** Whether a deletion covers this JWT. Servers that missed the deletion still offer it, and it must not apply again. */
+  isDeleted({ key, jwt }: AccountClaims): boolean {
+    const last = this.#deleted.get(key);
+    return last !== undefined && isNoNewer(jwt, last);
   }
 
   /** Returns whether the account was loaded. */
@@ -172,6 +183,7 @@ export class ClaimedAccounts {
       const account = await this.read(text);
       if (typeof account === "string") log.error(`Account [${key}]: ${account}`);
       else if (account.key !== key) log.error(`Account [${key}]: the JWT is of another account`);
+      else if (this.isDeleted(account)) log.warn(`Account [${key}] was deleted`);
       else if (isCurrent(account.jwt.claims, this.now)) return account;
       else log.warn(`Account [${key}] has expired`);
     } catch (cause) {
@@ -182,14 +194,16 @@ export class ClaimedAccounts {
 
   /** Applies an account together with those that it imports from. */
   async #adopt(account: AccountClaims): Promise<void> {
-    const adopted = [account];
-    for (const { imports } of adopted) {
+    const found = [account];
+    for (const { imports } of found) {
       for (const { account: exporter } of imports) {
-        if (this.#known.has(exporter) || adopted.some(({ key }) => key === exporter)) continue;
+        if (this.#known.has(exporter) || found.some(({ key }) => key === exporter)) continue;
         const other = await this.#fetch(exporter);
-        if (other !== undefined) adopted.push(other);
+        if (other !== undefined) found.push(other);
       }
     }
+    // An account may have been deleted during the lookups.
+    const adopted = found.filter((each) => !this.isDeleted(each));
     for (const each of adopted) {
       this.#known.set(each.key, each);
       this.#expectEnd(each);
