@@ -3,7 +3,6 @@
  * Knows accounts, and the parts of the protocol that both kinds share.
  * Must not know how servers discover each other, or their roles.
  */
-export { withAhead } from "./ahead.ts";
 export { FirstLines } from "./first_lines.ts";
 export { type JsonFields, readFields, text, texts } from "./json_fields.ts";
 export { type MessageVerbs, writePeerMessage } from "./message_writer.ts";
