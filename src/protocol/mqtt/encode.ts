@@ -1,0 +1,110 @@
+/** Encodes the packets that a server sends. Earlier versions get the nearest code that they have. */
+import { copyBytes, joined } from "../bytes.ts";
+import type { Offset } from "../units.ts";
+import { NOTHING, putVarint, varintBytes, varintSize } from "./fields.ts";
+import { type AckPacket, isFailure, PacketType, Reason, type Version } from "./packets.ts";
+import { encodeProperties, Property, type PropertyList } from "./properties.ts";
+import type { Delivery } from "./requests.ts";
+
+export const PINGRESP: Uint8Array = Uint8Array.of(PacketType.pingresp << 4, 0);
+
+const RETURN_CODES: ReadonlyMap<number, number> = new Map([
+  [Reason.success, 0],
+  [Reason.unsupportedVersion, 1],
+  [Reason.invalidClientId, 2],
+  [Reason.notAuthorized, 5],
+]);
+const SERVER_UNAVAILABLE = 3;
+
+function packet(type: number, ...parts: readonly Uint8Array[]): Uint8Array {
+  const body = joined(parts);
+  return joined([Uint8Array.of(type << 4), varintBytes(body.length), body]);
+}
+
+function withLength(list: PropertyList): Uint8Array {
+  const properties = encodeProperties(list);
+  return joined([varintBytes(properties.length), properties]);
+}
+
+export function encodeConnack(version: Version, reason: number, isPresent: boolean, list: PropertyList): Uint8Array {
+  const flags = Number(isPresent && version > 3);
+  return version === 5
+    ? packet(PacketType.connack, Uint8Array.of(flags, reason), withLength(list))
+    : packet(PacketType.connack, Uint8Array.of(flags, RETURN_CODES.get(reason) ?? SERVER_UNAVAILABLE));
+}
+
+export function encodeAck(version: Version, type: AckPacket["type"], id: number, reason: number): Uint8Array {
+  const first = type << 4 | (type === PacketType.pubrel ? 2 : 0);
+  return version === 5 && reason !== Reason.success
+    ? Uint8Array.of(first, 3, id >> 8, id, reason)
+    : Uint8Array.of(first, 2, id >> 8, id);
+}
+
+export function encodeSuback(version: Version, id: number, reasons: readonly number[]): Uint8Array {
+  if (version === 5) return packet(PacketType.suback, Uint8Array.of(id >> 8, id, 0), Uint8Array.from(reasons));
+  const codes = Uint8Array.from(reasons, (reason) => isFailure(reason) ? Reason.unspecified : reason);
+  return packet(PacketType.suback, Uint8Array.of(id >> 8, id), codes);
+}
+
+export function encodeUnsuback(version: Version, id: number, reasons: readonly number[]): Uint8Array {
+  return version === 5
+    ? packet(PacketType.unsuback, Uint8Array.of(id >> 8, id, 0), Uint8Array.from(reasons))
+    : packet(PacketType.unsuback, Uint8Array.of(id >> 8, id));
+}
+
+/** Only MQTT 5 has a DISCONNECT from the server. */
+export function encodeDisconnect(reason: number, list: PropertyList): Uint8Array {
+  return packet(PacketType.disconnect, Uint8Array.of(reason), withLength(list));
+}
+
+/** One PUBLISH, whose size is known before it is written straight into a connection's output. */
+export class OutgoingPublish {
+  readonly #remaining: number;
+  /** The properties of this delivery; the message has the others. `undefined` before MQTT 5. */
+  readonly #own: Uint8Array | undefined;
+
+  /** `alias` is 0 without one. `topic` is empty if the client already knows the alias. */
+  constructor(
+    version: Version,
+    readonly delivery: Delivery,
+    readonly id: number,
+    readonly topic: Uint8Array,
+    alias: number,
+  ) {
+    const { message: { properties, payload, lifetime }, identifiers, qos } = delivery;
+    this.#remaining = 2 + topic.length + (qos === 0 ? 0 : 2) + payload.length;
+    if (version < 5) return;
+    this.#own = alias === 0 && lifetime === undefined && identifiers.length === 0 ? NOTHING : encodeProperties([
+      [Property.messageExpiry, lifetime],
+      [Property.topicAlias, alias || undefined],
+      ...identifiers.map((identifier) => [Property.subscriptionIdentifier, identifier] as const),
+    ]);
+    const length = this.#own.length + properties.length;
+    this.#remaining += varintSize(length) + length;
+  }
+
+  get size(): number {
+    return 1 + varintSize(this.#remaining) + this.#remaining;
+  }
+
+  /** Returns the offset after the packet. */
+  write(into: Uint8Array, from: Offset): Offset {
+    const { topic, id, delivery: { message: { properties, payload }, qos, retain, isDuplicate } } = this;
+    into[from] = PacketType.publish << 4 | Number(isDuplicate) << 3 | qos << 1 | Number(retain);
+    let at = putShort(into, putVarint(into, from + 1, this.#remaining), topic.length);
+    at = copyBytes(topic, 0, topic.length, into, at);
+    if (qos > 0) at = putShort(into, at, id);
+    if (this.#own !== undefined) {
+      at = putVarint(into, at, this.#own.length + properties.length);
+      at = copyBytes(this.#own, 0, this.#own.length, into, at);
+      at = copyBytes(properties, 0, properties.length, into, at);
+    }
+    return copyBytes(payload, 0, payload.length, into, at);
+  }
+}
+
+function putShort(into: Uint8Array, at: Offset, value: number): Offset {
+  into[at] = value >> 8;
+  into[at + 1] = value;
+  return at + 2;
+}

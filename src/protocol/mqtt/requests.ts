@@ -1,0 +1,125 @@
+/**
+ * What a node that holds MQTT connections and the broker tell each other. The broker runs on the leader. A node repeats
+ * every numbered request that has no reply after it has attached its connections to a new broker.
+ */
+import type { ByteText } from "../byte_text.ts";
+import type { Sequence } from "../units.ts";
+import { PACKET_ID_MAX, type Qos, type SubscriptionOptions } from "./packets.ts";
+
+/** A message that owns its bytes. */
+export interface MqttMessage {
+  /** After the account's mappings. */
+  readonly subject: string;
+  readonly payload: Uint8Array;
+  /** The encoded properties that subscribers get unchanged. */
+  readonly properties: Uint8Array;
+  readonly qos: Qos;
+  readonly retain: boolean;
+  /** The seconds until the message expires. */
+  readonly lifetime: number | undefined;
+  /** For the delivery of a JetStream consumer: the stored subject, which a deny list may name. */
+  readonly storedSubject?: ByteText | undefined;
+}
+
+export interface SubscriptionRequest extends SubscriptionOptions {
+  /** For a shared subscription: the patterns that the member may not receive, so that another member is chosen. */
+  readonly denied?: readonly string[] | undefined;
+}
+
+/** A connection's claim to a session. */
+export interface Claim {
+  readonly account: string;
+  readonly clientId: string;
+  /** Identifies the connection in the cluster, across restarts. */
+  readonly token: string;
+  /** The number of unacknowledged deliveries that the client accepts. */
+  readonly window: number;
+  /** Whether an ack can refuse a publish. Otherwise a refusal closes the connection. */
+  readonly takesRefusals: boolean;
+}
+
+export interface ConnectRequest extends Claim {
+  readonly kind: "connect";
+  readonly cleanStart: boolean;
+  /** In seconds. */
+  readonly expiry: number;
+  /** The will, and its delay in seconds. */
+  readonly message: MqttMessage | undefined;
+  readonly willDelay: number;
+}
+
+/** The requests that get a {@link Reply}. */
+export type NumberedRequest =
+  | ConnectRequest
+  | { readonly kind: "publish"; readonly id: number; readonly message: MqttMessage }
+  /** PUBREL. */
+  | { readonly kind: "release"; readonly id: number }
+  | { readonly kind: "subscribe"; readonly subscriptions: readonly SubscriptionRequest[]; readonly limit: number }
+  | { readonly kind: "unsubscribe"; readonly filters: readonly string[] }
+  /** Its reply shows that the messages with QoS 0 before it have left the node's and the broker's buffers. */
+  | { readonly kind: "barrier" }
+  /** Replaces {@link SubscriptionRequest.denied} of shared subscriptions. */
+  | { readonly kind: "restrict"; readonly groups: readonly Pick<SubscriptionRequest, "filter" | "denied">[] }
+  /** The user may no longer publish the will. */
+  | { readonly kind: "revoke will" }
+  | { readonly kind: "close"; readonly keepsWill: boolean; readonly expiry: number | undefined };
+
+export type ConnectionRequest =
+  | NumberedRequest & { readonly number: number }
+  /** Continues a connection that an earlier broker accepted. */
+  | Claim & { readonly kind: "attach" }
+  /** A message with QoS 0. */
+  | { readonly kind: "cast"; readonly message: MqttMessage }
+  /** PUBREC, and the end of a delivery. They are not repeated: a new broker sends the delivery again. */
+  | { readonly kind: "received" | "completed"; readonly sequence: Sequence };
+
+export type NodeRequest =
+  | ConnectionRequest & { readonly connection: number }
+  /** The node will send nothing more about the connection. */
+  | { readonly kind: "forget"; readonly connection: number }
+  /** The first request on a link. `attempt` counts the links of the node's process, which `process` identifies. */
+  | { readonly kind: "hello"; readonly node: string; readonly process: string; readonly attempt: number }
+  /** The node has no other connections than those that it has attached. */
+  | { readonly kind: "attached" };
+
+export interface Reply {
+  readonly kind: "reply";
+  readonly connection: number;
+  readonly number: number;
+  /** One reason code, or one per topic filter. */
+  readonly reasons: readonly number[];
+  /** For a refusal: the cause and the remedy. */
+  readonly text?: string | undefined;
+  /** For `connect`: the subscriptions of the session, if it was present. */
+  readonly filters?: readonly string[] | undefined;
+}
+
+export interface Delivery {
+  readonly kind: "deliver";
+  readonly connection: number;
+  readonly message: MqttMessage;
+  readonly qos: Qos;
+  readonly retain: boolean;
+  readonly identifiers: readonly number[];
+  /** The shared subscription's name, or empty. */
+  readonly group: string;
+  /** The position in the session's queue; 0 at QoS 0. The deliveries to a connection ascend. */
+  readonly sequence: Sequence;
+  /** An earlier connection may have received it. */
+  readonly isDuplicate: boolean;
+}
+
+export type BrokerEvent =
+  | Reply
+  | Delivery
+  /** The PUBREC is durable, so PUBREL may be sent. */
+  | { readonly kind: "release"; readonly connection: number; readonly sequence: Sequence }
+  /** The connection must close. With `text` the broker knows nothing of it, and will not reply. */
+  | { readonly kind: "evicted"; readonly connection: number; readonly reason: number; readonly text?: string }
+  /** The broker has forgotten the connection, which must attach again. */
+  | { readonly kind: "detached"; readonly connection: number };
+
+/** A delivery's packet identifier follows from its position, so every broker chooses the same without storing it. */
+export function packetIdOf(sequence: Sequence): number {
+  return sequence % PACKET_ID_MAX + 1;
+}
