@@ -29,6 +29,7 @@ const serverLayers = [
   ["failover", "stan", "publish", "replica"],
   ["admin", "stan", "publish", "replica"],
   ["jetstream", "failover", "stan", "publish", "replica"],
+  ["mqtt", "jetstream", "publish", "replica"],
   ["modes"],
   ["monitoring"],
 ].map(([folder, ...lower]) => ({

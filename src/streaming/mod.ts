@@ -69,6 +69,7 @@ export {
   emptyState,
   excludesAll,
   filtersOf,
+  hasIndex,
   type IndexedChannel,
   indexOf,
   isAhead,

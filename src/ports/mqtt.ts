@@ -1,0 +1,62 @@
+/** What the MQTT broker needs from the embedded NATS server: the nodes that hold the connections, and the subjects. */
+import type { BrokerEvent, MqttMessage, NatsParts, NodeRequest } from "../protocol/mqtt/mod.ts";
+import type { Millis } from "../protocol/units.ts";
+import type { Cancel } from "./clock.ts";
+
+/** The limits of each account. The leader's apply. */
+export interface BrokerLimits {
+  readonly maxSessions: number;
+  readonly maxRetained: number;
+  /** Per session. */
+  readonly maxQueuedMessages: number;
+  readonly maxQueuedBytes: number;
+  /** How long a stream may take to acknowledge a message. */
+  readonly streamTimeout: Millis;
+  /** What the broker's stream reports, which selects the account's tier. 0: the number of voters, at most three. */
+  readonly streamReplicas: number;
+}
+
+/** A node and the broker give each other up after this time without contact. */
+export const NODE_TIMEOUT: Millis = 10_000;
+
+/** The broker's end of its link to one node. Events and requests keep their order. */
+export interface NodeLink {
+  /** The node's id, which survives its restarts. */
+  readonly node: string;
+  /** Whether messages with QoS 0 should be dropped instead of sent. */
+  readonly isCongested: boolean;
+  send(event: BrokerEvent): void;
+}
+
+export interface NodeListener {
+  received(link: NodeLink, request: NodeRequest): void;
+  /** With `isLost` the node is gone with its connections. Otherwise it is expected to attach them again. */
+  closed(link: NodeLink, isLost: boolean): void;
+}
+
+/** The broker's access to the subjects of one account. It does not receive its own messages. */
+export interface AccountTap {
+  /** Adds interest in a pattern. The account's handler gets a message once, however many patterns match it. */
+  listen(pattern: string): Cancel;
+  /** Receives the replies of this server's JetStream on the subjects below the returned prefix. */
+  openInbox(handler: (token: string, payload: Uint8Array) => void): string;
+  /** Publishes without applying mappings. */
+  publish(subject: string, payload: Uint8Array, parts: NatsParts): void;
+  /** Whether a message on the subject would have another recipient than this tap. */
+  isHeard(subject: string): boolean;
+  close(): void;
+}
+
+export interface MqttHost {
+  /** A reload can change them. */
+  readonly limits: BrokerLimits;
+  /** This node's MQTT connections. */
+  readonly connections: number;
+  /** The messages that this node has not sent to a client: too slow for QoS 0, or too large for it. */
+  readonly dropped: number;
+  /** Closes this node's connections, and waits a moment until the broker has recorded that. */
+  disconnectAll(): Promise<void>;
+  /** Announces a broker to all nodes until it is cancelled. They prefer the highest `term`. */
+  serve(term: number, listener: NodeListener): Cancel;
+  tap(account: string, handler: (message: MqttMessage) => void): AccountTap;
+}

@@ -1,0 +1,228 @@
+/**
+ * One account's broker, from its recovery to its first failure. It runs the requests of all nodes and its own timers as
+ * tasks, one after the other.
+ */
+import { sleep } from "../../ports/clock.ts";
+import type { AccountTap } from "../../ports/mqtt.ts";
+import { SLICE_TIME, yieldToInput } from "../../ports/time_slices.ts";
+import { type ConnectionRequest, type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
+import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
+import type { AccountParts } from "./account_parts.ts";
+import { openStream } from "./broker_stream.ts";
+import { Captures } from "./captures.ts";
+import type { AccountDependencies } from "./dependencies.ts";
+import { Publications } from "./publications.ts";
+import { recover } from "./recovery.ts";
+import { Retained } from "./retained.ts";
+import { Router } from "./router.ts";
+import type { Peer, Session, Will } from "./session.ts";
+import { SessionLog } from "./session_log.ts";
+import { Sessions } from "./sessions.ts";
+import { restrict, subscribe, unsubscribe } from "./subscribing.ts";
+import { Subscriptions } from "./subscriptions.ts";
+import { resumeWill } from "./wills.ts";
+import { required } from "../../protocol/assert.ts";
+
+/** After a commit that found the disk full, requests that need space are refused for this time. */
+const FULL_TIME: Millis = 3_000;
+/** The clock is read after this many tasks. */
+const TASKS_PER_CHECK = 256;
+
+export interface AccountStatus {
+  readonly account: string;
+  readonly sessions: number;
+  readonly connected: number;
+  readonly subscriptions: number;
+  readonly queuedMessages: number;
+  readonly retainedMessages: number;
+}
+
+/** How an account's broker begins. */
+export interface Beginning {
+  /** Resolves when the streams can be read. */
+  readonly ready: Promise<void>;
+  readonly delay: Millis;
+  /** Whether its predecessor has found the disk full. */
+  readonly wasFull: boolean;
+  readonly failed: (error: unknown) => void;
+}
+
+interface Handlers {
+  readonly parts: AccountParts;
+  readonly sessions: Sessions;
+  readonly publications: Publications;
+}
+
+export class AccountBroker {
+  readonly #deps: AccountDependencies;
+  readonly #failed: Beginning["failed"];
+  #tasks: (() => Awaitable<void>)[] = [];
+  #isRunning = false;
+  #isClosed = false;
+  #tap: AccountTap | undefined;
+  #handlers: Handlers | undefined;
+  #dueWills: Will[] = [];
+
+  constructor(deps: AccountDependencies, beginning: Beginning) {
+    this.#deps = deps;
+    this.#failed = (error) => this.#isClosed || beginning.failed(error);
+    this.#schedule(() => this.#recover(beginning));
+  }
+
+  get status(): AccountStatus {
+    const sessions = [...this.#handlers?.sessions.all.values() ?? []];
+    return {
+      account: this.#deps.account,
+      sessions: sessions.length,
+      connected: sessions.filter(({ peer }) => peer !== undefined).length,
+      subscriptions: this.#handlers?.parts.subscriptions.count ?? 0,
+      queuedMessages: sessions.reduce((sum, { queue }) => sum + queue.count, 0),
+      retainedMessages: this.#handlers?.parts.retained.count ?? 0,
+    };
+  }
+
+  receive(peer: Peer, request: ConnectionRequest): void {
+    this.#schedule(() => this.#handle(peer, request));
+  }
+
+  /** The link to the peer's node has ended. */
+  detach(peer: Peer): void {
+    peer.isGone = true;
+    this.#schedule(() => peer.session && this.#ready.sessions.detach(peer.session));
+  }
+
+  closeUnattached(node: string): void {
+    this.#schedule(() => this.#ready.sessions.closeUnattached(node));
+  }
+
+  /** Called about once a second. */
+  maintain(): void {
+    this.#handlers?.parts.log.check();
+    if (this.#dueWills.length > 0) this.#schedule(() => this.#resumeWills());
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#tasks = [];
+    this.#tap?.close();
+    this.#handlers?.parts.log.close();
+    this.#handlers?.parts.captures.close();
+    this.#handlers?.sessions.stop();
+  }
+
+  get #ready(): Handlers {
+    return required(this.#handlers, "the recovered state of the MQTT broker");
+  }
+
+  async #recover({ ready, delay, wasFull }: Beginning): Promise<void> {
+    const deps = this.#deps;
+    await ready;
+    if (delay > 0) await sleep(deps.clock, delay);
+    if (this.#isClosed) return;
+    const channel = await openStream(deps);
+    if (this.#isClosed) return;
+    const tap = this.#tap = deps.host.tap(deps.account, (message) => this.#fromNats(message));
+    const log = new SessionLog(deps, channel, this.#failed);
+    const retained = new Retained(log);
+    const parts: AccountParts = {
+      ...{ ...deps, log, retained, schedule: this.#schedule, failed: this.#failed },
+      subscriptions: new Subscriptions(tap),
+      router: new Router(deps, tap, log, retained),
+      captures: new Captures(deps, tap, log, this.#schedule),
+    };
+    const sessions = new Sessions(parts);
+    this.#handlers = { parts, sessions, publications: new Publications(parts) };
+    const recovered = await recover(parts);
+    if (this.#isClosed) return;
+    if (wasFull) log.refuseUntil(deps.clock.now() + FULL_TIME);
+    for (const session of recovered.sessions) sessions.recovered(session);
+    this.#dueWills = [...recovered.dueWills];
+    await this.#resumeWills();
+  }
+
+  async #resumeWills(): Promise<void> {
+    const { parts } = this.#ready;
+    if (parts.log.isWritable) { for (const will of this.#dueWills.splice(0)) await resumeWill(parts, will); }
+  }
+
+  /** A message of a NATS client has QoS 0, and waits for no commit. */
+  #fromNats(message: MqttMessage): void {
+    const { router, subscriptions } = this.#ready.parts;
+    router.cast(message, subscriptions.recipientsOf(message, undefined));
+  }
+
+  #handle(peer: Peer, request: ConnectionRequest): Awaitable<void> {
+    const { sessions, parts: { log } } = this.#ready;
+    if (request.kind === "connect") return sessions.connect(peer, request);
+    if (request.kind === "attach") return sessions.attach(peer, request);
+    const { session } = peer;
+    if (request.kind !== "close") return session && this.#handleInSession(peer, session, request);
+    peer.isGone = true;
+    const reply = () => log.afterQuorum(() => peer.reply(request.number, [Reason.success]));
+    const closed = session && sessions.close(session, request.keepsWill, request.expiry);
+    return isLater(closed) ? closed.then(reply) : reply();
+  }
+
+  #handleInSession(peer: Peer, session: Session, request: ConnectionRequest): Awaitable<void> {
+    const { publications, sessions, parts } = this.#ready;
+    switch (request.kind) {
+      case "cast":
+        return publications.cast(session, request.message);
+      case "publish":
+        return publications.publish({
+          peer,
+          session,
+          number: request.number,
+          id: request.id,
+          message: request.message,
+        });
+      case "release":
+        return publications.release(peer, session, request.number, request.id);
+      case "received":
+        return session.queue.received(request.sequence);
+      case "completed":
+        return session.queue.completed(request.sequence);
+      case "subscribe":
+        return subscribe(parts, peer, session, request);
+      case "unsubscribe":
+        return unsubscribe(parts, peer, session, request);
+      case "restrict":
+        restrict(parts, session, request.groups);
+        return parts.log.after(() => peer.reply(request.number, [Reason.success]));
+      case "revoke will":
+        sessions.revokeWill(session);
+        return parts.log.after(() => peer.reply(request.number, [Reason.success]));
+      case "barrier":
+        return parts.log.after(() => peer.reply(request.number, [Reason.success]));
+    }
+  }
+
+  readonly #schedule = (task: () => Awaitable<void>): void => {
+    if (this.#isClosed) return;
+    this.#tasks.push(task);
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    // As with a JetStream request, no error in one account ends the process.
+    this.#deps.clock.soon(() => this.#run().catch(this.#failed));
+  };
+
+  async #run(): Promise<void> {
+    const { clock } = this.#deps;
+    let sliceEnd = clock.now() + SLICE_TIME;
+    let count = 0;
+    while (this.#tasks.length > 0) {
+      for (const task of this.#tasks.splice(0)) {
+        if (this.#isClosed) return;
+        const done = task();
+        if (isLater(done)) await done;
+        const ready = this.#handlers?.parts.log.whenReady();
+        if (isLater(ready)) await ready;
+        if (++count % TASKS_PER_CHECK > 0 || clock.now() < sliceEnd) continue;
+        await yieldToInput(clock);
+        sliceEnd = clock.now() + SLICE_TIME;
+      }
+    }
+    this.#isRunning = false;
+    this.#handlers?.parts.log.flush();
+  }
+}

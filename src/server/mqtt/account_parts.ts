@@ -1,0 +1,18 @@
+/** The parts of one account's broker that its request handlers share. */
+import type { Captures } from "./captures.ts";
+import type { AccountDependencies, Schedule } from "./dependencies.ts";
+import type { Retained } from "./retained.ts";
+import type { Router } from "./router.ts";
+import type { SessionLog } from "./session_log.ts";
+import type { Subscriptions } from "./subscriptions.ts";
+
+export interface AccountParts extends AccountDependencies {
+  readonly log: SessionLog;
+  readonly subscriptions: Subscriptions;
+  readonly retained: Retained;
+  readonly router: Router;
+  readonly captures: Captures;
+  readonly schedule: Schedule;
+  /** Drops the account's state, which is then recovered. */
+  readonly failed: (error: unknown) => void;
+}

@@ -1,0 +1,174 @@
+/** The MQTT broker of all accounts, while this server leads. It passes each connection's requests to its account. */
+import type { Cancel } from "../../ports/clock.ts";
+import type { JetStreamAccounts } from "../../ports/jetstream_accounts.ts";
+import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
+import { LimitedLog } from "../../ports/limited_log.ts";
+import type { Log } from "../../ports/log.ts";
+import type { NodeLink } from "../../ports/mqtt.ts";
+import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
+import { type Claim, type NodeRequest, Reason } from "../../protocol/mqtt/mod.ts";
+import type { Millis } from "../../protocol/units.ts";
+import { AccountBroker, type AccountStatus } from "./account_broker.ts";
+import type { AccountDependencies, Counters } from "./dependencies.ts";
+import { STREAM_NAME } from "./records.ts";
+import { Peer } from "./session.ts";
+
+/** An account is recovered at most once in this time. */
+const RECOVERY_INTERVAL: Millis = 1_000;
+
+export interface BrokerDependencies extends Omit<AccountDependencies, "account" | "problems" | "counters"> {
+  readonly log: Log;
+  readonly accounts: Pick<JetStreamAccounts, "streaming" | "limitsOf">;
+  /** Resolves when the streams can be read. */
+  readonly ready: Promise<void>;
+}
+
+export interface MqttStatus extends Readonly<Counters> {
+  /** Empty on a follower. */
+  readonly accounts: readonly AccountStatus[];
+}
+
+interface Served {
+  readonly broker: AccountBroker;
+  /** The account's name in the replicated state. */
+  readonly key: string;
+  readonly since: Millis;
+  readonly peers: Set<Peer>;
+}
+
+export class Broker {
+  readonly #deps: BrokerDependencies;
+  readonly #problems: LimitedLog;
+  readonly #counters: Counters = { overflowed: 0, refused: 0, wills: 0 };
+  /** By the account's name in NATS. */
+  readonly #accounts = new Map<string, Served>();
+  readonly #links = new Map<NodeLink, Map<number, { readonly peer: Peer; readonly account: Served }>>();
+  #stopServing: Cancel | undefined;
+
+  constructor(deps: BrokerDependencies) {
+    this.#deps = deps;
+    this.#problems = new LimitedLog(deps.log, deps.clock, "MQTT problems");
+  }
+
+  get status(): MqttStatus {
+    return { ...this.#counters, accounts: [...this.#accounts.values()].map(({ broker }) => broker.status) };
+  }
+
+  lead(): void {
+    const { host, journal } = this.#deps;
+    this.#openStoredAccounts();
+    this.#stopServing = host.serve(journal.describe?.().term ?? 0, {
+      received: (link, request) => this.#receive(link, request),
+      closed: (link, isLost) => this.#closed(link, isLost),
+    });
+  }
+
+  follow(): void {
+    this.#stopServing?.();
+    this.#stopServing = undefined;
+    for (const { broker } of this.#accounts.values()) broker.close();
+    this.#accounts.clear();
+    this.#links.clear();
+    this.#problems.close();
+  }
+
+  /** Called about once a second. */
+  maintain(): void {
+    if (this.#stopServing === undefined) return;
+    for (const [name, { broker, key }] of [...this.#accounts]) {
+      if (this.#isEnabled(name) && this.#keyOf(name) === key) broker.maintain();
+      else this.#drop(name);
+    }
+    this.#openStoredAccounts();
+  }
+
+  /** Wills and expiry are due in an account even if no client connects. */
+  #openStoredAccounts(): void {
+    const { machine, accounts } = this.#deps;
+    for (const [key, { streams }] of machine.state.accounts) {
+      const name = key === STREAMING_ACCOUNT ? accounts.streaming : key;
+      const isDue = streams.has(STREAM_NAME) && !this.#accounts.has(name) && this.#keyOf(name) === key;
+      if (isDue && this.#isEnabled(name)) this.#open(name, 0, false);
+    }
+  }
+
+  #isEnabled(name: string): boolean {
+    return this.#deps.accounts.limitsOf(name) !== undefined;
+  }
+
+  #keyOf(name: string): string {
+    return name === this.#deps.accounts.streaming ? STREAMING_ACCOUNT : name;
+  }
+
+  #open(account: string, delay: Millis, wasFull: boolean): Served {
+    const { machine, ready, clock } = this.#deps;
+    const key = this.#keyOf(account);
+    const own = { account, machine: machine.forAccount(key), problems: this.#problems, counters: this.#counters };
+    const failed = (error: unknown) => this.#recoverFrom(error, account, served);
+    const broker = new AccountBroker({ ...this.#deps, ...own }, { ready, delay, wasFull, failed });
+    const served: Served = { broker, key, since: clock.now() + delay, peers: new Set() };
+    this.#accounts.set(account, served);
+    return served;
+  }
+
+  #recoverFrom(error: unknown, account: string, { since }: Served): void {
+    const isUncommitted = error instanceof NotCommitted;
+    if (!isUncommitted || !mayYetCommit(error)) {
+      const cause = error instanceof Error ? error.message : String(error);
+      this.#problems.error(() => `MQTT: recovering account ${JSON.stringify(account)} from "${STREAM_NAME}": ${cause}`);
+    }
+    const delay = Math.max(0, since + RECOVERY_INTERVAL - this.#deps.clock.now());
+    this.#drop(account, () => this.#open(account, delay, isUncommitted && !mayYetCommit(error)));
+  }
+
+  /** `replace` runs before the connections are told to attach again. */
+  #drop(account: string, replace?: () => void): void {
+    const served = this.#accounts.get(account);
+    this.#accounts.delete(account);
+    served?.broker.close();
+    replace?.();
+    for (const peer of served?.peers ?? []) {
+      this.#links.get(peer.link)?.delete(peer.id);
+      peer.send({ kind: "detached", connection: peer.id });
+    }
+  }
+
+  #receive(link: NodeLink, request: NodeRequest): void {
+    if (request.kind === "hello") return void this.#links.set(link, new Map());
+    if (request.kind === "attached") return this.#closeUnattached(link);
+    const connections = this.#links.get(link);
+    if (request.kind === "connect" || request.kind === "attach") this.#addPeer(link, request.connection, request);
+    if (request.kind === "forget") {
+      const known = connections?.get(request.connection);
+      connections?.delete(request.connection);
+      return void known?.account.peers.delete(known.peer);
+    }
+    const known = connections?.get(request.connection);
+    known?.account.broker.receive(known.peer, request);
+  }
+
+  #addPeer(link: NodeLink, connection: number, claim: Claim): void {
+    const { account: name } = claim;
+    if (!this.#isEnabled(name)) {
+      const text = `account ${JSON.stringify(name)} has no JetStream, which MQTT needs: enable it in the account`;
+      return link.send({ kind: "evicted", connection, reason: Reason.unavailable, text });
+    }
+    const account = this.#accounts.get(name) ?? this.#open(name, 0, false);
+    const peer = new Peer(link, connection, claim);
+    account.peers.add(peer);
+    this.#links.get(link)?.set(connection, { peer, account });
+  }
+
+  #closed(link: NodeLink, isLost: boolean): void {
+    for (const { peer, account } of this.#links.get(link)?.values() ?? []) {
+      account.peers.delete(peer);
+      account.broker.detach(peer);
+    }
+    this.#links.delete(link);
+    if (isLost) this.#closeUnattached(link);
+  }
+
+  #closeUnattached({ node }: NodeLink): void {
+    for (const { broker } of this.#accounts.values()) broker.closeUnattached(node);
+  }
+}

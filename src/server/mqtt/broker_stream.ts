@@ -1,0 +1,70 @@
+/** Finds or creates the stream that holds an account's MQTT state. */
+import { assert } from "../../protocol/assert.ts";
+import { versionOf } from "../../protocol/features.ts";
+import { readStreamConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
+import { isLoading } from "../../protocol/load_operations.ts";
+import type { Operation } from "../../protocol/operations.ts";
+import { isRefusal } from "../../protocol/outcomes.ts";
+import { hasIndex, type IndexedChannel } from "../../streaming/mod.ts";
+import { channelNameFor } from "../jetstream/mod.ts";
+import { commit, commitBarrier } from "../publish/mod.ts";
+import type { AccountDependencies } from "./dependencies.ts";
+import { STREAM_NAME } from "./records.ts";
+
+/** The stream cannot be used now. */
+export class StreamUnusable extends Error {
+  override readonly name = "StreamUnusable";
+  constructor(readonly code: "refused" | "changed" | "unreadable", message: string) {
+    super(message);
+  }
+}
+
+/** Rejects with StreamUnusable or NotCommitted. */
+export async function openStream(deps: AccountDependencies): Promise<IndexedChannel> {
+  const { machine: { state }, journal, clock } = deps;
+  // An entry of a failed predecessor may still be in flight, and the stream must not be read before it is applied.
+  const earlier = state.streams.get(STREAM_NAME);
+  if (earlier !== undefined && journal.confirm !== undefined) await commitBarrier(deps, earlier);
+  const present = state.streams.get(STREAM_NAME);
+  const config = configOf(deps);
+  // A restore gives the stream a subject, and an update may have given it limits that would remove records.
+  if (present === undefined || !isSuitable(present.stream.config)) {
+    const channel = present?.name ?? channelNameFor(state, config);
+    const operations: Operation[] = [
+      { kind: "create channel", channel },
+      {
+        kind: "set stream",
+        channel,
+        config: JSON.stringify(config),
+        created: clock.wall(),
+        version: versionOf(journal),
+      },
+    ];
+    if (present !== undefined && (present.stream.config.sealed || !hasIndex(present))) {
+      throw new StreamUnusable("refused", "it is sealed, or a user has created it: delete it");
+    }
+    const refusal = (await commit(deps, operations)).find(isRefusal);
+    if (refusal !== undefined) throw new StreamUnusable("refused", refusal.text);
+  }
+  const channel = state.streams.get(STREAM_NAME);
+  if (channel === undefined || !hasIndex(channel) || !channel.stream.index.isComplete || isLoading(channel.stream)) {
+    throw new StreamUnusable("unreadable", "its messages cannot be read yet");
+  }
+  return channel;
+}
+
+function isSuitable(config: StreamConfig): boolean {
+  const { subjects, retention, max_age, max_msgs, max_bytes, max_msgs_per_subject, mirror, sources, sealed } = config;
+  return subjects.length === 0 && retention === "limits" && mirror === undefined && sources === undefined && !sealed &&
+    Math.max(max_age, max_msgs, max_bytes, max_msgs_per_subject) <= 0;
+}
+
+function configOf({ journal, host }: AccountDependencies): StreamConfig {
+  const voters = journal.describe?.().members.filter(({ voter }) => voter).length ?? 1;
+  const config = readStreamConfig(
+    { name: STREAM_NAME, description: "The sessions, queues and retained messages of MQTT" },
+    { replicas: Infinity },
+  );
+  assert(!("err_code" in config), "the configuration of the MQTT stream is valid");
+  return { ...config, subjects: [], num_replicas: host.limits.streamReplicas || Math.min(3, voters) };
+}

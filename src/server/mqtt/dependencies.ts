@@ -1,0 +1,36 @@
+/** What the broker of one account depends on. */
+import type { Clock } from "../../ports/clock.ts";
+import type { Journal } from "../../ports/journal.ts";
+import type { LimitedLog } from "../../ports/limited_log.ts";
+import type { MqttHost } from "../../ports/mqtt.ts";
+import type { Awaitable } from "../../protocol/units.ts";
+import type { Machine } from "../../streaming/mod.ts";
+import type { Publisher } from "../publish/mod.ts";
+import type { MessageReader, Recorder } from "../replica/mod.ts";
+
+/** What has happened since this server started, while it led. */
+export interface Counters {
+  /** Messages that were not queued for a session because its queue was full. */
+  overflowed: number;
+  /** Publishes that were refused for a limit, a full disk or by a stream. */
+  refused: number;
+  wills: number;
+}
+
+export interface AccountDependencies {
+  /** The name in NATS. */
+  readonly account: string;
+  /** The view of this account. */
+  readonly machine: Machine;
+  readonly journal: Journal;
+  readonly publisher: Publisher;
+  readonly recorder: Recorder;
+  readonly reader: MessageReader;
+  readonly clock: Clock;
+  readonly host: MqttHost;
+  readonly problems: Pick<LimitedLog, "error">;
+  readonly counters: Counters;
+}
+
+/** Runs a task after all earlier ones of the account. No other starts until it has finished. */
+export type Schedule = (task: () => Awaitable<void>) => void;

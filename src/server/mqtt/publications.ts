@@ -1,0 +1,151 @@
+/** The publishes of MQTT clients, and the receipts that make QoS 2 exactly once. */
+import { type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
+import type { Awaitable } from "../../protocol/units.ts";
+import type { AccountParts } from "./account_parts.ts";
+import type { Verdict } from "./captures.ts";
+import { type Attempt, encodeRecord, Kind, type ReceiptRecord } from "./records.ts";
+import type { Peer, Receipt, Session } from "./session.ts";
+import type { Record } from "./session_log.ts";
+
+const SUCCESS = [Reason.success];
+
+/** A PUBLISH with QoS 1 or 2. */
+export interface Publication {
+  readonly peer: Peer;
+  readonly session: Session;
+  /** The request's number, and the packet identifier. */
+  readonly number: number;
+  readonly id: number;
+  readonly message: MqttMessage;
+}
+
+export class Publications {
+  readonly #parts: AccountParts;
+  /** The receipts whose message is on its way to a stream. */
+  readonly #offered = new WeakSet<Receipt>();
+
+  constructor(parts: AccountParts) {
+    this.#parts = parts;
+  }
+
+  /** A message with QoS 0. It is delivered even if it cannot be retained. */
+  cast(session: Session, message: MqttMessage): void {
+    const { log, router, retained, subscriptions } = this.#parts;
+    const recipients = subscriptions.recipientsOf(message, session);
+    if (message.retain) {
+      const refusal = router.refusalOf(message, recipients);
+      if (refusal === undefined) retained.set(message);
+      else this.#report(session, refusal);
+    }
+    log.after(() => {
+      router.cast(message, recipients);
+      router.publishToNats(message);
+    });
+  }
+
+  publish(publication: Publication): Awaitable<void> {
+    const { session, id, message, peer, number } = publication;
+    const { captures, log } = this.#parts;
+    if (peer.isRefused) return;
+    const receipt = message.qos === 2 ? session.receipts.get(id) : undefined;
+    if (receipt !== undefined) return this.#repeat(publication, receipt);
+    const stream = captures.streamOf(message.subject);
+    if (stream === undefined) return this.#route(publication, true);
+    if (message.qos === 1) return this.#offer(publication, undefined);
+    const refusal = log.refusalToGrow(0);
+    if (refusal !== undefined) return this.#refuse(publication, Reason.quotaExceeded, refusal);
+    const attempt = { id: `${peer.token}.${number}`, after: stream.last };
+    session.receipts.set(id, { sequence: log.append(...receiptRecord(session, { id, attempt })), attempt });
+    this.#offer(publication, attempt);
+  }
+
+  /** PUBREL. The client may use the identifier again after the reply. */
+  release(peer: Peer, session: Session, number: number, id: number): void {
+    const { log } = this.#parts;
+    const isKnown = this.#forget(session, id);
+    log.afterQuorum(() => peer.reply(number, isKnown ? SUCCESS : [Reason.unknownPacketId]));
+  }
+
+  #forget(session: Session, id: number): boolean {
+    const receipt = session.receipts.get(id);
+    if (receipt !== undefined) this.#parts.log.remove(receipt.sequence);
+    return session.receipts.delete(id);
+  }
+
+  /** The client, or its node, has sent a QoS 2 message again. */
+  async #repeat(publication: Publication, receipt: Receipt): Promise<void> {
+    const { captures, log } = this.#parts;
+    const { peer, session, number, id, message } = publication;
+    const { attempt } = receipt;
+    if (attempt === undefined) return log.afterQuorum(() => peer.reply(number, SUCCESS));
+    if (this.#offered.has(receipt)) {
+      return captures.afterOffers(() => {
+        const now = session.receipts.get(id);
+        if (now !== undefined && now.attempt === undefined) log.afterQuorum(() => peer.reply(number, SUCCESS));
+        else this.#refuse(publication, Reason.busy, "the stream has not stored the first copy of the message");
+      });
+    }
+    if (!await captures.hasStored(message, attempt)) return this.#offer(publication, attempt);
+    this.#offered.add(receipt);
+    captures.afterOffers(() => this.#captured(publication, receipt, { kind: "stored" }));
+  }
+
+  /** A capturing stream decides first, so that a message that it refuses reaches no queue. */
+  #offer(publication: Publication, attempt: Attempt | undefined): void {
+    const receipt = attempt && publication.session.receipts.get(publication.id);
+    if (receipt !== undefined) this.#offered.add(receipt);
+    const done = (verdict: Verdict) => this.#captured(publication, receipt, verdict);
+    this.#parts.captures.offer(publication.message, attempt, done);
+  }
+
+  #captured(publication: Publication, receipt: Receipt | undefined, verdict: Verdict): void {
+    if (receipt !== undefined) this.#offered.delete(receipt);
+    if (verdict.kind === "stored") return this.#route(publication, false);
+    if (verdict.kind !== "refused") return this.#refuse(publication, Reason.busy, "the stream has not replied in time");
+    if (receipt !== undefined) this.#forget(publication.session, publication.id);
+    this.#refuse(publication, Reason.implementationSpecific, `the stream has refused the message: ${verdict.text}`);
+  }
+
+  #route(publication: Publication, isNewToNats: boolean): void {
+    const { log, router, retained, subscriptions } = this.#parts;
+    const { peer, session, number, id, message } = publication;
+    if (peer.isRefused) return;
+    const recipients = subscriptions.recipientsOf(message, session);
+    const refusal = router.refusalOf(message, recipients);
+    // Once a stream has the message, the client must repeat it instead of giving up its identifier.
+    if (refusal !== undefined) {
+      return this.#refuse(publication, isNewToNats ? Reason.quotaExceeded : Reason.busy, refusal);
+    }
+    if (message.retain) retained.set(message);
+    const sequence = router.route(message, recipients, message.qos === 2 ? receiptRecord(session, { id }) : undefined);
+    if (message.qos === 2) {
+      const replaced = session.receipts.get(id);
+      if (replaced !== undefined) log.discard(replaced.sequence);
+      session.receipts.set(id, { sequence });
+      if (session.hasEnded) log.discard(sequence);
+    }
+    log.afterQuorum(() => {
+      if (isNewToNats) router.publishToNats(message);
+      peer.reply(number, SUCCESS);
+    });
+  }
+
+  #refuse({ peer, session, number }: Publication, reason: number, text: string): void {
+    this.#report(session, text);
+    peer.isRefused ||= reason === Reason.busy || !peer.takesRefusals;
+    this.#parts.log.after(() => peer.reply(number, [reason], text));
+  }
+
+  #report({ record }: Session, text: string): void {
+    const { counters, problems, account } = this.#parts;
+    counters.refused++;
+    problems.error(() =>
+      `MQTT: a message of client ${JSON.stringify(record.clientId)} in account ${JSON.stringify(account)} ` +
+      `is not stored: ${text}`
+    );
+  }
+}
+
+function receiptRecord({ id }: Session, fields: ReceiptRecord): Record {
+  return [`${Kind.receipt}.${id}`, encodeRecord(fields)];
+}

@@ -1,0 +1,248 @@
+/**
+ * The messages with QoS 1 and 2 of one session, and their delivery in order. The entries stay in the stream and its
+ * index; this object has only totals, and what is in flight to the present connection.
+ */
+import type { Clock } from "../../ports/clock.ts";
+import { StoreFailed } from "../../ports/store.ts";
+import { type BrokerEvent, type MqttMessage, PACKET_ID_MAX, parseFilter } from "../../protocol/mqtt/mod.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import { type Entry, Kind } from "./records.ts";
+import type { SessionLog } from "./session_log.ts";
+
+/** No further message is sent while those in flight have this size. */
+const WINDOW_BYTES = 4 * 1024 * 1024;
+const READ_RETRY: Millis = 1_000;
+
+export interface QueueDependencies {
+  readonly log: SessionLog;
+  readonly clock: Clock;
+  /** Reports an error that is not the store's. */
+  readonly failed: (error: unknown) => void;
+}
+
+/** The connection that a queue delivers to. */
+export interface Receiver {
+  readonly id: number;
+  readonly window: number;
+  send(event: BrokerEvent): void;
+}
+
+export interface Queued {
+  readonly sequence: Sequence;
+  readonly entry: Entry;
+  readonly message: MqttMessage;
+  /** What the message counts in {@link Queue.bytes}. */
+  readonly size: number;
+}
+
+/** The delivery to one connection. */
+interface Flow {
+  readonly receiver: Receiver;
+  /** The last entry that was sent or skipped. */
+  cursor: Sequence;
+  readonly inFlight: Map<Sequence, { readonly qos: number; size: number | undefined }>;
+  bytes: number;
+  /** Whether a read or a commit will continue the delivery. */
+  isWaiting: boolean;
+}
+
+export class Queue {
+  count = 0;
+  bytes = 0;
+  /** Whether an entry may be for a shared subscription. */
+  mayHaveShared = false;
+  /** No later entry has been sent to any connection. */
+  sent: Sequence = 0;
+  /** No later entry is committed. */
+  committed: Sequence = 0;
+  readonly entrySubject: string;
+  readonly completionSubject: string;
+  readonly #deps: QueueDependencies;
+  #flow: Flow | undefined;
+
+  constructor(deps: QueueDependencies, session: number) {
+    this.#deps = deps;
+    this.entrySubject = `${Kind.entry}.${session}`;
+    this.completionSubject = `${Kind.completion}.${session}`;
+  }
+
+  /** Counts an entry that has been appended. */
+  added(size: number, isShared: boolean): void {
+    this.mayHaveShared = isShared || (this.mayHaveShared && this.count > 0);
+    this.count++;
+    this.bytes += size;
+  }
+
+  /** Counts an entry that the stream had when it was recovered. */
+  recovered(sequence: Sequence, size: number, isShared: boolean): void {
+    this.added(size, isShared);
+    this.committed = sequence;
+  }
+
+  /** Called when an entry is committed. It is sent from memory if it is the next one. */
+  offer(queued: Queued): void {
+    this.committed = queued.sequence;
+    const flow = this.#flow;
+    if (flow === undefined || flow.isWaiting) return;
+    if (this.#next(flow) === queued.sequence) this.#send(flow, queued);
+    else this.#continue(flow);
+  }
+
+  /** Begins with everything that is not acknowledged. */
+  start(receiver: Receiver): void {
+    const { log } = this.#deps;
+    const flow: Flow = this.#flow = { receiver, cursor: 0, inFlight: new Map(), bytes: 0, isWaiting: false };
+    for (const completion of log.sequencesOf(this.completionSubject)) {
+      const sequence = completion - 1;
+      if (log.isRemoving(completion) || (log.index.has(sequence) && !log.isRemoving(sequence))) continue;
+      flow.inFlight.set(sequence, { qos: 2, size: undefined });
+      this.#release(flow, sequence);
+    }
+    this.#continue(flow);
+  }
+
+  stop(): void {
+    this.#flow = undefined;
+  }
+
+  /** PUBREC. PUBREL follows the commit, because the client forgets the message then. */
+  received(sequence: Sequence): void {
+    const flow = this.#flow;
+    if (flow?.inFlight.get(sequence)?.qos !== 2) return;
+    this.#removeEntry(flow, sequence);
+    this.#release(flow, sequence);
+  }
+
+  /** PUBACK, PUBCOMP, or a delivery that the node has dropped. */
+  completed(sequence: Sequence): void {
+    const flow = this.#flow;
+    const delivery = flow?.inFlight.get(sequence);
+    if (flow === undefined || delivery === undefined) return;
+    this.#removeEntry(flow, sequence);
+    if (delivery.qos === 2) this.#deps.log.discard(sequence + 1);
+    flow.inFlight.delete(sequence);
+    this.#continue(flow);
+  }
+
+  /** Removes all committed records. */
+  clear(): void {
+    const { log } = this.#deps;
+    for (const subject of [this.entrySubject, this.completionSubject]) {
+      for (const sequence of log.sequencesOf(subject)) log.discard(sequence);
+    }
+  }
+
+  /** Returns a committed entry with its message, or `undefined` if either is lost. Rejects with StoreFailed. */
+  async read(sequence: Sequence): Promise<Queued | undefined> {
+    const { log } = this.#deps;
+    const body = log.bodyOf(sequence);
+    const size = log.sizeOfBody(body);
+    const message = await log.readBody(body);
+    const entry = (await log.read<Entry>(sequence))?.fields;
+    return message && entry && { sequence, entry, message, size };
+  }
+
+  #release(flow: Flow, sequence: Sequence): void {
+    const { log } = this.#deps;
+    if (log.isRemoving(sequence)) log.commitRemovals();
+    log.after(() => flow.receiver.send({ kind: "release", connection: flow.receiver.id, sequence }));
+  }
+
+  #removeEntry(flow: Flow, sequence: Sequence): void {
+    const delivery = flow.inFlight.get(sequence);
+    if (delivery?.size === undefined) return;
+    flow.bytes -= delivery.size;
+    this.#discard(sequence, delivery.size);
+    delivery.size = undefined;
+  }
+
+  #discard(sequence: Sequence, size: number): void {
+    this.#deps.log.discard(sequence);
+    this.count--;
+    this.bytes -= size;
+  }
+
+  /** Returns the entry that may be sent now, or 0. */
+  #next(flow: Flow): Sequence {
+    const { log, log: { index } } = this.#deps;
+    if (flow.cursor >= this.committed) return 0;
+    if (flow.inFlight.size >= flow.receiver.window || flow.bytes >= WINDOW_BYTES) return 0;
+    const { cursor } = flow;
+    let next = index.has(cursor) ? index.nextTo(cursor) : index.subject(this.entrySubject)?.firstFrom(cursor) ?? 0;
+    while (next > 0 && log.isRemoving(next)) next = index.nextTo(flow.cursor = next);
+    if (next === 0 || next > this.committed) return 0;
+    const holder = this.#holderOfId(next);
+    if (holder === 0) return next;
+    if (log.isRemoving(holder)) {
+      flow.isWaiting = true;
+      log.commitRemovals();
+      log.after(() => this.#resume(flow));
+    }
+    return 0;
+  }
+
+  /** Returns an earlier record that has the entry's packet identifier, or 0. A new broker would send it again. */
+  #holderOfId(sequence: Sequence): Sequence {
+    const { index } = this.#deps.log;
+    if (sequence <= PACKET_ID_MAX) return 0;
+    const [entries, completions] = [index.subject(this.entrySubject), index.subject(this.completionSubject)];
+    const first = Math.min(entries?.first ?? Infinity, (completions?.first ?? Infinity) - 1);
+    for (let each = sequence - PACKET_ID_MAX; each >= first; each -= PACKET_ID_MAX) {
+      if (completions !== undefined && index.subjectAt(each + 1)?.id === completions.id) return each + 1;
+      if (entries !== undefined && index.subjectAt(each)?.id === entries.id) return each;
+    }
+    return 0;
+  }
+
+  #resume(flow: Flow): void {
+    flow.isWaiting = false;
+    this.#continue(flow);
+  }
+
+  #continue(flow: Flow): void {
+    if (flow !== this.#flow || flow.isWaiting) return;
+    const sequence = this.#next(flow);
+    if (sequence === 0) return;
+    flow.isWaiting = true;
+    const { log, clock, failed } = this.#deps;
+    const size = log.sizeOfBody(log.bodyOf(sequence));
+    this.read(sequence).then((queued) => {
+      if (flow !== this.#flow) return;
+      // A delivery that has begun must end, or the client would take a later message with its identifier for it.
+      if (queued !== undefined && (queued.message.lifetime !== 0 || sequence <= this.sent)) this.#send(flow, queued);
+      else this.#skip(flow, sequence, size);
+      this.#resume(flow);
+    }).catch((error: unknown) => {
+      if (error instanceof StoreFailed) clock.wakeAt(clock.now() + READ_RETRY, () => this.#resume(flow));
+      else failed(error);
+    });
+  }
+
+  #skip(flow: Flow, sequence: Sequence, size: number): void {
+    const { log } = this.#deps;
+    flow.cursor = sequence;
+    this.#discard(sequence, size);
+    if (log.index.subjectAt(sequence + 1)?.name === this.completionSubject) log.discard(sequence + 1);
+  }
+
+  #send(flow: Flow, { sequence, entry: { qos, retain, identifiers, shared }, message, size }: Queued): void {
+    const isDuplicate = sequence <= this.sent;
+    this.sent = Math.max(this.sent, sequence);
+    flow.cursor = sequence;
+    flow.inFlight.set(sequence, { qos, size });
+    flow.bytes += size;
+    const group = shared === "" ? "" : parseFilter(shared)?.group ?? "";
+    const connection = flow.receiver.id;
+    flow.receiver.send({
+      kind: "deliver",
+      connection,
+      message,
+      qos,
+      retain,
+      identifiers,
+      group,
+      sequence,
+      isDuplicate,
+    });
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * The records in an account's stream. Each is a message whose subject names its kind and owner, and whose data is
+ *
+ *     length of the JSON (4) | JSON | the properties and the payload of an MQTT message, if it has one
+ */
+import { type MqttMessage, type Qos, responseSubjectOf, type SubscriptionRequest } from "../../protocol/mqtt/mod.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
+
+export const STREAM_NAME = "$MQTT_broker";
+
+/** The first token of a record's subject. Stored streams depend on these. */
+export const Kind = {
+  /** `s.<session>`: a {@link SessionRecord}. The last one counts. */
+  session: "s",
+  /** `f.<session>`: a {@link SubscriptionRecord}. The last one per filter counts. */
+  subscription: "f",
+  /** `i.<session>`: a {@link ReceiptRecord}. The last one per packet identifier counts. */
+  receipt: "i",
+  /** `m`: a queued message and a {@link BodyRecord}. Its entries follow it. */
+  body: "m",
+  /** `q.<session>`: an {@link Entry} for the nearest body before it. PUBACK or PUBREC removes it. */
+  entry: "q",
+  /** `p.<session>`: follows an entry with QoS 2, and is empty. PUBCOMP removes it. */
+  completion: "p",
+  /** `r.<subject>`: a retained message. The last one counts, and an empty payload means none. */
+  retained: "r",
+  /** `w`: a will and a {@link WillRecord}. The last one per token counts. */
+  will: "w",
+  /** `x`: a {@link Tombstone}. */
+  tombstone: "x",
+} as const;
+
+export interface SessionRecord {
+  readonly clientId: string;
+  /** The node and the token of the last connection. The token is empty once that connection's will is cancelled. */
+  node: string;
+  token: string;
+  /** In seconds. */
+  expiry: number;
+  /** The wall time at which the last connection ended; 0 while it lasts. */
+  closedAt: Millis;
+  /** What the last connection's CONNACK says. */
+  isPresent: boolean;
+  /** When the last connection ended, no entry after this one had been sent. */
+  sent: Sequence;
+}
+
+export interface SubscriptionRecord extends SubscriptionRequest {
+  /** Identifies the request, so that its repetition does not queue the retained messages again. */
+  readonly request: string;
+}
+
+/** An offer to a capturing stream, which may or may not have stored the message. */
+export interface Attempt {
+  /** The `Nats-Msg-Id`. */
+  readonly id: string;
+  /** The stream's last sequence before the first offer. */
+  readonly after: Sequence;
+}
+
+/** A QoS 2 message that its client has not released. With `attempt` it has not been routed yet. */
+export interface ReceiptRecord {
+  readonly id: number;
+  readonly attempt?: Attempt;
+}
+
+export interface BodyRecord {
+  /** The number of records after this one that are committed together with it. */
+  readonly count: number;
+}
+
+/** How one session gets a message. */
+export interface Entry {
+  readonly qos: Qos;
+  readonly retain: boolean;
+  readonly identifiers: readonly number[];
+  /** The filter of a shared subscription, or empty. */
+  readonly shared: string;
+}
+
+/** A will is armed while a session has its token. With `attempt` it is due, whatever became of the session. */
+export interface WillRecord {
+  readonly token: string;
+  /** In seconds. */
+  readonly delay: number;
+  readonly attempt?: Attempt;
+  /** With `attempt`: the record of the armed will. */
+  readonly replaces?: Sequence;
+}
+
+/** Voids another record as part of an append, because a removal cannot be atomic with one. */
+export interface Tombstone {
+  readonly voids: Sequence;
+}
+
+export interface Decoded<Fields> {
+  readonly fields: Fields;
+  readonly message: MqttMessage | undefined;
+}
+
+type MessageFields = [subject: string, qos: Qos, retain: boolean, lifetime: number | null, properties: number];
+
+const HEAD = 4;
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+export function encodeRecord(fields: object, message?: MqttMessage): Uint8Array {
+  const described = message &&
+    [message.subject, message.qos, message.retain, message.lifetime, message.properties.length];
+  const json = encoder.encode(JSON.stringify(described === undefined ? [fields] : [fields, described]));
+  const end = HEAD + json.length;
+  const record = new Uint8Array(end + (message === undefined ? 0 : message.properties.length + message.payload.length));
+  record.set([json.length >>> 24, json.length >>> 16, json.length >>> 8, json.length]);
+  record.set(json, HEAD);
+  if (message === undefined) return record;
+  record.set(message.properties, end);
+  record.set(message.payload, end + message.properties.length);
+  return record;
+}
+
+/** Throws if the record was not written by a broker, as can happen to a stream that a user has changed. */
+export function decodeRecord<Fields>(record: Uint8Array): Decoded<Fields> {
+  const end = HEAD + new DataView(record.buffer, record.byteOffset, record.length).getUint32(0);
+  const [fields, described] = JSON.parse(decoder.decode(record.subarray(HEAD, end))) as [Fields, MessageFields?];
+  if (described === undefined) return { fields, message: undefined };
+  const [subject, qos, retain, lifetime, length] = described;
+  const [properties, payload] = [record.subarray(end, end + length), record.subarray(end + length)];
+  // The nodes parse the properties without expecting an error.
+  responseSubjectOf(properties);
+  return {
+    fields,
+    message: { subject: String(subject), qos, retain, lifetime: lifetime ?? undefined, properties, payload },
+  };
+}
+
+/** Returns the message with its remaining lifetime, which is 0 if it has expired. */
+export function aged(message: MqttMessage, age: Millis): MqttMessage {
+  if (message.lifetime === undefined) return message;
+  return { ...message, lifetime: Math.max(0, message.lifetime - Math.floor(Math.max(0, age) / 1_000)) };
+}

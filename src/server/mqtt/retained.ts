@@ -1,0 +1,64 @@
+/** The retained messages of an account: at most one record per subject, found through the stream's index. */
+import { isHiddenFrom, type MqttMessage, natsPatternsOf } from "../../protocol/mqtt/mod.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import { encodeRecord, Kind } from "./records.ts";
+import type { SessionLog } from "./session_log.ts";
+
+const PREFIX = `${Kind.retained}.`;
+
+export class Retained {
+  /** Recovery sets it. */
+  count = 0;
+  readonly #log: SessionLog;
+  /** The records that are not committed yet, by subject. */
+  readonly #appended = new Map<string, Sequence>();
+
+  constructor(log: SessionLog) {
+    this.#log = log;
+  }
+
+  /** Whether {@link matching} would miss a change. */
+  get hasUncommitted(): boolean {
+    return this.#appended.size > 0;
+  }
+
+  has(subject: string): boolean {
+    return this.#sequenceOf(subject) > 0;
+  }
+
+  /** Replaces the subject's message, or deletes it if the payload is empty. */
+  set(message: MqttMessage): void {
+    const log = this.#log;
+    const { subject, payload } = message;
+    const previous = this.#sequenceOf(subject);
+    if (previous > 0) this.discard(previous);
+    else if (payload.length === 0) return;
+    // A full disk must not prevent a deletion. Otherwise it is appended, to be durable before the receipt that follows.
+    if (payload.length === 0 && !log.isWritable) return log.commitRemovals();
+    const sequence = log.append(PREFIX + subject, encodeRecord({}, message));
+    this.count++;
+    if (payload.length === 0) this.discard(sequence);
+    this.#appended.set(subject, sequence);
+    log.after(() => this.#appended.get(subject) === sequence && this.#appended.delete(subject));
+  }
+
+  discard(sequence: Sequence): void {
+    this.#log.discard(sequence);
+    this.count--;
+  }
+
+  /** Returns the committed records that match a filter's pattern, oldest first. */
+  matching(pattern: string): Sequence[] {
+    if (this.count === 0) return [];
+    const sequences: Sequence[] = [];
+    for (const { name, last } of this.#log.index.subjectsOf(natsPatternsOf(pattern).map((each) => PREFIX + each))) {
+      if (!this.#log.isRemoving(last) && !isHiddenFrom(pattern, name.slice(PREFIX.length))) sequences.push(last);
+    }
+    return sequences.sort((a, b) => a - b);
+  }
+
+  #sequenceOf(subject: string): Sequence {
+    const sequence = this.#appended.get(subject) ?? this.#log.index.subject(PREFIX + subject)?.last ?? 0;
+    return this.#log.isRemoving(sequence) ? 0 : sequence;
+  }
+}

@@ -1,0 +1,117 @@
+/** Stores one message for its recipients as one transaction, and delivers it when that is committed. */
+import type { AccountTap } from "../../ports/mqtt.ts";
+import { type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import type { AccountDependencies } from "./dependencies.ts";
+import { type BodyRecord, encodeRecord, type Entry, Kind } from "./records.ts";
+import type { Retained } from "./retained.ts";
+import type { Record, SessionLog } from "./session_log.ts";
+import type { Recipient } from "./subscriptions.ts";
+
+const EMPTY = new Uint8Array(0);
+/** About what the stream counts for an entry, a completion, or a record's fields. */
+const RECORD_BYTES = 100;
+
+export class Router {
+  readonly #deps: AccountDependencies;
+  readonly #tap: AccountTap;
+  readonly #log: SessionLog;
+  readonly #retained: Retained;
+
+  constructor(deps: AccountDependencies, tap: AccountTap, log: SessionLog, retained: Retained) {
+    this.#deps = deps;
+    this.#tap = tap;
+    this.#log = log;
+    this.#retained = retained;
+  }
+
+  /** Returns why the limits do not admit what the message would store. */
+  refusalOf(message: MqttMessage, recipients: readonly Recipient[]): string | undefined {
+    const { subject, properties, payload, qos } = message;
+    const isRetained = message.retain && payload.length > 0;
+    const { maxRetained } = this.#deps.host.limits;
+    if (isRetained && this.#retained.count >= maxRetained && !this.#retained.has(subject)) {
+      return `the account has ${maxRetained} retained messages: delete some, or raise max_retained_messages`;
+    }
+    let records = Number(qos === 2);
+    let copies = Number(isRetained);
+    for (const recipient of recipients) records += recipient.qos;
+    if (records > Number(qos === 2)) copies++;
+    if (records + copies === 0) return undefined;
+    const size = subject.length + properties.length + payload.length + RECORD_BYTES;
+    return this.#log.refusalToGrow(copies * size + records * RECORD_BYTES);
+  }
+
+  /** Publishes to the NATS clients and streams of the account. */
+  publishToNats(message: MqttMessage): void {
+    if (this.#tap.isHeard(message.subject)) this.#tap.publish(message.subject, message.payload, toNats(message));
+  }
+
+  /**
+   * Queues the message for the recipients with QoS 1 and 2, atomically with `closing`, and returns the sequence of that
+   * record. A recipient whose queue is full does not get the message.
+   */
+  route(message: MqttMessage, recipients: readonly Recipient[], closing?: Record): Sequence {
+    const log = this.#log;
+    const queued = message.qos === 0 ? [] : recipients.filter((each) => each.qos > 0 && this.#hasSpace(each, message));
+    if (queued.length > 0) this.#enqueue(message, queued, closing === undefined ? 0 : 1);
+    const sequence = closing === undefined ? 0 : log.append(...closing);
+    if (queued.length < recipients.length) log.after(() => this.cast(message, recipients));
+    return sequence;
+  }
+
+  /** Sends the message to the recipients with QoS 0 now. */
+  cast(message: MqttMessage, recipients: readonly Recipient[]): void {
+    for (const { session: { peer }, qos, retain, identifiers, group } of recipients) {
+      if (qos > 0 || peer === undefined || peer.link.isCongested) continue;
+      const connection = peer.id;
+      peer.send({
+        kind: "deliver",
+        connection,
+        message,
+        qos,
+        retain,
+        identifiers,
+        group,
+        sequence: 0,
+        isDuplicate: false,
+      });
+    }
+  }
+
+  #enqueue(message: MqttMessage, recipients: readonly Recipient[], closing: number): void {
+    const log = this.#log;
+    const count = recipients.reduce((sum, { qos }) => sum + qos, closing);
+    const body = encodeRecord({ count } satisfies BodyRecord, message);
+    const size = body.length;
+    log.append(Kind.body, body);
+    const offers = recipients.map((entry) => {
+      const { queue } = entry.session;
+      const sequence = log.append(queue.entrySubject, encodeEntry(entry));
+      if (entry.qos === 2) log.append(queue.completionSubject, EMPTY);
+      queue.added(size, entry.shared !== "");
+      return { sequence, entry, message, size };
+    });
+    log.after(() => offers.forEach((queued) => queued.entry.session.queue.offer(queued)));
+  }
+
+  #hasSpace({ session: { queue, record } }: Recipient, { payload }: MqttMessage): boolean {
+    const { host: { limits }, counters, problems, account } = this.#deps;
+    const isFull = queue.count >= limits.maxQueuedMessages;
+    if (!isFull && queue.bytes + payload.length <= limits.maxQueuedBytes) return true;
+    counters.overflowed++;
+    problems.error(() =>
+      `MQTT: the queue of client ${JSON.stringify(record.clientId)} in account ${JSON.stringify(account)} is full, ` +
+      `so it misses new messages: connect it, or raise ${isFull ? "max_queued_messages" : "max_queued_bytes"}`
+    );
+    return false;
+  }
+}
+
+/** Most entries are one of these, by QoS. */
+export const PLAIN_ENTRIES = [0, 1, 2].map((qos) => encodeRecord({ qos, retain: false, identifiers: [], shared: "" }));
+
+function encodeEntry({ qos, retain, identifiers, shared }: Entry): Uint8Array {
+  const isPlain = !retain && identifiers.length === 0 && shared === "";
+  return (isPlain ? PLAIN_ENTRIES[qos] : undefined) ?? encodeRecord({ qos, retain, identifiers, shared });
+}

@@ -1,0 +1,87 @@
+/** A session in the broker's memory, and the connection that has it. */
+import type { Cancel } from "../../ports/clock.ts";
+import type { NodeLink } from "../../ports/mqtt.ts";
+import type { BrokerEvent, Claim, MqttMessage, TopicFilter } from "../../protocol/mqtt/mod.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import type { Queue } from "./queue.ts";
+import type { Attempt, SessionRecord, SubscriptionRecord, WillRecord } from "./records.ts";
+
+/** A client's connection on some node, for as long as one link to that node lasts. */
+export class Peer {
+  session: Session | undefined;
+  /** The connection has ended, or must attach again. */
+  isGone = false;
+  /** A refusal is about to close the connection. Its later publishes must not overtake the one that it will repeat. */
+  isRefused = false;
+  readonly token: string;
+  readonly window: number;
+  readonly takesRefusals: boolean;
+
+  constructor(readonly link: NodeLink, readonly id: number, claim: Claim) {
+    this.token = claim.token;
+    this.window = claim.window;
+    this.takesRefusals = claim.takesRefusals;
+  }
+
+  send(event: BrokerEvent): void {
+    this.link.send(event);
+  }
+
+  reply(number: number, reasons: readonly number[], text?: string, filters?: readonly string[]): void {
+    this.link.send({ kind: "reply", connection: this.id, number, reasons, text, filters });
+  }
+}
+
+export interface Subscription extends SubscriptionRecord, TopicFilter {
+  readonly session: Session;
+  readonly sequence: Sequence;
+}
+
+export interface Receipt {
+  readonly sequence: Sequence;
+  readonly attempt?: Attempt | undefined;
+}
+
+export interface Will extends WillRecord {
+  readonly sequence: Sequence;
+  readonly message: MqttMessage;
+}
+
+export interface Session {
+  /** Names the session's subjects. It is the sequence of its first record, so it is never reused. */
+  readonly id: number;
+  readonly record: SessionRecord;
+  /** The sequence of the stored record; 0 before the first. */
+  sequence: Sequence;
+  /** Whether `record` has changed while the disk was full. */
+  isUnsaved: boolean;
+  hasEnded: boolean;
+  will: Will | undefined;
+  /** By filter. */
+  readonly subscriptions: Map<string, Subscription>;
+  /** By packet identifier. */
+  readonly receipts: Map<number, Receipt>;
+  readonly queue: Queue;
+  /** `undefined` also for a connection that has yet to attach to this broker. */
+  peer: Peer | undefined;
+  /** Set while other connections wait to take the session over. */
+  waiting: (() => void)[] | undefined;
+  cancelTimer: Cancel | undefined;
+}
+
+export function newSession(id: number, record: SessionRecord, queue: Queue): Session {
+  return {
+    id,
+    record,
+    sequence: 0,
+    isUnsaved: false,
+    hasEnded: false,
+    will: undefined,
+    subscriptions: new Map(),
+    receipts: new Map(),
+    queue,
+    peer: undefined,
+    waiting: undefined,
+    cancelTimer: undefined,
+  };
+}

@@ -1,0 +1,320 @@
+/**
+ * The only writer of an account's stream. It gives each record its sequence at once, commits in batches, and runs
+ * callbacks when everything before them is committed. After a failure it does nothing more, and its owner starts again
+ * from the stream.
+ */
+import { type Cancel, sleep } from "../../ports/clock.ts";
+import { NotCommitted } from "../../ports/journal.ts";
+import { MessagePacker } from "../../protocol/message_packer.ts";
+import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
+import type { Operation } from "../../protocol/operations.ts";
+import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
+import { runsOfSet } from "../../protocol/sequence_runs.ts";
+import { type Awaitable, type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
+import type { IndexedChannel } from "../../streaming/mod.ts";
+import { readStored } from "../jetstream/mod.ts";
+import { StreamUnusable } from "./broker_stream.ts";
+import type { AccountDependencies } from "./dependencies.ts";
+import { aged, type Decoded, decodeRecord, encodeRecord, Kind, STREAM_NAME, type Tombstone } from "./records.ts";
+
+/** No request is decided while the next batch has this size. */
+const BATCH_BYTES = 1024 * 1024;
+/** How long a removal that nothing waits for may stay uncommitted. A crash repeats the deliveries that it ends. */
+const DISCARD_DELAY: Millis = 25;
+const BUSY_DELAY: Millis = 20;
+/** What the stream counts for a body besides its data. */
+const BODY_OVERHEAD = 30 + Kind.body.length;
+
+const encoder = new TextEncoder();
+
+/** A subject and its data. */
+export type Record = readonly [subject: string, data: Uint8Array];
+
+class Batch {
+  packer: MessagePacker | undefined;
+  readonly callbacks: (() => void)[] = [];
+  /** Whether the callbacks wait for the removals so far. */
+  needsRemovals = false;
+  /** Whether a callback sends a reply that a deposed leader must not send. */
+  needsQuorum = false;
+
+  get hasWork(): boolean {
+    return this.packer !== undefined || this.needsRemovals || this.needsQuorum;
+  }
+}
+
+export class SessionLog {
+  readonly #deps: AccountDependencies;
+  readonly #channel: IndexedChannel;
+  readonly #failed: (error: unknown) => void;
+  /** Appends that need space are refused until then. */
+  #fullUntil: Millis = -Infinity;
+  #open = new Batch();
+  /** The batch whose callbacks have not all run. */
+  #inFlight: Batch | undefined;
+  #isWriting = false;
+  #isScheduled = false;
+  #isClosed = false;
+  #spare: MessagePacker | undefined;
+  #removals = new Set<Sequence>();
+  #removalsInFlight = new Set<Sequence>();
+  #cancelTimer: Cancel | undefined;
+  #next: Sequence;
+  /** What the stream has, unless something else has changed it. */
+  #expected: { last: Sequence; size: number };
+  #unstoredBytes = 0;
+  #onTaken: (() => void) | undefined;
+
+  constructor(deps: AccountDependencies, channel: IndexedChannel, failed: (error: unknown) => void) {
+    this.#deps = deps;
+    this.#channel = channel;
+    this.#failed = failed;
+    this.#next = channel.last + 1;
+    this.#expected = { last: channel.last, size: this.index.size };
+  }
+
+  /** It includes appends that are being committed, and removals that are not committed yet. */
+  get index(): IndexedChannel["stream"]["index"] {
+    return this.#channel.stream.index;
+  }
+
+  /** The sequence of the next record. */
+  get next(): Sequence {
+    return this.#next;
+  }
+
+  /** Whether the disk is known to have space. An append that fails costs a recovery. */
+  get isWritable(): boolean {
+    const { clock, recorder } = this.#deps;
+    return clock.now() >= this.#fullUntil && recorder.policy.refusalToGrow(this.#channel.name) === undefined;
+  }
+
+  /** Returns why the disk or the storage limits do not admit `size` more bytes. */
+  refusalToGrow(size: number): string | undefined {
+    if (!this.isWritable) return "the store has no space left";
+    return this.#deps.publisher.writes.rules?.refusalToGrow(this.#channel.stream, this.#unstoredBytes + size)
+      ?.description;
+  }
+
+  refuseUntil(time: Millis): void {
+    this.#fullUntil = time;
+  }
+
+  /** Makes later callbacks wait for the appends of this turn. At least one must follow. */
+  reserve(): MessagePacker {
+    if (this.#open.packer !== undefined) return this.#open.packer;
+    const packer = this.#open.packer = this.#spare ?? new MessagePacker();
+    this.#spare = undefined;
+    this.#schedule();
+    return packer;
+  }
+
+  append(subject: string, data: Uint8Array): Sequence {
+    const packer = this.reserve();
+    const before = packer.size;
+    packer.addPlain(encoder.encode(subject), data, 0, 0, 0, 0, data.length);
+    this.#unstoredBytes += packer.size - before;
+    return this.#next++;
+  }
+
+  /** Returns the record that voids another one. Its owner passes both sequences to {@link discard}. */
+  static tombstone(voids: Sequence): Record {
+    return [Kind.tombstone, encodeRecord({ voids } satisfies Tombstone)];
+  }
+
+  /** Removes a record. Later callbacks wait for that. */
+  remove(sequence: Sequence): void {
+    this.#removals.add(sequence);
+    this.commitRemovals();
+  }
+
+  /** Removes a record soon, and not before the appends so far are committed. */
+  discard(sequence: Sequence): void {
+    this.#removals.add(sequence);
+    const { clock } = this.#deps;
+    this.#cancelTimer ??= clock.wakeAt(clock.now() + DISCARD_DELAY, () => {
+      this.#cancelTimer = undefined;
+      if (this.#removals.size > 0) this.commitRemovals();
+    });
+  }
+
+  /** Makes later callbacks wait for all removals so far. */
+  commitRemovals(): void {
+    this.#open.needsRemovals = true;
+    this.#schedule();
+  }
+
+  /** Whether the record is about to be removed. */
+  isRemoving(sequence: Sequence): boolean {
+    return this.#removals.has(sequence) || this.#removalsInFlight.has(sequence);
+  }
+
+  /** Runs `callback` after all earlier ones, once the appends and removals before it are committed. */
+  after(callback: () => void): void {
+    const batch = this.#open.hasWork ? this.#open : this.#inFlight;
+    if (batch !== undefined) batch.callbacks.push(callback);
+    else if (!this.#isClosed) callback();
+  }
+
+  /** As {@link after}, and only if this server still leads then. Another leader may know further subscriptions. */
+  afterQuorum(callback: () => void): void {
+    if (this.#deps.journal.confirm !== undefined) {
+      this.#open.needsQuorum = true;
+      this.#schedule();
+    }
+    this.after(callback);
+  }
+
+  /** As {@link after}. It never resolves after a failure. */
+  settled(): Promise<void> {
+    return new Promise((resolve) => this.after(resolve));
+  }
+
+  /** Resolves when the next batch can take more. */
+  whenReady(): Awaitable<void> {
+    if ((this.#open.packer?.size ?? 0) < BATCH_BYTES) return;
+    return new Promise((resolve) => this.#onTaken = resolve);
+  }
+
+  /** Returns a committed record, whose message has its remaining lifetime. Rejects with StoreFailed. */
+  async read<Fields>(sequence: Sequence): Promise<Decoded<Fields> | undefined> {
+    const stored = await readStored(this.#deps, this.#channel, sequence);
+    if (stored === undefined) return undefined;
+    const { fields, message } = decodeRecord<Fields>(stored.data);
+    return { fields, message: message && aged(message, millisFromNanos(this.#deps.clock.wall() - stored.time)) };
+  }
+
+  /** Returns the sequences of a subject's records in the index. */
+  sequencesOf(subject: string): Sequence[] {
+    return this.index.subject(subject)?.sequences ?? [];
+  }
+
+  /** Returns the body of a committed entry, or 0. */
+  bodyOf(entry: Sequence): Sequence {
+    return this.index.subject(Kind.body)?.lastUpTo(entry) ?? 0;
+  }
+
+  /** The length of a committed body's data. */
+  sizeOfBody(body: Sequence): number {
+    return Math.max(0, this.index.sizeAt(body) - BODY_OVERHEAD);
+  }
+
+  async readBody(body: Sequence): Promise<MqttMessage | undefined> {
+    return body === 0 ? undefined : (await this.read(body))?.message;
+  }
+
+  /** Fails if a user has purged, deleted or replaced the stream. */
+  check(): void {
+    if (!this.#isWriting && !this.#isAsExpected()) this.#fail(new StreamUnusable("changed", "a user has changed it"));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelTimer?.();
+  }
+
+  #isAsExpected(): boolean {
+    return this.#deps.machine.state.streams.get(STREAM_NAME) === this.#channel &&
+      this.#channel.last === this.#expected.last && this.index.size === this.#expected.size;
+  }
+
+  #fail(error: unknown): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.#failed(error);
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#isWriting) return;
+    this.#isScheduled = true;
+    this.#deps.clock.soon(() => this.flush());
+  }
+
+  /** Begins the next commit, unless one is in flight. */
+  flush(): void {
+    this.#isScheduled = false;
+    if (this.#isWriting || !this.#open.hasWork) return;
+    this.check();
+    if (this.#isClosed) return;
+    this.#isWriting = true;
+    this.#write().then(() => {
+      this.#isWriting = false;
+      if (this.#open.hasWork) this.#schedule();
+    }, (error) => this.#fail(error));
+  }
+
+  async #write(): Promise<void> {
+    const batch = this.#inFlight = this.#open;
+    this.#open = new Batch();
+    if (batch.needsRemovals) [this.#removalsInFlight, this.#removals] = [this.#removals, new Set()];
+    this.#onTaken?.();
+    this.#onTaken = undefined;
+    const hasRemovals = this.#removalsInFlight.size > 0;
+    if (batch.packer !== undefined) await this.#commitAppends(batch.packer);
+    else if (!hasRemovals && batch.needsQuorum && await this.#deps.journal.confirm?.() === false) {
+      throw new NotCommitted("not-leader", "this server no longer leads");
+    }
+    // A record that replaces another is durable before that one is removed.
+    if (hasRemovals) await this.#commitRemovals();
+    // A callback may add further ones.
+    for (const callback of batch.callbacks) if (!this.#isClosed) callback();
+    this.#inFlight = undefined;
+  }
+
+  async #commitAppends(packer: MessagePacker): Promise<void> {
+    const { name: channel } = this.#channel;
+    const messages = packer.packed();
+    const outcome = await this.#commit({ kind: "publish", channel, time: this.#deps.clock.wall(), messages });
+    const { last, size } = this.#expected;
+    if (outcome.kind !== "published" || outcome.first !== last + 1 || outcome.count !== messages.count) {
+      throw new StreamUnusable("changed", "a user has changed it");
+    }
+    this.#expected = { last: last + messages.count, size: size + messages.count };
+    this.#unstoredBytes -= packer.size;
+    packer.reset();
+    this.#spare = packer;
+  }
+
+  async #commitRemovals(): Promise<void> {
+    const { name: channel, incarnation } = this.#channel;
+    const sequences = this.#removalsInFlight;
+    for (const sequence of sequences) if (!this.index.has(sequence)) sequences.delete(sequence);
+    for (const body of this.#unneededBodies(sequences)) sequences.add(body);
+    await this.#commit({ kind: "remove messages", channel, incarnation, removed: runsOfSet(sequences), exhausted: [] });
+    this.#expected.size -= sequences.size;
+    sequences.clear();
+  }
+
+  /** A body is needed as long as the next record that remains is one of its entries or completions. */
+  #unneededBodies(removed: ReadonlySet<Sequence>): Sequence[] {
+    const bodies = this.index.subject(Kind.body);
+    const touched = new Set<Sequence>();
+    for (const sequence of removed) if (this.#isQueued(sequence)) touched.add(bodies?.lastUpTo(sequence) ?? 0);
+    touched.delete(0);
+    return [...touched].filter((body) => {
+      let next = 0;
+      this.index.visitSequences(body + 1, (sequence) => removed.has(sequence) || (next = sequence, false));
+      return !this.#isQueued(next);
+    });
+  }
+
+  #isQueued(sequence: Sequence): boolean {
+    const name = this.index.subjectAt(sequence)?.bytes;
+    const kind = name && String.fromCharCode(name.bytes[name.start] ?? 0);
+    return kind === Kind.entry || kind === Kind.completion;
+  }
+
+  /** Never proposes after {@link close}: this server may have lost and regained the leadership since. */
+  async #commit(operation: Operation): Promise<Outcome> {
+    for (;; await sleep(this.#deps.clock, BUSY_DELAY)) {
+      if (this.#isClosed) throw new NotCommitted("not-leader", "this server no longer leads");
+      try {
+        const [outcome = { kind: "done" } as const] = await this.#deps.journal.commit([operation]);
+        if (!isRefusal(outcome)) return outcome;
+        throw outcome.byStore ? new NotCommitted("store", outcome.text) : new StreamUnusable("refused", outcome.text);
+      } catch (error) {
+        if (!(error instanceof NotCommitted && error.code === "busy")) throw error;
+      }
+    }
+  }
+}

@@ -1,0 +1,250 @@
+/** The life of an account's sessions: connect, takeover, close, the timers for wills and expiry, and the end. */
+import { NODE_TIMEOUT } from "../../ports/mqtt.ts";
+import { type Claim, type ConnectRequest, NEVER_EXPIRES, Reason } from "../../protocol/mqtt/mod.ts";
+import { type Awaitable, type Millis, millisFromNanos } from "../../protocol/units.ts";
+import type { AccountParts } from "./account_parts.ts";
+import { Queue } from "./queue.ts";
+import { encodeRecord, Kind } from "./records.ts";
+import { newSession, type Peer, type Session } from "./session.ts";
+import { handOver } from "./subscribing.ts";
+import { publishWill, storeWill } from "./wills.ts";
+
+/** How long a takeover waits for the node of the earlier connection to say how that has ended. */
+const TAKEOVER_TIMEOUT: Millis = 1_000;
+const RETRY_DELAY: Millis = 1_000;
+/** A timer follows a change of the wall clock within this time. */
+const TIMER_MAX: Millis = 3_600_000;
+/** A connect whose records are smaller is accepted above the storage limits, so that a client can drain its queue. */
+const SMALL_CONNECT = 1_024;
+
+export class Sessions {
+  /** By client id. */
+  readonly all = new Map<string, Session>();
+  readonly #parts: AccountParts;
+
+  constructor(parts: AccountParts) {
+    this.#parts = parts;
+  }
+
+  /** Adds a session from the stream. If it had a connection, its node has some time to attach that. */
+  recovered(session: Session): void {
+    this.all.set(session.record.clientId, session);
+    if (session.record.closedAt === 0) this.#awaitAttach(session);
+    else this.#setTimer(session, 0, () => this.#doWhatIsDue(session));
+  }
+
+  connect(peer: Peer, request: ConnectRequest & { readonly number: number }): Awaitable<void> {
+    if (peer.isGone) return;
+    const present = this.all.get(request.clientId);
+    if (present === undefined) return this.#open(peer, request, undefined);
+    if (present.record.closedAt === 0) {
+      if (present.record.token === peer.token) return this.#accept(peer, present, request.number);
+      return this.#takeOver(present, () => this.#parts.schedule(() => this.connect(peer, request)));
+    }
+    const refusal = this.#refusalOf(request);
+    if (refusal !== undefined) return this.#refuse(peer, request, refusal);
+    const now = this.#now;
+    const ends = request.cleanStart || (this.#mayTrustClock && endOf(present) <= now);
+    if (ends || willTimeOf(present) <= now) this.#publishWill(present);
+    if (!ends) return this.#open(peer, request, present);
+    return Promise.resolve(this.#end(present)).then(() => this.#open(peer, request, undefined));
+  }
+
+  attach(peer: Peer, { clientId }: Claim): void {
+    const session = this.all.get(clientId);
+    if (peer.isGone) return;
+    if (session?.record.token === peer.token && session.record.closedAt === 0) this.#accept(peer, session, undefined);
+    else this.#evict(peer, session?.record.closedAt === 0 ? Reason.takenOver : Reason.administrativeAction);
+  }
+
+  /** The session's connection has ended. */
+  close(session: Session, keepsWill: boolean, expiry = session.record.expiry): Awaitable<void> {
+    const { record, waiting = [] } = session;
+    this.#unbind(session);
+    Object.assign(record, { expiry, closedAt: this.#now, sent: session.queue.sent });
+    if (!keepsWill) {
+      this.revokeWill(session);
+      record.token = "";
+    }
+    session.isUnsaved = true;
+    session.waiting = undefined;
+    for (const retry of waiting) retry();
+    return this.#doWhatIsDue(session);
+  }
+
+  revokeWill(session: Session): void {
+    if (session.will !== undefined) this.#parts.log.remove(session.will.sequence);
+    session.will = undefined;
+  }
+
+  /** The link to the peer's node has been replaced. */
+  detach(session: Session): void {
+    this.#unbind(session);
+    if (session.waiting === undefined) this.#awaitAttach(session);
+  }
+
+  /** A node has attached all its connections, or is gone. Its other connections are lost. */
+  closeUnattached(node: string): void {
+    for (const session of this.all.values()) {
+      if (session.record.node !== node) continue;
+      const { token } = session.record;
+      const isUnattached = () => session.record.closedAt === 0 && !session.peer && session.record.token === token;
+      if (isUnattached()) this.#parts.schedule(() => isUnattached() ? this.close(session, true) : undefined);
+    }
+  }
+
+  stop(): void {
+    for (const { cancelTimer, queue } of this.all.values()) {
+      cancelTimer?.();
+      queue.stop();
+    }
+  }
+
+  get #now(): Millis {
+    return Math.ceil(millisFromNanos(this.#parts.clock.wall())) || 1;
+  }
+
+  /** A leader with a wrong clock would end sessions early. */
+  get #mayTrustClock(): boolean {
+    return this.#parts.journal.clocksAgree !== false;
+  }
+
+  /** The earlier connection ends first, so that its will precedes the messages of the new one, or is cancelled. */
+  #takeOver(session: Session, retry: () => void): void {
+    if (session.waiting === undefined) {
+      this.#setTimer(session, TAKEOVER_TIMEOUT, () => this.close(session, true));
+      if (session.peer !== undefined) this.#evict(session.peer, Reason.takenOver);
+    }
+    (session.waiting ??= []).push(retry);
+  }
+
+  #evict(peer: Peer, reason: number): void {
+    this.#parts.log.after(() => peer.send({ kind: "evicted", connection: peer.id, reason }));
+  }
+
+  #refusalOf({ clientId, message }: ConnectRequest): string | undefined {
+    const { log, host: { limits: { maxSessions } } } = this.#parts;
+    if (this.all.size >= maxSessions && !this.all.has(clientId)) {
+      return `the account has ${maxSessions} sessions: let some expire, or raise max_sessions`;
+    }
+    const size = clientId.length + (message === undefined ? 0 : message.properties.length + message.payload.length);
+    return size < SMALL_CONNECT && log.isWritable ? undefined : log.refusalToGrow(size);
+  }
+
+  #refuse(peer: Peer, { number }: { readonly number: number }, text: string): void {
+    peer.reply(number, [Reason.quotaExceeded], text);
+  }
+
+  #open(peer: Peer, request: ConnectRequest & { readonly number: number }, present: Session | undefined): void {
+    const { log } = this.#parts;
+    const { clientId, token, expiry, message, willDelay: delay } = request;
+    const refusal = this.#refusalOf(request);
+    if (refusal !== undefined) return this.#refuse(peer, request, refusal);
+    const record = { clientId, node: peer.link.node, token, expiry, closedAt: 0, isPresent: present !== undefined };
+    const session = present ?? newSession(log.next, { ...record, sent: 0 }, new Queue(this.#parts, log.next));
+    Object.assign(session.record, record);
+    this.all.set(clientId, session);
+    if (session.will !== undefined) log.discard(session.will.sequence);
+    session.will = message && storeWill(this.#parts, { token, delay }, message);
+    this.#save(session);
+    this.#accept(peer, session, request.number);
+  }
+
+  /** `number` is that of a connect, whose reply precedes all deliveries. */
+  #accept(peer: Peer, session: Session, number: number | undefined): void {
+    const { log, subscriptions } = this.#parts;
+    this.#unbind(session);
+    if (session.waiting === undefined) session.cancelTimer?.();
+    session.peer = peer;
+    peer.session = session;
+    subscriptions.countOnline(session, 1);
+    const filters = session.record.isPresent ? [...session.subscriptions.keys()] : undefined;
+    log.after(() => {
+      if (number !== undefined) peer.reply(number, [Reason.success], undefined, filters);
+      if (session.peer === peer) session.queue.start(peer);
+    });
+    if (session.waiting !== undefined) this.#evict(peer, Reason.takenOver);
+  }
+
+  #unbind(session: Session): void {
+    if (session.peer === undefined) return;
+    this.#parts.subscriptions.countOnline(session, -1);
+    session.queue.stop();
+    session.peer = session.peer.session = undefined;
+  }
+
+  #awaitAttach(session: Session): void {
+    this.#setTimer(session, NODE_TIMEOUT, () => this.close(session, true));
+  }
+
+  /** For a session without a connection. What needs space waits while the disk is full. */
+  #doWhatIsDue(session: Session): Awaitable<void> {
+    const { isWritable } = this.#parts.log;
+    const now = this.#mayTrustClock ? this.#now : session.record.closedAt;
+    if (isWritable && willTimeOf(session) <= now) this.#publishWill(session);
+    const mayEnd = session.will === undefined && (isWritable || !hasSharedMessages(session));
+    if (mayEnd && endOf(session) <= now) return this.#end(session);
+    if (isWritable && session.isUnsaved) this.#save(session);
+    const next = session.isUnsaved ? now : Math.min(willTimeOf(session), endOf(session));
+    session.cancelTimer?.();
+    if (next === Infinity) return;
+    this.#setTimer(
+      session,
+      next <= now ? RETRY_DELAY : Math.min(next - now, TIMER_MAX),
+      () => this.#doWhatIsDue(session),
+    );
+  }
+
+  #publishWill(session: Session): void {
+    if (session.will !== undefined) publishWill(this.#parts, session.will);
+    session.will = undefined;
+  }
+
+  #save(session: Session): void {
+    const { log } = this.#parts;
+    if (session.sequence > 0) log.discard(session.sequence);
+    session.sequence = log.append(`${Kind.session}.${session.id}`, encodeRecord(session.record));
+    session.isUnsaved = false;
+  }
+
+  #end(session: Session): Awaitable<void> {
+    const { log, subscriptions } = this.#parts;
+    const needsHandOver = hasSharedMessages(session);
+    const records = [session, ...session.subscriptions.values(), ...session.receipts.values()];
+    session.cancelTimer?.();
+    session.hasEnded = true;
+    this.all.delete(session.record.clientId);
+    for (const subscription of [...session.subscriptions.values()]) subscriptions.remove(subscription);
+    const remove = () => {
+      for (const { sequence } of records) log.remove(sequence);
+      log.after(() => session.queue.clear());
+    };
+    return needsHandOver ? handOver(this.#parts, session).then(remove) : remove();
+  }
+
+  /** Replaces the session's timer. A timer that is replaced after it has fired does nothing either. */
+  #setTimer(session: Session, delay: Millis, task: () => Awaitable<void>): void {
+    const { clock, schedule } = this.#parts;
+    let isCancelled = false;
+    session.cancelTimer?.();
+    const cancel = clock.wakeAt(clock.now() + delay, () => schedule(() => isCancelled ? undefined : task()));
+    session.cancelTimer = () => {
+      isCancelled = true;
+      session.cancelTimer = undefined;
+      cancel();
+    };
+  }
+}
+
+function endOf({ record: { closedAt, expiry } }: Session): Millis {
+  return expiry === NEVER_EXPIRES ? Infinity : closedAt + expiry * 1_000;
+}
+
+function willTimeOf(session: Session): Millis {
+  const { will, record } = session;
+  return will === undefined ? Infinity : Math.min(record.closedAt + will.delay * 1_000, endOf(session));
+}
+
+function hasSharedMessages({ queue }: Session): boolean {
+  return queue.count > 0 && queue.mayHaveShared;
+}

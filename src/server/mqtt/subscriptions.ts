@@ -1,0 +1,178 @@
+/** The subscriptions of an account, and the choice of a message's recipients. */
+import type { Cancel } from "../../ports/clock.ts";
+import type { AccountTap } from "../../ports/mqtt.ts";
+import { isHiddenFrom, type MqttMessage, natsPatternsOf, type Qos } from "../../protocol/mqtt/mod.ts";
+import { SubjectMap } from "../../protocol/subject_map.ts";
+import { matches } from "../../protocol/subjects.ts";
+import type { Entry } from "./records.ts";
+import type { Session, Subscription } from "./session.ts";
+
+/** The number of subjects whose matches are cached. */
+const CACHED_MAX = 4_096;
+const NO_IDENTIFIERS: readonly number[] = [];
+
+export interface Recipient extends Entry {
+  readonly session: Session;
+  readonly group: string;
+}
+
+/** The subscriptions with one pattern. */
+interface Node {
+  readonly pattern: string;
+  readonly plain: Set<Subscription>;
+  /** The members of each shared subscription, the least recently chosen first. */
+  readonly groups: Map<string, Set<Subscription>>;
+  /** The number of subscriptions whose session has a connection. Only those get the messages of NATS clients. */
+  online: number;
+  stopListening: readonly Cancel[];
+}
+
+export class Subscriptions {
+  count = 0;
+  readonly #tap: Pick<AccountTap, "listen">;
+  readonly #nodes = new Map<string, Node>();
+  readonly #trie = new SubjectMap<Node>();
+  readonly #cache = new Map<string, readonly Node[]>();
+
+  constructor(tap: Pick<AccountTap, "listen">) {
+    this.#tap = tap;
+  }
+
+  /** Returns the subscription that it replaces. */
+  add(subscription: Subscription): Subscription | undefined {
+    const { session, filter, pattern, group } = subscription;
+    const replaced = session.subscriptions.get(filter);
+    const node = this.#nodeOf(pattern);
+    if (group !== "" && !node.groups.has(group)) node.groups.set(group, new Set());
+    (node.groups.get(group) ?? node.plain).add(subscription);
+    if (session.peer !== undefined) this.#countOnline(node, 1);
+    this.count++;
+    if (replaced !== undefined) this.remove(replaced);
+    session.subscriptions.set(filter, subscription);
+    return replaced;
+  }
+
+  remove(subscription: Subscription): void {
+    const { session, filter, pattern, group } = subscription;
+    const node = this.#nodeOf(pattern);
+    const members = node.groups.get(group) ?? node.plain;
+    members.delete(subscription);
+    if (members.size === 0) node.groups.delete(group);
+    if (session.peer !== undefined) this.#countOnline(node, -1);
+    session.subscriptions.delete(filter);
+    this.count--;
+    if (node.plain.size + node.groups.size > 0) return;
+    this.#nodes.delete(pattern);
+    this.#trie.delete(pattern);
+    this.#cache.clear();
+  }
+
+  /** Called when a session gains (1) or loses (-1) its peer. */
+  countOnline(session: Session, by: 1 | -1): void {
+    for (const { pattern } of session.subscriptions.values()) this.#countOnline(this.#nodeOf(pattern), by);
+  }
+
+  /**
+   * Returns one recipient per session for its own subscriptions, with their highest QoS, and one per shared subscription.
+   * A recipient with QoS 0 has a connection.
+   */
+  recipientsOf(message: MqttMessage, publisher: Session | undefined): Recipient[] {
+    const nodes = this.#match(message.subject);
+    const recipients: Recipient[] = [];
+    const places = nodes.length > 1 ? new Map<Session, number>() : undefined;
+    for (const { plain, groups } of nodes) {
+      for (const subscription of plain) {
+        const { session, noLocal } = subscription;
+        if (noLocal && session === publisher) continue;
+        const recipient = recipientOf(subscription, message);
+        const place = places?.get(session) ?? recipients.length;
+        const earlier = recipients[place];
+        places?.set(session, place);
+        recipients[place] = earlier === undefined ? recipient : merged(earlier, recipient);
+      }
+      for (const members of groups.values()) {
+        const member = choose(members, message);
+        if (member !== undefined) recipients.push(recipientOf(member, message));
+      }
+    }
+    return recipients.every(isReachable) ? recipients : recipients.filter(isReachable);
+  }
+
+  /** Chooses another member of a shared subscription for a message that was queued for one that has left. */
+  successorIn(
+    { pattern, group }: Pick<Subscription, "pattern" | "group">,
+    message: MqttMessage,
+  ): Recipient | undefined {
+    const members = this.#nodes.get(pattern)?.groups.get(group);
+    const member = members && choose(members, message);
+    return member && recipientOf(member, message);
+  }
+
+  #nodeOf(pattern: string): Node {
+    const known = this.#nodes.get(pattern);
+    if (known !== undefined) return known;
+    const node = { pattern, plain: new Set<Subscription>(), groups: new Map(), online: 0, stopListening: [] };
+    this.#nodes.set(pattern, node);
+    this.#trie.set(pattern, node);
+    this.#cache.clear();
+    return node;
+  }
+
+  #countOnline(node: Node, by: 1 | -1): void {
+    node.online += by;
+    if (node.online === 0) node.stopListening.forEach((stop) => stop());
+    else if (node.online === 1 && by === 1) {
+      node.stopListening = natsPatternsOf(node.pattern).map((pattern) => this.#tap.listen(pattern));
+    }
+  }
+
+  #match(subject: string): readonly Node[] {
+    const cached = this.#cache.get(subject);
+    if (cached !== undefined) return cached;
+    const nodes = new Set<Node>();
+    // The second search finds the patterns whose final `>` stands for no level at all.
+    for (const wanted of [subject, `${subject}.>`]) {
+      this.#trie.findCovering(wanted, ({ pattern, value }) => !isHiddenFrom(pattern, subject) && !nodes.add(value));
+    }
+    if (this.#cache.size >= CACHED_MAX) this.#cache.clear();
+    const list = [...nodes];
+    this.#cache.set(subject, list);
+    return list;
+  }
+}
+
+export function recipientOf(subscription: Subscription, message: MqttMessage): Recipient {
+  const { session, group, filter, identifier, retainAsPublished } = subscription;
+  return {
+    session,
+    group,
+    qos: Math.min(subscription.qos, message.qos) as Qos,
+    retain: retainAsPublished && message.retain,
+    identifiers: identifier === 0 ? NO_IDENTIFIERS : [identifier],
+    shared: group === "" ? "" : filter,
+  };
+}
+
+function isReachable({ qos, session }: Recipient): boolean {
+  return qos > 0 || session.peer !== undefined;
+}
+
+function merged(a: Recipient, b: Recipient): Recipient {
+  const qos = Math.max(a.qos, b.qos) as Qos;
+  return { ...a, qos, retain: a.retain || b.retain, identifiers: [...a.identifiers, ...b.identifiers] };
+}
+
+/** Takes turns among the connected members that keep up. Without one, the member with the shortest queue is chosen. */
+function choose(members: Set<Subscription>, message: MqttMessage): Subscription | undefined {
+  const loadOf = ({ session: { peer, queue } }: Subscription) =>
+    peer === undefined ? Number.MAX_SAFE_INTEGER / 2 + queue.count : Math.max(0, queue.count + 1 - peer.window);
+  let best: Subscription | undefined;
+  for (const member of members) {
+    if (member.denied?.some((pattern) => matches(pattern, message.subject))) continue;
+    if (member.session.peer === undefined && Math.min(member.qos, message.qos) === 0) continue;
+    if (best === undefined || loadOf(member) < loadOf(best)) best = member;
+    if (loadOf(best) === 0) break;
+  }
+  if (best !== undefined && members.delete(best)) members.add(best);
+  return best;
+}
