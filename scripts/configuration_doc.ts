@@ -141,13 +141,23 @@ const sections: readonly Section[] = [
   { title: "NATS server: jetstream", rows: inGroup("nats.jetstream") },
   {
     title: "NATS server: tls",
-    text: "At the top level for clients and HTTPS; also inside `cluster`, `websocket` and `leafnodes`.",
+    text: "At the top level for clients and HTTPS; also inside `cluster`, `websocket`, `mqtt` and `leafnodes`.",
     rows: inGroup("nats.tls"),
   },
   { title: "NATS server: cluster", text: "Routes to other NATS servers.", rows: inGroup("nats.cluster") },
   { title: "NATS server: cluster authorization", rows: inGroup("nats.cluster.authorization") },
   { title: "NATS server: websocket", text: "The port for clients in browsers.", rows: inGroup("nats.websocket") },
   { title: "NATS server: websocket authorization", rows: inGroup("nats.websocket.authorization") },
+  {
+    title: "NATS server: mqtt",
+    text: "See [MQTT](mqtt.md). A limit applies to each account.",
+    rows: inGroup("nats.mqtt"),
+  },
+  {
+    title: "NATS server: mqtt authorization",
+    text: "As in `websocket`. The MQTT password may be the token.",
+    rows: inGroup("nats.mqtt.authorization"),
+  },
   {
     title: "NATS server: leafnodes",
     text: "Hubs and leaf nodes; see [leaf nodes](edge.md#leaf-nodes).",

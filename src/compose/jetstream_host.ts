@@ -34,7 +34,7 @@ export class JetStreamHost {
   }
 
   /** Loads JetStream if it is enabled. Which accounts have it is known only once the store's owner is. */
-  async load(nats: Nats): Promise<Pick<ServerDependencies, "jetstream" | "systemAccount">> {
+  async load(nats: Nats): Promise<Pick<ServerDependencies, "jetstream" | "systemAccount" | "mqtt">> {
     const { jetstream: isEnabled, jetstreamDomain: domain, cluster } = this.#options;
     if (!isEnabled) return {};
     const { JetStream } = await import("../server/jetstream/mod.ts");
@@ -45,6 +45,7 @@ export class JetStreamHost {
       serverLimits: this.#options.jetstreamServerLimits,
     };
     return {
+      ...await loadBroker(nats),
       systemAccount: nats.jetStreamAccounts?.system,
       jetstream: (deps) => {
         const { obstacleToJetStream: obstacle, jetStreamAccounts: accounts } = nats;
@@ -96,4 +97,12 @@ export class JetStreamHost {
     this.#stopWatching?.();
     void this.#declarations?.then((declarations) => declarations.stop());
   }
+}
+
+async function loadBroker(
+  { mqtt: host, jetStreamAccounts: accounts }: Nats,
+): Promise<Pick<ServerDependencies, "mqtt">> {
+  if (host === undefined || accounts === undefined) return {};
+  const { Broker } = await import("../server/mqtt/mod.ts");
+  return { mqtt: (deps) => new Broker({ ...deps, host, accounts }) };
 }

@@ -19,6 +19,7 @@ import type { Histogram } from "../protocol/histogram.ts";
 import type { Nuid } from "../protocol/nuid.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
+import type { MqttHost } from "../ports/mqtt.ts";
 
 /** The system services that a server uses. */
 export interface System {
@@ -83,6 +84,9 @@ export interface Nats {
   readonly routeUrl?: string;
   /** Where browsers connect, if they can. */
   readonly webSocketUrl?: string;
+  /** Where MQTT clients connect, if they can. */
+  readonly mqttUrl?: string;
+  readonly mqtt?: MqttHost;
   /** A connection for one purpose; `role` names it in logs and monitoring (`general`, `raft` …). */
   connect(role: string): Awaitable<MessageBus>;
   /** A connection that monitoring does not list. Absent with an external server. */

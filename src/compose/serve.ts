@@ -117,6 +117,10 @@ class Serving implements RunningServer {
     return this.#lifecycle.nats?.webSocketUrl ?? "";
   }
 
+  get mqttUrl(): string {
+    return this.#lifecycle.nats?.mqttUrl ?? "";
+  }
+
   async start(): Promise<void> {
     const { streaming } = this.#options;
     const { system, runtime } = this.#host;
@@ -297,6 +301,8 @@ class Serving implements RunningServer {
     ft?.stop();
     this.#jetstream.stop();
     this.#partitions?.stop();
+    const mqtt = this.#lifecycle.nats?.mqtt;
+    if (mqtt !== undefined) await mqtt.disconnectAll();
     if (server !== undefined) await server.stop();
     else await store?.close();
     await this.#monitor?.close();

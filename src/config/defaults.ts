@@ -1,6 +1,12 @@
 /** The options of a start without flags and files. */
 import type { Options } from "./options.ts";
-import type { NatsClusterOptions, NatsLeafOptions, NatsOptions, NatsWebSocketOptions } from "./nats_options.ts";
+import type {
+  NatsClusterOptions,
+  NatsLeafOptions,
+  NatsMqttOptions,
+  NatsOptions,
+  NatsWebSocketOptions,
+} from "./nats_options.ts";
 
 const SECOND = 1_000;
 export const DEFAULT_CLUSTER_ID = "test-cluster";
@@ -181,6 +187,7 @@ function natsDefaults(): NatsOptions {
     routesFlag: "",
     cluster: natsClusterDefaults(),
     webSocket: webSocketDefaults(),
+    mqtt: mqttDefaults(),
     leafNodes: leafNodeDefaults(),
   };
 }
@@ -202,6 +209,17 @@ function leafNodeDefaults(): NatsLeafOptions {
     reconnect: 0,
     remotes: [],
     unused: [],
+  };
+}
+
+function mqttDefaults(): NatsMqttOptions {
+  return {
+    ...{ host: "", port: 0, tls: undefined },
+    ...{ user: "", password: "", token: "", noAuthUser: "", authTimeout: 0 },
+    ...{ ackWait: 0, streamTimeout: 5_000, inactiveThreshold: 0, maxAckPending: 1_024, domain: "", streamReplicas: 0 },
+    ...{ rejectsQos2: false, downgradesQos2: false, maxKeepAlive: 0 },
+    ...{ maxSessions: 100_000, maxRetained: 1_000_000, maxSubscriptions: 10_000 },
+    ...{ maxQueuedMessages: 100_000, maxQueuedBytes: 256 * 1024 * 1024 },
   };
 }
 

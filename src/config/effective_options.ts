@@ -83,8 +83,10 @@ function fillNats(nats: NatsOptions): void {
     if (tls !== undefined && tls.timeout === 0) tls.timeout = DEFAULT_TLS_TIMEOUT;
   }
   if (leafNodes.authTimeout === 0) leafNodes.authTimeout = (leafNodes.tls?.timeout ?? 1) + 1;
-  if (webSocket.port !== 0 && webSocket.host === "") webSocket.host = NATS_FILLED_IN.host;
-  if (webSocket.tls !== undefined && webSocket.tls.timeout === 0) webSocket.tls.timeout = DEFAULT_TLS_TIMEOUT;
+  for (const listener of [webSocket, nats.mqtt]) {
+    if (listener.port !== 0 && listener.host === "") listener.host = NATS_FILLED_IN.host;
+    if (listener.tls !== undefined && listener.tls.timeout === 0) listener.tls.timeout = DEFAULT_TLS_TIMEOUT;
+  }
   if (nats.httpBasePath === "") nats.httpBasePath = "/";
   if (nats.httpHost === "") nats.httpHost = nats.host;
 }

@@ -108,6 +108,7 @@ export interface NatsOptions {
   routesFlag: string;
   cluster: NatsClusterOptions;
   webSocket: NatsWebSocketOptions;
+  mqtt: NatsMqttOptions;
   leafNodes: NatsLeafOptions;
 }
 
@@ -208,8 +209,41 @@ export interface NatsResolverOptions {
   ttl: Millis;
 }
 
+/** A port's own credentials. They override those of other clients if any of them except the password is set. */
+export interface PortLogins {
+  user: string;
+  password: string;
+  token: string;
+  noAuthUser: string;
+  /** Seconds; 0: as for other clients. */
+  authTimeout: number;
+}
+
+/** The MQTT listener and broker. `mqtt_rows.ts` describes the settings. */
+export interface NatsMqttOptions extends PortLogins {
+  host: string;
+  /** 0: none. -1: a free port. */
+  port: number;
+  tls: NatsTlsOptions | undefined;
+  ackWait: Millis;
+  streamTimeout: Millis;
+  inactiveThreshold: Millis;
+  maxAckPending: number;
+  domain: string;
+  streamReplicas: number;
+  rejectsQos2: boolean;
+  downgradesQos2: boolean;
+  /** Seconds. */
+  maxKeepAlive: number;
+  maxSessions: number;
+  maxRetained: number;
+  maxQueuedMessages: number;
+  maxQueuedBytes: number;
+  maxSubscriptions: number;
+}
+
 /** The WebSocket listener. */
-export interface NatsWebSocketOptions {
+export interface NatsWebSocketOptions extends PortLogins {
   host: string;
   /** 0: none. -1: a free port. */
   port: number;
@@ -222,13 +256,6 @@ export interface NatsWebSocketOptions {
   compression: boolean;
   /** 0: the default. */
   handshakeTimeout: Millis;
-  /** These four override the settings for other clients if any of them except the password is set. */
-  user: string;
-  password: string;
-  token: string;
-  noAuthUser: string;
-  /** Seconds; 0: as for other clients. */
-  authTimeout: number;
   /** The names of the cookies that carry credentials; empty: none. */
   jwtCookie: string;
   userCookie: string;

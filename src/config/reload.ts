@@ -103,8 +103,9 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
   if (callouts[0] !== callouts[1]) return refused("AuthCallout", callouts[0], callouts[1]);
   const cluster = fixedCluster(before.nats, after.nats);
   if (cluster !== undefined) return cluster;
-  const webSocket = fixedWebSocket(before.nats, after.nats);
-  if (webSocket !== undefined) return webSocket;
+  const listener = fixedListener("websocket", before.nats.webSocket, after.nats.webSocket) ??
+    fixedListener("mqtt", before.nats.mqtt, after.nats.mqtt);
+  if (listener !== undefined) return listener;
   const leafNodes = fixedLeafPort(before.nats, after.nats);
   if (leafNodes !== undefined) return leafNodes;
   const changes = RELOADABLE.filter(({ field }) => !same(before.nats[field], after.nats[field]));
@@ -145,12 +146,16 @@ function fixedCluster(before: NatsOptions, after: NatsOptions): ReloadRefused | 
   return old.port === now.port ? undefined : refused("cluster port", old.port, now.port);
 }
 
-/** The WebSocket address and whether it uses TLS cannot change; the rest of the block can. */
-function fixedWebSocket({ webSocket: old }: NatsOptions, { webSocket: now }: NatsOptions): ReloadRefused | undefined {
-  if (old.port !== now.port) return refused("websocket port", old.port, now.port);
-  if (old.host !== now.host) return refused("websocket host", old.host, now.host);
+/** A listener's address and whether it uses TLS cannot change; the rest of its block can. */
+function fixedListener<Block extends NatsOptions["webSocket" | "mqtt"]>(
+  name: string,
+  old: Block,
+  now: Block,
+): ReloadRefused | undefined {
+  if (old.port !== now.port) return refused(`${name} port`, old.port, now.port);
+  if (old.host !== now.host) return refused(`${name} host`, old.host, now.host);
   const [was, is] = [old.tls !== undefined, now.tls !== undefined];
-  return was === is ? undefined : refused("websocket tls", was, is);
+  return was === is ? undefined : refused(`${name} tls`, was, is);
 }
 
 /** The leaf node address and whether it uses TLS cannot change; the rest of the block can. */
@@ -211,6 +216,7 @@ const RELOADABLE: readonly Reloadable[] = [
   { field: "cluster", group: "routes", line: () => "cluster" },
   { field: "routes", group: "routes", line: () => "cluster routes" },
   { field: "webSocket", group: "other", line: () => "websocket" },
+  { field: "mqtt", group: "other", line: () => "mqtt" },
   { field: "leafNodes", group: "other", line: () => "leafnodes" },
   plain("maxConnections", "limits", "max_connections"),
   plain("maxClosedClients", "limits", "max_closed_clients"),

@@ -5,10 +5,11 @@ import { ENCRYPTION_KEY_VARIABLE } from "./effective_options.ts";
 import { type ConfigError, type ConfigIo, millisText, variableOf } from "./language/mod.ts";
 import { isNatsOnly } from "./nats_only.ts";
 import { isPublicKey } from "./nats/nkeys.ts";
-import type { NatsOptions } from "./nats_options.ts";
+import type { NatsOptions, PortLogins } from "./nats_options.ts";
 import { clusterRows, fileStoreRows, getField, limitRows, type OptionField, type OptionRow } from "./rows/mod.ts";
 import type { Options, StreamingOptions } from "./options.ts";
 import { listedStores, type StoreType } from "./store_type.ts";
+import { MQTT_ACCOUNT } from "../protocol/mqtt_account.ts";
 
 /** Why the server must not start. */
 export interface StartRefusal {
@@ -185,6 +186,9 @@ function checkNats(streaming: StreamingOptions, nats: NatsOptions): StartRefusal
   if (nats.httpsPort !== 0 && (nats.tls === undefined || nats.tls.certFile === "")) {
     return { line: "Can't start monitoring: TLS cert and key required for HTTPS" };
   }
+  if (streaming.natsServer !== "" && nats.mqtt.port !== 0) {
+    return { line: "STREAM: Failed to start: mqtt requires the embedded NATS server: remove nats_server_url, or mqtt" };
+  }
   if (streaming.natsServer === "" && nats.routes !== null && nats.routes.length > 0 && nats.cluster.port === 0) {
     return { line: "STREAM: Failed to start: solicited routes require cluster capabilities, e.g. --cluster" };
   }
@@ -205,7 +209,7 @@ function natsHint(nats: NatsOptions): string | undefined {
       `(${millisText(nats.lameDuckDuration)})`;
   }
   return operatorFault(nats) ?? systemAccountFault(nats) ?? guestFault(nats, nats.noAuthUser) ?? webSocketFault(nats) ??
-    leafNodesFault(nats) ?? calloutFault(nats) ?? defaultDomainFault(nats);
+    mqttFault(nats) ?? leafNodesFault(nats) ?? calloutFault(nats) ?? defaultDomainFault(nats);
 }
 
 function defaultDomainFault(
@@ -271,21 +275,40 @@ function leafNodesFault({ leafNodes, accounts, systemAccount, operators }: NatsO
 }
 
 function webSocketFault(nats: NatsOptions): string | undefined {
-  const { port, tls, noTls, user, token, noAuthUser, jwtCookie } = nats.webSocket;
+  const { port, tls, noTls, jwtCookie } = nats.webSocket;
   if (port === 0) return undefined;
   if (tls === undefined && !noTls) {
     return 'websocket requires TLS configuration: add "tls" to it, or "no_tls: true" behind a proxy that encrypts';
-  }
-  if (nats.users.length + nats.nkeys.length > 0) {
-    const extra = user !== "" ? "username" : token !== "" ? "token" : undefined;
-    if (extra !== undefined) return `websocket authentication ${extra} not compatible with presence of users/nkeys`;
   }
   if (jwtCookie !== "" && nats.operators.keys.length === 0) {
     return "trusted operators or trusted keys configuration is required for JWT authentication via cookie " +
       JSON.stringify(jwtCookie);
   }
+  return portLoginFault("websocket", nats, nats.webSocket);
+}
+
+function portLoginFault(name: string, nats: NatsOptions, { user, token, noAuthUser }: PortLogins): string | undefined {
+  const extra = user !== "" ? "username" : token !== "" ? "token" : undefined;
+  if (extra !== undefined && nats.users.length + nats.nkeys.length > 0) {
+    return `${name} authentication ${extra} not compatible with presence of users/nkeys`;
+  }
   const fault = guestFault(nats, noAuthUser);
-  return fault === undefined ? undefined : `websocket ${fault}`;
+  return fault === undefined ? undefined : `${name} ${fault}`;
+}
+
+function mqttFault(nats: NatsOptions): string | undefined {
+  const { port, domain } = nats.mqtt;
+  if (port === 0) return undefined;
+  if (!nats.jetstream) return "mqtt requires JetStream, which stores its sessions: add -js, or a jetstream block";
+  if (domain !== "" && domain !== nats.jetstreamDomain) {
+    return `mqtt js_domain ${
+      JSON.stringify(domain)
+    } is not this server's JetStream domain: remove it to store the sessions here`;
+  }
+  if (nats.systemAccount === MQTT_ACCOUNT || nats.accounts.some(({ name }) => name === MQTT_ACCOUNT)) {
+    return `mqtt reserves the account name "${MQTT_ACCOUNT}": rename the account`;
+  }
+  return portLoginFault("mqtt", nats, nats.mqtt);
 }
 
 function checkModes(

@@ -27,6 +27,7 @@ import type { JetStream } from "./jetstream/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
 import { HealthMonitor, type Place } from "./health_monitor.ts";
 import { UserBus } from "./user_bus.ts";
+import type { Broker } from "./mqtt/mod.ts";
 
 /** The components that exist before assembly. */
 export interface Core {
@@ -49,6 +50,7 @@ export interface Assembled {
   readonly leaderRole: LeaderRole;
   readonly replica: Replica;
   readonly jetstream: JetStream | undefined;
+  readonly mqtt: Broker | undefined;
   /** Only in a cluster. */
   readonly buffers: Failover | undefined;
   /** Only in a cluster. */
@@ -109,6 +111,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     keep: buffers?.keepPublish,
     withdraw: buffers?.withdrawPublishes,
   });
+  const mqtt = jetstream && deps.mqtt?.({ ...common, publisher, ready: jetstream.ready });
   const { administration: load } = deps;
   // A second loader would delete the streams that the first one is loading.
   let detached: Promise<(account: string) => StreamLoader> | undefined;
@@ -131,6 +134,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const leaderRole = new LeaderRole({
     ...common,
     jetstream,
+    mqtt,
     administration,
     publisher,
     deliverer,
@@ -154,7 +158,19 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, arrivals };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);
   const replica = new Replica({ ...replicaDeps, health, listener: leaderRole, published });
-  return { publisher, deliverer, leaderRole, replica, jetstream, buffers, clusterLimits, reader, refusals, health };
+  return {
+    publisher,
+    deliverer,
+    leaderRole,
+    replica,
+    jetstream,
+    mqtt,
+    buffers,
+    clusterLimits,
+    reader,
+    refusals,
+    health,
+  };
 }
 
 /** Returns the directories of the store and the Raft log with their disk space, one per disk. */

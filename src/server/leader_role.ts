@@ -43,6 +43,8 @@ export interface LeaderRoleDependencies {
   readonly administration: { open(): void; close(): void } | undefined;
   /** Serves JetStream clients; absent if JetStream is disabled. */
   readonly jetstream: Pick<JetStream, "prepareToLead" | "lead" | "follow" | "restored" | "skipPublishes"> | undefined;
+  /** Absent without an MQTT port. */
+  readonly mqtt: { lead(): void; follow(): void } | undefined;
   readonly info: () => ServerInfo;
   readonly clustered: boolean;
 }
@@ -91,6 +93,7 @@ export class LeaderRole implements ReplicaListener {
     const replied = buffers?.lead(unfinished);
     this.#deps.administration?.open();
     this.#deps.jetstream?.lead();
+    this.#deps.mqtt?.lead();
     await router.open(this.#deps.info(), this.#publishPatterns()).catch(() =>
       log.warn("NATS did not confirm the acknowledgement inboxes and request subjects yet: it will when it is back")
     );
@@ -126,6 +129,7 @@ export class LeaderRole implements ReplicaListener {
     if (wasLeading && clustered) log.notice("server lost leadership, performing leader stepdown actions");
     router.close();
     this.#deps.administration?.close();
+    this.#deps.mqtt?.follow();
     this.#deps.jetstream?.follow();
     this.#deps.buffers?.follow();
     expiry.stop();

@@ -20,6 +20,7 @@ import type { ServerDependencies } from "./server_dependencies.ts";
 import type { HealthMonitor } from "./health_monitor.ts";
 import { Windows } from "../protocol/failover_windows.ts";
 import { initialState, recordAccount, recoverStore, type StoreRecovery } from "./recovery/mod.ts";
+import type { Broker } from "./mqtt/mod.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
@@ -35,6 +36,8 @@ export class StreamingServer {
   readonly publisher: Publisher;
   readonly deliverer: Deliverer;
   readonly reader: MessageReader;
+  /** `undefined` without an MQTT port. */
+  readonly mqtt: Broker | undefined;
   readonly #deps: ServerDependencies;
   readonly #timers: Timers;
   readonly #housekeeping: Timers;
@@ -100,6 +103,7 @@ export class StreamingServer {
     this.#replica = assembled.replica;
     this.#buffers = assembled.buffers;
     this.#jetstream = assembled.jetstream;
+    this.mqtt = assembled.mqtt;
     this.#clusterLimits = assembled.clusterLimits;
     this.reader = assembled.reader;
     this.#refusals = assembled.refusals;
@@ -194,6 +198,7 @@ export class StreamingServer {
   }
 
   async #stop(): Promise<void> {
+    this.mqtt?.follow();
     this.publisher.flush();
     // An ack that is not committed costs a redelivery. In a cluster the next leader has received it too.
     if (!this.#deps.settings.clustered && this.#jetstream !== undefined) {
@@ -246,6 +251,7 @@ export class StreamingServer {
         this.publisher.maintain();
         this.#buffers?.maintain();
         this.#jetstream?.maintain();
+        this.mqtt?.maintain();
         this.#clusterLimits?.compare();
       } catch (error) {
         this.#deps.onFatal(error instanceof Error ? error.message : String(error));

@@ -16,6 +16,7 @@ import type { JetStream, JetStreamDependencies } from "./jetstream/mod.ts";
 import type { Partitions } from "./modes/mod.ts";
 import type { Diagnosis, DiagnosisScope } from "../protocol/diagnosis.ts";
 import type { Refusal } from "../protocol/outcomes.ts";
+import type { Broker, BrokerDependencies } from "./mqtt/mod.ts";
 
 export interface ServerSettings extends MachineSettings {
   readonly clusterId: string;
@@ -45,6 +46,8 @@ export interface ServerDependencies {
   readonly jetstream?:
     | ((deps: Omit<JetStreamDependencies, "domain" | "clusterName">) => JetStream | undefined)
     | undefined;
+  /** Creates the MQTT broker; absent without an MQTT port. */
+  readonly mqtt?: (deps: Omit<BrokerDependencies, "host" | "accounts">) => Broker;
   /**
    * Called once the store is read, before anything is served. Returns the NATS account that owns the data from now on, or
    * `undefined` if that is unknown. Rejects with StartFailed if the data would reach another account.

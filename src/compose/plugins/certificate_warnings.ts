@@ -17,8 +17,14 @@ interface CertificateFile {
 }
 
 /** Returns a line for each certificate of the embedded server that has expired, expires soon or is not yet valid. */
-export function certificateWarnings({ tls, cluster, webSocket, leafNodes }: NatsOptions, system: System): string[] {
-  return [["clients", tls], ["servers", cluster.tls], ["browsers", webSocket.tls], ["leaf nodes", leafNodes.tls]]
+export function certificateWarnings(
+  { tls, cluster, webSocket, leafNodes, mqtt }: NatsOptions,
+  system: System,
+): string[] {
+  return [["clients", tls], ["servers", cluster.tls], ["browsers", webSocket.tls], ["leaf nodes", leafNodes.tls], [
+    "MQTT clients",
+    mqtt.tls,
+  ]]
     .flatMap(([who, block]) => {
       const { certFile = "", caFile = "", otherCerts = [] } = (block ?? {}) as Partial<NonNullable<NatsOptions["tls"]>>;
       const paths = [certFile, ...otherCerts.map((pair) => pair.certFile)];

@@ -3,6 +3,7 @@ import { isNatsOnly, type NatsOptions, type Options } from "../../config/mod.ts"
 import {
   type EmbeddedNatsOptions,
   LeafPortFailed,
+  MqttPortFailed,
   type NatsServer,
   RoutePortFailed,
   startNatsServer,
@@ -41,13 +42,15 @@ export const embeddedNats: BusPlugin = {
     const started = startNatsServer(await optionsOf(options, system), ports, opening.promise);
     const server = await started.catch((error: unknown) => {
       if (!(error instanceof NetworkFailed)) throw error;
-      const { cluster, webSocket, leafNodes } = options.nats;
+      const { cluster, webSocket, leafNodes, mqtt } = options.nats;
       const line = error instanceof RoutePortFailed
         ? `Error listening on router port: ${cluster.port} - ${listenFailure(cluster.host, cluster.port, error)}`
         : error instanceof LeafPortFailed
         ? `Error listening on leafnode port: ${leafNodes.port} - ${
           listenFailure(leafNodes.host, leafNodes.port, error)
         }`
+        : error instanceof MqttPortFailed
+        ? `Unable to listen for MQTT connections: ${listenFailure(mqtt.host, mqtt.port, error)}`
         : error instanceof WebSocketPortFailed
         ? `Unable to listen for websocket connections: ${listenFailure(webSocket.host, webSocket.port, error)}`
         : `Error listening on port: ${hostPort(host, port)}, "${listenFailure(host, port, error)}"`;
@@ -68,6 +71,7 @@ export const embeddedNats: BusPlugin = {
       url: server.url,
       ...(routes === undefined ? {} : { routeUrl: `nats://${hostPort(routes.host, routes.port)}` }),
       ...(server.webSocketUrl === "" ? {} : { webSocketUrl: server.webSocketUrl }),
+      ...(server.mqtt && { mqtt: server.mqtt, mqttUrl: server.mqtt.url }),
       announce() {
         server.leaves.announce();
         announceNats(server, options.nats, log);

@@ -20,7 +20,7 @@ import { optionalTextFile, readTextFile } from "./texts.ts";
 
 const SECOND: Millis = 1000;
 
-export function embeddedOptions({ nats }: Options, system: System): EmbeddedNatsOptions {
+export function embeddedOptions({ nats, streaming }: Options, system: System): EmbeddedNatsOptions {
   const { host, port, serverName, clientAdvertise, systemAccount, serverTags, noHeaderSupport, jetstream } = nats;
   const { jetstreamDomain, maxClosedClients, serverMetadata, defaultDomains } = nats;
   const { maxPayload, maxControlLine, maxPending, maxConnections, maxSubscriptions, maxSubTokens } = nats;
@@ -47,6 +47,7 @@ export function embeddedOptions({ nats }: Options, system: System): EmbeddedNats
       tls: clientTlsOf(nats.tls, nats.allowNonTls, system),
       cluster: clusterOf(nats, system),
       webSocket: webSocketOf(nats, system),
+      mqtt: mqttOf({ nats, streaming }, system),
     }),
   };
 }
@@ -181,14 +182,29 @@ function webSocketOf(nats: NatsOptions, system: System): EmbeddedNatsOptions["we
       tls: clientTlsOf(tls, false, system),
       handshakeTimeout: handshakeTimeout || undefined,
     }),
-    authorization: authorizationOf(withOwnLogins(nats), "WEBSOCKET"),
+    authorization: authorizationOf(withOwnLogins(nats, nats.webSocket), "WEBSOCKET"),
     ...([jwt, user, password, token].every((name) => name === "") ? {} : { cookies: { jwt, user, password, token } }),
   };
 }
 
-/** If the websocket block sets a user, token or `no_auth_user`, it replaces all three. `users` are shared. */
-function withOwnLogins(nats: NatsOptions): NatsOptions {
-  const { user, password, token, noAuthUser, authTimeout } = nats.webSocket;
+function mqttOf({ nats, streaming }: Pick<Options, "nats" | "streaming">, system: System): EmbeddedNatsOptions["mqtt"] {
+  const { port, tls, ...settings } = nats.mqtt;
+  if (port === 0) return undefined;
+  const logins = withOwnLogins(nats, nats.mqtt);
+  const { clusterId, cluster, ftGroup } = streaming;
+  const node = cluster.clustered ? cluster.nodeId : ftGroup === "" ? clusterId : "";
+  return {
+    ...{ ...settings, port: portOf(port), group: clusterId },
+    ...given({ tls: clientTlsOf(tls, false, system), node: node || undefined }),
+    maxSessionExpiry: Math.ceil(settings.inactiveThreshold / SECOND),
+    authorization: authorizationOf(logins, "MQTT"),
+    webSocketAuthorization: authorizationOf(logins, "MQTT_WS"),
+  };
+}
+
+/** If a port's block sets a user, token or `no_auth_user`, it replaces all three. `users` are shared. */
+function withOwnLogins(nats: NatsOptions, port: NatsOptions["webSocket" | "mqtt"]): NatsOptions {
+  const { user, password, token, noAuthUser, authTimeout } = port;
   const isOwn = user !== "" || token !== "" || noAuthUser !== "";
   return {
     ...{ ...nats, authTimeout: authTimeout || nats.authTimeout },

@@ -16,6 +16,7 @@ export interface NatsIdentity {
   readonly address: Address;
   /** Empty: there is no such port. */
   readonly webSocketUrl: string;
+  readonly mqtt?: { readonly url: string } | undefined;
   readonly cluster: { readonly name: string | undefined };
 }
 
@@ -37,7 +38,7 @@ export function introduceNats(server: NatsIdentity, options: NatsOptions, log: L
 
 /** Logs the client addresses. Scripts wait for these lines. */
 export function announceNats(
-  { address, webSocketUrl }: Pick<NatsIdentity, "address" | "webSocketUrl">,
+  { address, webSocketUrl, mqtt }: Pick<NatsIdentity, "address" | "webSocketUrl" | "mqtt">,
   options: NatsOptions,
   log: Log,
 ): void {
@@ -47,6 +48,7 @@ export function announceNats(
       log.warn("Websocket not configured with TLS. DO NOT USE IN PRODUCTION!");
     }
   }
+  if (mqtt !== undefined) log.notice(`Listening for MQTT clients on ${mqtt.url}`);
   log.notice(`Listening for client connections on ${hostPort(options.host, address.port)}`);
   if (options.tls !== undefined) log.notice("TLS required for client connections");
   log.notice("Server is ready");

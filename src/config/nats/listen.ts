@@ -21,17 +21,17 @@ export function readListen(entry: Entry, problems: NatsProblems): { host: string
   return undefined;
 }
 
-/** Reads the address keys that the `leafnodes` and `websocket` blocks share. Returns `false` for any other key. */
+/** Reads the address keys that the `leafnodes`, `mqtt` and `websocket` blocks share. Returns `false` for any other key. */
 export function readAddressKey(
   key: string | undefined,
   entry: Entry,
-  to: { host: string; port: number; advertise: string },
+  to: { host: string; port: number; advertise?: string },
   problems: NatsProblems,
 ): boolean {
   if (key === "listen") Object.assign(to, readListen(entry, problems));
   else if (key === "host") to.host = problems.string(entry) ?? to.host;
   else if (key === "port") to.port = problems.integer(entry) ?? to.port;
-  else if (key === "advertise") to.advertise = problems.string(entry) ?? to.advertise;
+  else if (key === "advertise") to.advertise = problems.string(entry) ?? to.advertise ?? "";
   else return false;
   return true;
 }

@@ -21,6 +21,7 @@ import { readWebSocket } from "./web_socket.ts";
 import { type OptionRow, rowOfKey, setField, UNSUPPORTED_NATS_KEYS } from "../rows/mod.ts";
 import type { Options } from "../options.ts";
 import { cleanPath, type ConfigIo, ConfigMap, type Entry, natsKind, parseDuration } from "../language/mod.ts";
+import { readMqtt } from "./mqtt.ts";
 
 const MAX_INT32 = 2147483647;
 const MAX_SUB_TOKENS = 255;
@@ -104,6 +105,7 @@ const SPECIAL_READERS = new Map<string, (reading: Reading) => void>([
   ["jetstream", ({ entry, options, problems }) => readJetStream(entry, options.nats, problems)],
   ["mappings", ({ entry, options, problems }) => void (options.nats.mappings = readMappings(entry, problems))],
   ["cluster", ({ entry, options, problems, io }) => readCluster(entry, options.nats, problems, io)],
+  ["mqtt", ({ entry, options, problems, io }) => readMqtt(entry, options.nats, problems, io)],
   ["websocket", ({ entry, options, problems, io }) => readWebSocket(entry, options.nats, problems, io)],
   ["leafnodes", ({ entry, options, problems, io }) => readLeafNodes(entry, options.nats, problems, io)],
   ["tls", ({ entry, options, problems, io }) => {

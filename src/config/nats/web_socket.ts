@@ -1,6 +1,6 @@
 /** Reads the `websocket` block of the NATS server. */
 import { type ConfigIo, ConfigMap, type Entry, natsKind, parseDuration } from "../language/mod.ts";
-import type { NatsOptions, NatsWebSocketOptions } from "../nats_options.ts";
+import type { NatsOptions, NatsWebSocketOptions, PortLogins } from "../nats_options.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import { readSeconds } from "./cluster.ts";
 import { readAddressKey } from "./listen.ts";
@@ -36,13 +36,13 @@ function readPart(part: Entry, to: NatsWebSocketOptions, problems: NatsProblems,
       to.compression = problems.boolean(part) ?? to.compression;
       break;
     case "handshake_timeout":
-      to.handshakeTimeout = readTimeout(part, problems) ?? to.handshakeTimeout;
+      to.handshakeTimeout = readTimeout(part, problems, "handshake timeout") ?? to.handshakeTimeout;
       break;
     case "no_auth_user":
       to.noAuthUser = problems.string(part) ?? to.noAuthUser;
       break;
     case "authorization":
-      readAuthorization(part, to, problems);
+      readPortLogins(part, to, problems);
       break;
     case "jwt_cookie":
       to.jwtCookie = problems.string(part) ?? to.jwtCookie;
@@ -81,22 +81,22 @@ function readOrigins(entry: Entry, problems: NatsProblems): string[] {
 }
 
 /** Returns milliseconds. */
-function readTimeout(entry: Entry, problems: NatsProblems): number | undefined {
+export function readTimeout(entry: Entry, problems: NatsProblems, what: string): number | undefined {
   const { value } = entry;
   if (typeof value === "bigint") return Number(value) * 1_000;
   if (typeof value !== "string") {
-    problems.error(entry, `error parsing handshake timeout: unsupported type ${natsKind(value)}`);
+    problems.error(entry, `error parsing ${what}: unsupported type ${natsKind(value)}`);
     return undefined;
   }
   try {
     return Number(parseDuration(value)) / 1e6;
   } catch (cause) {
-    problems.error(entry, `error parsing handshake timeout: ${(cause as Error).message}`);
+    problems.error(entry, `error parsing ${what}: ${(cause as Error).message}`);
     return undefined;
   }
 }
 
-function readAuthorization(entry: Entry, to: NatsWebSocketOptions, problems: NatsProblems): void {
+export function readPortLogins(entry: Entry, to: PortLogins, problems: NatsProblems): void {
   if (!(entry.value instanceof ConfigMap)) return problems.wrongType(entry, "map[string]interface {}");
   for (const part of entry.value.entries.values()) {
     switch (canonicalKey("nats.websocket.authorization", part.key)) {

@@ -441,7 +441,6 @@ export const natsBlockRows: readonly OptionRow[] = [
 /** Top-level keys of NATS features that this server does not have: refused by name instead of being ignored. */
 export const UNSUPPORTED_NATS_KEYS: readonly string[] = [
   "gateway",
-  "mqtt",
   "ocsp",
   "ocsp_cache",
 ];

@@ -38,6 +38,8 @@ export type KeyGroup =
   | "nats.leafnodes"
   | "nats.leafnodes.authorization"
   | "nats.leafnodes.remotes"
+  | "nats.mqtt"
+  | "nats.mqtt.authorization"
   | "nats.websocket"
   | "nats.websocket.authorization";
 

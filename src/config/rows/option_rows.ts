@@ -9,6 +9,7 @@ import { fileStoreRows, sqlStoreRows } from "./store_rows.ts";
 import { streamingRows } from "./streaming_rows.ts";
 import { leafNodeRows } from "./leaf_node_rows.ts";
 import { webSocketRows } from "./web_socket_rows.ts";
+import { mqttRows } from "./mqtt_rows.ts";
 
 export const OPTION_ROWS: readonly OptionRow[] = [
   ...streamingRows,
@@ -20,6 +21,7 @@ export const OPTION_ROWS: readonly OptionRow[] = [
   ...natsRows,
   ...natsBlockRows,
   ...webSocketRows,
+  ...mqttRows,
   ...leafNodeRows,
   ...processRows,
 ];

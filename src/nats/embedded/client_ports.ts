@@ -1,4 +1,4 @@
-/** The client port and the WebSocket port: the authentication and the INFO of each. */
+/** The client, WebSocket and MQTT ports: the authentication and the INFO of each. */
 import type { Address, Listener } from "../../ports/network.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
@@ -9,6 +9,7 @@ import { type Client, clientInfo, type ClientLogin, type InfoReader } from "./cl
 import type { ClusterView } from "./cluster_view.ts";
 import type { Admission, Authenticator, Credentials } from "./security/mod.ts";
 import { WebSocketPort, type WebSocketPortDependencies } from "./web_socket_port.ts";
+import type { MqttPort } from "./mqtt/mod.ts";
 
 export interface ServerWithPorts extends AcceptingServer {
   readonly serverId: string;
@@ -19,23 +20,26 @@ export interface ServerWithPorts extends AcceptingServer {
 }
 
 export class ClientPorts implements ClientLogin {
+  /** Set at the start, if there is one. */
+  mqtt: MqttPort | undefined;
   readonly #server: ServerWithPorts;
-  readonly #authority: Pick<Authority, "authenticatorOf">;
+  readonly authority: Pick<Authority, "authenticatorOf">;
   readonly #acceptor: ClientAcceptor;
   #authenticator: Authenticator;
   #webSocketPort: WebSocketPort | undefined;
 
   constructor(listener: Listener, server: ServerWithPorts, authority: Pick<Authority, "authenticatorOf">) {
     this.#server = server;
-    this.#authority = authority;
+    this.authority = authority;
     this.#authenticator = authority.authenticatorOf(server.options);
     this.#acceptor = new ClientAcceptor(listener, server);
   }
 
-  openWebSocketPort(deps: Omit<WebSocketPortDependencies, "authorizationOf">): void {
+  openWebSocketPort(deps: Omit<WebSocketPortDependencies, "authorizationOf" | "mqtt">): void {
     this.#webSocketPort = new WebSocketPort(this.#server, {
       ...deps,
-      authorizationOf: (options) => this.#authority.authenticatorOf(options, "WEBSOCKET"),
+      mqtt: () => this.mqtt,
+      authorizationOf: (options) => this.authority.authenticatorOf(options, "WEBSOCKET"),
     });
   }
 
@@ -80,19 +84,21 @@ export class ClientPorts implements ClientLogin {
 
   /** Applies the server's current options. */
   reload(): void {
-    this.#authenticator = this.#authority.authenticatorOf(this.#server.options);
+    this.#authenticator = this.authority.authenticatorOf(this.#server.options);
     this.#webSocketPort?.reload();
+    this.mqtt?.reload();
   }
 
   /** Stops accepting. Handshakes in progress continue. */
   stop(): void {
     this.#acceptor.stop();
     this.#webSocketPort?.acceptor.stop();
+    this.mqtt?.acceptor.stop();
   }
 
   /** Stops accepting and aborts handshakes in progress. Resolves when the ports are free. */
   async close(): Promise<void> {
-    await Promise.all([this.#acceptor.close(), this.#webSocketPort?.acceptor.close()]);
+    await Promise.all([this.#acceptor.close(), this.#webSocketPort?.acceptor.close(), this.mqtt?.close()]);
   }
 
   get challenges(): boolean {
@@ -112,16 +118,15 @@ export class ClientPorts implements ClientLogin {
   }
 
   authTimeoutOf(client: Client): Millis {
-    return this.#portOf(client)?.authTimeout ?? this.#server.limits.authTimeout;
+    return (this.#mqttPortOf(client) ?? this.#portOf(client))?.authTimeout ?? this.#server.limits.authTimeout;
   }
 
   authenticate(client: Client): Awaitable<Admission | undefined> {
-    const { id, nonce, connection, request: { name, lang, version, protocol } } = client;
-    const type = connection.isWebSocket === true ? "websocket" : "nats";
+    const { id, nonce, connection, type, mqttClientId, request: { name, lang, version, protocol } } = client;
     const request = this.#credentialsOf(client);
     return this.#authenticatorFor(client).check({
       ...{ request, nonce, certificate: connection.tls?.peer, address: connection.remote.host },
-      peer: { id, kind: "Client", type, name, lang, version, protocol, tls: connection.tls },
+      peer: { id, kind: "Client", type, mqttClientId, name, lang, version, protocol, tls: connection.tls },
       explain: (reason) => client.refusalReason = reason,
     });
   }
@@ -148,7 +153,13 @@ export class ClientPorts implements ClientLogin {
   }
 
   #credentialsOf(client: Client): Credentials {
-    return this.#portOf(client)?.credentialsOf(client) ?? client.request;
+    const credentials = this.#portOf(client)?.credentialsOf(client) ?? client.request;
+    return this.#mqttPortOf(client)?.credentialsOf(credentials) ?? credentials;
+  }
+
+  /** Returns the MQTT port if the client speaks MQTT, also over WebSocket. */
+  #mqttPortOf({ type }: Partial<Pick<Client, "type">>): MqttPort | undefined {
+    return type === "mqtt" ? this.mqtt : undefined;
   }
 
   /** Returns the WebSocket port if the client arrived on it. */
@@ -156,7 +167,8 @@ export class ClientPorts implements ClientLogin {
     return connection.isWebSocket === true ? this.#webSocketPort : undefined;
   }
 
-  #authenticatorFor(client: Pick<Client, "connection">): Authenticator {
-    return this.#portOf(client)?.authorization ?? this.#authenticator;
+  #authenticatorFor(client: Pick<Client, "connection"> & Partial<Pick<Client, "type">>): Authenticator {
+    return this.#mqttPortOf(client)?.authenticatorOf(client.connection) ?? this.#portOf(client)?.authorization ??
+      this.#authenticator;
   }
 }

@@ -7,6 +7,7 @@ import type { SubjectMapping } from "../../protocol/subject_mappings.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import type { LeafNodeOptions } from "./leaf_options.ts";
+import type { MqttOptions } from "./mqtt_options.ts";
 
 export type * from "./leaf_options.ts";
 
@@ -299,6 +300,7 @@ export interface EmbeddedNatsOptions {
    */
   readonly defaultDomains?: readonly { readonly account: string; readonly domain: string }[];
   readonly webSocket?: WebSocketPortOptions;
+  readonly mqtt?: MqttOptions;
   /** Returns the process's resident bytes, the number of cores, and its CPU use in percent of one core. */
   readonly usage?: () => { readonly memory: number; readonly cores: number; readonly cpu: number };
   /** Shown by monitoring, and matched by filters in system requests. */

@@ -27,7 +27,7 @@ export type {
 export type { OwnLogin } from "./security/mod.ts";
 export { NatsServer } from "./nats_server.ts";
 export type { NatsServerPorts } from "./server_component.ts";
-export { startNatsServer, unusedNatsServer } from "./startup.ts";
+export { MqttPortFailed, startNatsServer, unusedNatsServer } from "./startup.ts";
 export { LeafPortFailed } from "./leaves/mod.ts";
 export { RoutePortFailed } from "./routes/mod.ts";
 export { WebSocketPortFailed } from "./web_socket_port.ts";

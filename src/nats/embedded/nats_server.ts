@@ -23,6 +23,7 @@ import { RemoteLatency } from "./imports/mod.ts";
 import { leafView, requesterView, serverView, type SystemHost } from "./system_account/mod.ts";
 import { TraceLoader } from "./trace_loader.ts";
 import type { OperatorMode } from "./operators/mod.ts";
+import type { MqttPort } from "./mqtt/mod.ts";
 
 export class NatsServer extends ServerComponent implements SystemHost {
   readonly clients: ClientRegistry;
@@ -109,6 +110,11 @@ export class NatsServer extends ServerComponent implements SystemHost {
   /** For example `ws://127.0.0.1:8080`; empty without a WebSocket port. */
   get webSocketUrl(): string {
     return this.clients.clientPorts.webSocketUrl;
+  }
+
+  /** `undefined` without an MQTT port. */
+  get mqtt(): MqttPort | undefined {
+    return this.clients.clientPorts.mqtt;
   }
 
   get routes(): RouteTable {

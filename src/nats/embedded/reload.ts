@@ -15,7 +15,8 @@ export function notReloadable(current: EmbeddedNatsOptions, next: EmbeddedNatsOp
   if ((current.jetstream ?? false) !== (next.jetstream ?? false)) names.push("jetstream");
   if ((current.jetstreamDomain ?? "") !== (next.jetstreamDomain ?? "")) names.push("jetstream domain");
   if ((current.operators === undefined) !== (next.operators === undefined)) names.push("operator");
-  if (effectiveWebSocket(current, next) !== next.webSocket) names.push("websocket");
+  if (effectivePort(current.webSocket, next.webSocket) !== next.webSocket) names.push("websocket");
+  if (effectivePort(current.mqtt, next.mqtt) !== next.mqtt) names.push("mqtt");
   return [...names, ...fixedInCluster(current.cluster, next.cluster)];
 }
 
@@ -26,22 +27,23 @@ export function effectiveOptions(current: EmbeddedNatsOptions, next: EmbeddedNat
   const newCluster = cluster === undefined || next.cluster === undefined
     ? cluster
     : effectiveCluster(cluster, next.cluster);
-  const webSocket = effectiveWebSocket(current, next);
+  const webSocket = effectivePort(current.webSocket, next.webSocket);
+  const mqtt = effectivePort(current.mqtt, next.mqtt);
   const isSameKind = (current.operators === undefined) === (next.operators === undefined);
   const operators = isSameKind ? next.operators : current.operators;
-  const { cluster: _, webSocket: __, operators: ___, ...rest } = next;
+  const { cluster: _, webSocket: __, operators: ___, mqtt: ____, ...rest } = next;
   return {
     ...{ ...rest, ...kept },
     ...{ ...(newCluster && { cluster: newCluster }), ...(webSocket && { webSocket }) },
-    ...(operators && { operators }),
+    ...{ ...(operators && { operators }), ...(mqtt && { mqtt }) },
   };
 }
 
-/** The WebSocket port's address, its presence and its use of TLS cannot change. */
-function effectiveWebSocket(
-  { webSocket: current }: EmbeddedNatsOptions,
-  { webSocket: next }: EmbeddedNatsOptions,
-): EmbeddedNatsOptions["webSocket"] {
+/** A WebSocket or MQTT port's address, its presence and its use of TLS cannot change. */
+function effectivePort<Port extends Pick<EmbeddedNatsOptions, "host" | "port" | "tls">>(
+  current: Port | undefined,
+  next: Port | undefined,
+): Port | undefined {
   const isSame = current?.host === next?.host && (current?.port === next?.port || next?.port === 0) &&
     (current?.tls === undefined) === (next?.tls === undefined);
   return isSame ? next : current;
@@ -56,7 +58,12 @@ export function reloadSessions(
 ): void {
   const asBefore = sameAuthorization(before, after);
   for (const session of sessions) {
-    const fault = tlsFaultNow(session, session.connection.isWebSocket === true ? after.webSocket?.tls : after.tls);
+    const port = session.connection.isWebSocket === true
+      ? after.webSocket
+      : session.type === "mqtt"
+      ? after.mqtt
+      : after;
+    const fault = tlsFaultNow(session, port?.tls);
     if (fault !== undefined) {
       host.log.error(`${session} - TLS handshake error: ${fault}`);
       session.close("TLS Handshake Failure");
@@ -84,9 +91,10 @@ export function expireAll(sessions: Iterable<Client>, account: string): void {
 
 /** Whether the users and their rights are unchanged. */
 function sameAuthorization(before: EmbeddedNatsOptions, after: EmbeddedNatsOptions): boolean {
-  const said = ({ authorization, accounts, tls, webSocket }: EmbeddedNatsOptions) => {
+  const said = ({ authorization, accounts, tls, webSocket, mqtt }: EmbeddedNatsOptions) => {
     const overWebSocket = [webSocket?.authorization ?? {}, webSocket?.tls?.verifyAndMap === true];
-    return JSON.stringify([authorization ?? {}, accounts ?? [], tls?.verifyAndMap === true, overWebSocket]);
+    const overMqtt = [mqtt?.authorization, mqtt?.webSocketAuthorization, mqtt?.tls?.verifyAndMap];
+    return JSON.stringify([authorization ?? {}, accounts ?? [], tls?.verifyAndMap === true, overWebSocket, overMqtt]);
   };
   return said(before) === said(after);
 }
@@ -107,6 +115,7 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
   const name = request.nkey || request.user || session.user;
   const part = (why: string) => {
     host.log.notice(`${session} - closed by the reload: ${why}`);
+    session.revoked();
     session.close("Client Closed");
   };
   if (session.review === undefined && name !== "" && !host.clientPorts.knowsUser(name, session)) {
@@ -120,6 +129,7 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
   const admission = isLater(attempt) ? await attempt : attempt;
   if (session.closed) return;
   if (admission === undefined) {
+    session.revoked();
     return session.refusalReason === REVOCATION ? session.fail(...USER_REVOKED) : session.refuse();
   }
   if (admission.account !== session.account) return part("its user belongs to another account now");

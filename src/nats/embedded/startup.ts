@@ -1,5 +1,5 @@
-/** Starts a NATS server: the client, WebSocket and leaf ports, and then the routes. */
-import type { Listener } from "../../ports/network.ts";
+/** Starts a NATS server: the client, MQTT, WebSocket and leaf ports, and then the routes. */
+import { type Listener, NetworkFailed } from "../../ports/network.ts";
 import { demandsCertificates, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 import { loadLeaves } from "./leaves/mod.ts";
 import { loadOperatorMode } from "./operators/mod.ts";
@@ -9,6 +9,11 @@ import type { NatsServerPorts } from "./server_component.ts";
 import { newServerKey } from "./security/mod.ts";
 import { openFrom } from "./deferred_listener.ts";
 import { listenForWebSockets } from "./web_socket_port.ts";
+import { loadMqtt } from "./mqtt/mod.ts";
+import type { MqttOptions } from "./mqtt_options.ts";
+
+/** The port could not be opened. */
+export class MqttPortFailed extends NetworkFailed {}
 
 /**
  * Starts a server, and resolves when clients can connect. They get INFO once `opening` has resolved. Rejects with
@@ -32,6 +37,7 @@ export async function startNatsServer(
   });
   const server = new NatsServer(options, { ...ports, ...signing, ...operators }, openFrom(opening, listener));
   try {
+    if (options.mqtt !== undefined) await openMqttPort(server, options.mqtt, opening);
     if (options.webSocket !== undefined) {
       const port = await listenForWebSockets(options, ports);
       server.clients.clientPorts.openWebSocketPort({
@@ -49,12 +55,30 @@ export async function startNatsServer(
   return server;
 }
 
+async function openMqttPort(
+  server: NatsServer,
+  { host, port, tls }: MqttOptions,
+  opening: Promise<void>,
+): Promise<void> {
+  const { MqttPort } = await loadMqtt();
+  const listener = await server.network.listen({ host, port, upgradable: demandsCertificates(tls) }).catch((cause) => {
+    throw cause instanceof NetworkFailed ? new MqttPortFailed(cause.code, cause.message, { cause }) : cause;
+  });
+  server.clients.clientPorts.mqtt = new MqttPort({
+    server: server.clients,
+    listener: openFrom(opening, listener),
+    account: (name) => server.account(name),
+    authenticatorOf: (options, type) => server.clients.clientPorts.authority.authenticatorOf(options, type),
+  });
+}
+
 /**
  * Returns a server that accepts no connections. With an external NATS server it provides the monitoring pages, as the
  * Go server does.
  */
 export function unusedNatsServer(options: EmbeddedNatsOptions, ports: NatsServerPorts): NatsServer {
-  const { systemAccount: _, cluster: _cluster, webSocket: _webSocket, leafNodes: _leafNodes, ...rest } = options;
+  const { systemAccount: _, cluster: _cluster, webSocket: _webSocket, leafNodes: _leafNodes, mqtt: _mqtt, ...rest } =
+    options;
   return new NatsServer({ ...rest, unused: true }, ports, nobody(options));
 }
 

@@ -13,6 +13,7 @@ const HANDSHAKE_TIMEOUT: Millis = 5_000;
  */
 const FRAME_OVERHEAD = 16 * 1024 * 1024;
 const NO_LEAF_PORT = 'leaf nodes are not accepted: set "port" in "leafnodes", which enables them here too';
+const MQTT_PATH = "/mqtt";
 
 /** The port could not be opened. */
 export class WebSocketPortFailed extends NetworkFailed {}
@@ -22,6 +23,8 @@ export interface WebSocketPortDependencies {
   readonly handshake: WebSocketHandshake;
   /** Takes the connections that ask for `/leafnode`. */
   leaves(): Pick<LeafTable, "address" | "acceptWebSocket">;
+  /** Takes the connections that ask for `/mqtt`. Without it, NATS clients may use that path like any other. */
+  mqtt(): { accept(connection: Connection): void } | undefined;
   authorizationOf(options: EmbeddedNatsOptions): Authenticator;
 }
 
@@ -85,12 +88,14 @@ export class WebSocketPort {
       : await secure(connection, { network, tls: { timeout: handshakeTimeout, ...tls } });
     let shown: Partial<Credentials> | undefined;
     let isLeaf = false;
+    let isMqtt = false;
     const inside = await this.#deps.handshake(secured, {
       allowsCompression: () => compression || (isLeaf && options.leafNodes?.port?.compression?.mode !== "off"),
       timeout: handshakeTimeout,
       maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + FRAME_OVERHEAD,
       refusalOf: (request) => {
         isLeaf = request.path.endsWith(WEB_SOCKET_PATH);
+        isMqtt = request.path.endsWith(MQTT_PATH);
         if (isLeaf && this.#deps.leaves().address === undefined) return NO_LEAF_PORT;
         if (cookies !== undefined) shown = cookieCredentials(request.cookies, cookies);
         return originFault(request, rules);
@@ -98,7 +103,8 @@ export class WebSocketPort {
     });
     if (isLeaf) return void this.#deps.leaves().acceptWebSocket(inside);
     if (shown !== undefined) this.#shown.set(inside, shown);
-    return inside;
+    const mqtt = isMqtt ? this.#deps.mqtt() : undefined;
+    return mqtt === undefined ? inside : void mqtt.accept(inside);
   }
 }
 

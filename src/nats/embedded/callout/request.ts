@@ -31,6 +31,7 @@ export function requestJwt(facts: RequestFacts, key: ServerKey): string {
       client_info: {
         ...{ host: address, id: peer.id, user, name: peer.name, kind: peer.kind, type: peer.type },
         ...{ name_tag: facts.sentinel?.name, tags: facts.sentinel?.tags.length ? facts.sentinel.tags : undefined },
+        mqtt_id: peer.mqttClientId,
         nonce: request.signature === "" ? "" : nonce,
       },
       connect_opts: {

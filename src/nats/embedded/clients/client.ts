@@ -4,7 +4,7 @@ import type { LimitedLog } from "../../../ports/limited_log.ts";
 import type { Connection } from "../../../ports/network.ts";
 import type { Random } from "../../../ports/random.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
-import type { Awaitable, Millis, Nanos } from "../../../protocol/units.ts";
+import { type Awaitable, isLater, type Millis, type Nanos } from "../../../protocol/units.ts";
 import { infoFrame, PONG, quoted } from "../../wire/frames.ts";
 import { parseFault } from "../../wire/parse_fault.ts";
 import { Failure } from "../../wire/parser.ts";
@@ -92,6 +92,8 @@ export abstract class Client extends Session<ClientHost> implements Target {
   review: Admission["review"];
   /** Whether a login is being checked. It becomes `outdated` if the users change meanwhile, and is then repeated. */
   login: "none" | "pending" | "outdated" = "none";
+  /** Empty for a NATS client. */
+  mqttClientId = "";
   /** Whether this connection's protocol lines are logged. */
   protected readonly traced: boolean;
   #account: Account;
@@ -138,6 +140,38 @@ export abstract class Client extends Session<ClientHost> implements Target {
     if (anonymous === undefined) this.refuse();
     else this.enter(anonymous);
   }
+
+  /** The protocol, as monitoring names it. */
+  get type(): "nats" | "websocket" | "mqtt" {
+    return this.connection.isWebSocket === true ? "websocket" : "nats";
+  }
+
+  /** Checks the credentials, and passes the result to `done`. Returns a promise if that is slow. */
+  protected logIn(done: (admission: Admission | undefined) => void): Promise<void> | undefined {
+    const admission = this.server.clientPorts.authenticate(this);
+    return isLater(admission) ? this.#awaitLogin(admission, done) : void done(admission);
+  }
+
+  async #awaitLogin(
+    first: PromiseLike<Admission | undefined>,
+    done: (admission: Admission | undefined) => void,
+  ): Promise<void> {
+    this.login = "pending";
+    let admission = await first;
+    while (this.#isLoginOutdated && !this.closed) {
+      this.login = "pending";
+      admission = await this.server.clientPorts.authenticate(this);
+    }
+    this.login = "none";
+    done(admission);
+  }
+
+  get #isLoginOutdated(): boolean {
+    return this.login === "outdated";
+  }
+
+  /** Called before the connection is closed because its user is no longer admitted. */
+  revoked(): void {}
 
   /** Admits the client, or closes it if its account is full. */
   protected enter(admission: Admission): void {

@@ -6,7 +6,6 @@ import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.t
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { isReservedDestination } from "../../../protocol/reserved_subjects.ts";
-import { isLater } from "../../../protocol/units.ts";
 import { latin1Bytes, NO_RESPONDERS, OK, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { Failure, type FrameParser } from "../../wire/parser.ts";
 import { Verb } from "../../wire/verbs.ts";
@@ -99,24 +98,8 @@ export class ClientSession extends Client {
     const fault = readConnect(json, request);
     if (fault !== undefined) return this.closeForViolation(fault);
     this.introduced();
-    const admission = this.server.clientPorts.authenticate(this);
-    if (isLater(admission)) this.waitFor(this.#awaitLogin(admission));
-    else this.#connected(admission);
-  }
-
-  async #awaitLogin(first: PromiseLike<Admission | undefined>): Promise<void> {
-    this.login = "pending";
-    let admission = await first;
-    while (this.#isLoginOutdated && !this.closed) {
-      this.login = "pending";
-      admission = await this.server.clientPorts.authenticate(this);
-    }
-    this.login = "none";
-    this.#connected(admission);
-  }
-
-  get #isLoginOutdated(): boolean {
-    return this.login === "outdated";
+    const login = this.logIn((admission) => this.#connected(admission));
+    if (login !== undefined) this.waitFor(login);
   }
 
   #connected(admission: Admission | undefined): void {

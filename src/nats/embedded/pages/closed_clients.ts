@@ -30,8 +30,8 @@ export class ClosedClient {
 const TIMES = ["started", "lastActivity", "stopped"] as const;
 // deno-fmt-ignore
 const PLAIN = [
-  "ip", "port", "isWebSocket", "reason", "roundTrip", "pending", "inMessages", "outMessages", "inBytes", "outBytes",
-  "subscriptionCount", "name", "lang", "version", "user", "account", "jwt", "tlsVersion", "tlsCipher",
+  "ip", "port", "type", "reason", "roundTrip", "pending", "inMessages", "outMessages", "inBytes", "outBytes",
+  "subscriptionCount", "name", "lang", "version", "user", "account", "jwt", "tlsVersion", "tlsCipher", "mqttClientId",
 ] as const;
 
 type StoredSubscription = [subject: ByteText, queue: ByteText | null, sid: ByteText, delivered: number, max: number];

@@ -18,7 +18,8 @@ export interface ConnectionView {
   readonly id: number;
   readonly ip: string;
   readonly port: number;
-  readonly isWebSocket: boolean;
+  readonly type: Client["type"];
+  readonly mqttClientId: string;
   readonly started: Nanos;
   readonly lastActivity: Nanos;
   /** 0 while it is open. */
@@ -71,7 +72,8 @@ function viewWith(session: Client, subscriptions: ConnectionView["subscriptions"
     id: session.id,
     ip: connection.remote.host,
     port: connection.remote.port,
-    isWebSocket: connection.isWebSocket === true,
+    type: session.type,
+    mqttClientId: session.mqttClientId,
     started: session.started,
     lastActivity: session.lastActivity,
     stopped: session.stopped,
@@ -108,7 +110,8 @@ export function viewOfBus(
     id: bus.id,
     ip: address.host,
     port: address.port,
-    isWebSocket: false,
+    type: "nats",
+    mqttClientId: "",
     started: bus.started,
     lastActivity: bus.lastActivity,
     stopped: 0n,

@@ -113,9 +113,11 @@ function subjectParameter(query: URLSearchParams): string {
 function rowFilter(query: URLSearchParams, subject: string): RowFilter | undefined {
   const user = query.get("user") || undefined;
   const account = query.get("acc") || undefined;
-  if (user === undefined && account === undefined && subject === ">") return undefined;
+  const mqttClient = query.get("mqtt_client") || undefined;
+  if (user === undefined && account === undefined && mqttClient === undefined && subject === ">") return undefined;
   return (row) =>
     (user === undefined || row.user === user) && (account === undefined || row.account === account) &&
+    (mqttClient === undefined || row.mqttClientId === mqttClient) &&
     (subject === ">" || row.subscriptions().some((each) => overlap(readable(each.subject), subject)));
 }
 
@@ -157,7 +159,7 @@ function view(
   return {
     cid: row.id,
     kind: "Client",
-    type: row.isWebSocket ? "websocket" : "nats",
+    type: row.type,
     ip: row.ip,
     port: row.port,
     start: timeText(row.started),
@@ -175,6 +177,7 @@ function view(
     ...named("name", row.name),
     ...named("lang", row.lang),
     ...named("version", row.version),
+    ...named("mqtt_client", row.mqttClientId),
     ...named("tls_version", row.tlsVersion.replace(/^TLSv/, "")),
     ...named("tls_cipher_suite", row.tlsCipher),
     ...(auth ? named("authorized_user", row.user) : {}),

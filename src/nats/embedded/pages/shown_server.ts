@@ -24,6 +24,8 @@ export interface ShownServer {
   readonly address: Address;
   /** `undefined` without a WebSocket port. */
   readonly webSocketAddress: Address | undefined;
+  /** `undefined` without an MQTT port. */
+  readonly mqtt: { readonly address: Address } | undefined;
   /** Wall time of the start, and of the last change of the options. */
   readonly started: Nanos;
   readonly configured: Nanos;

@@ -51,7 +51,7 @@ function limits(server: ShownServer) {
     cluster: clusterView(server),
     gateway: {},
     leaf: leafView(server),
-    mqtt: {},
+    mqtt: mqttView(server),
     websocket: webSocketView(server),
     jetstream: {},
     tls_timeout: limits.tlsTimeout / 1_000,
@@ -97,6 +97,19 @@ function remoteView({ account = "$G", urls, tls, denyExports = [], denyImports =
     ...(tls?.timeout === undefined ? {} : { tls_timeout: tls.timeout / 1_000 }),
     urls: urls.map((url) => url.replace(/^.*:\/\/|^/, "").replace(/^.*@/, "")),
     ...(Object.keys(deny).length === 0 ? {} : { deny }),
+  };
+}
+
+function mqttView({ options: { mqtt: options }, mqtt }: ShownServer) {
+  if (options === undefined || mqtt === undefined) return {};
+  const { host, authorization: { noAuthUser, timeout }, tls, ackWait, maxAckPending } = options;
+  return {
+    ...{ host, port: mqtt.address.port },
+    ...(noAuthUser === undefined ? {} : { no_auth_user: noAuthUser }),
+    ...(timeout === undefined ? {} : { auth_timeout: timeout / 1_000 }),
+    ...(tls?.verifyAndMap === true ? { tls_map: true } : {}),
+    ...(ackWait === 0 ? {} : { ack_wait: nanosOf(ackWait) }),
+    max_ack_pending: maxAckPending,
   };
 }
 

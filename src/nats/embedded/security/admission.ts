@@ -16,7 +16,7 @@ export const PROXY_REQUIRED =
   'Proxy connection required: the user has "proxy_required", and this server does not support trusted proxies';
 
 /** How a peer connects, in the terms of `allowed_connection_types`. */
-export type ConnectionType = "STANDARD" | "WEBSOCKET" | "LEAFNODE" | "LEAFNODE_WS";
+export type ConnectionType = "STANDARD" | "WEBSOCKET" | "LEAFNODE" | "LEAFNODE_WS" | "MQTT" | "MQTT_WS";
 
 /** The credentials in CONNECT. Absent ones are empty. */
 export interface Credentials {
@@ -34,7 +34,8 @@ export interface Credentials {
 export interface LoginPeer {
   readonly id: number;
   readonly kind: "Client" | "Leafnode";
-  readonly type: "nats" | "websocket" | "";
+  readonly type: "nats" | "websocket" | "mqtt" | "";
+  readonly mqttClientId?: string;
   readonly name: string;
   readonly lang: string;
   readonly version: string;

@@ -30,6 +30,10 @@ export class DenyList {
     return this.#entries.some((entry) => appliesTo(entry.queue, queue) && matches(entry.subject, subject));
   }
 
+  patternsFor(queue: ByteText | undefined): ByteText[] {
+    return this.#entries.filter((entry) => appliesTo(entry.queue, queue)).map(({ subject }) => subject);
+  }
+
   /**
    * Whether a message must not reach its recipient. A consumer's delivery has two subjects, the deliver subject and the
    * stored one that the recipient sees, and either may be denied.

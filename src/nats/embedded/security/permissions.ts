@@ -105,9 +105,23 @@ export class Permissions {
 
   /** Records a delivered message, whose reply subject may now be published to. */
   received(message: Message): void {
-    if (this.#replies === undefined || !message.hasReply) return;
-    if (this.#replies.size >= MAX_REPLIES) this.#pruneReplies();
-    this.#replies.set(message.replyText, { since: this.#clock.now(), sent: 0 });
+    if (this.#replies !== undefined && message.hasReply) this.allowReply(message.replyText);
+  }
+
+  /** Does nothing without a response permission. */
+  allowReply(subject: ByteText): void {
+    if ((this.#replies?.size ?? 0) >= MAX_REPLIES) this.#pruneReplies();
+    this.#replies?.set(subject, { since: this.#clock.now(), sent: 0 });
+  }
+
+  /** Whether the deny list withholds a subject from a subscriber. */
+  denies(subject: ByteText, queue: ByteText | undefined): boolean {
+    return this.#subscribeDeny.denies(subject, queue);
+  }
+
+  /** Returns the patterns that the deny list withholds from a subscriber. */
+  deniedTo(queue: ByteText | undefined): ByteText[] {
+    return this.#subscribeDeny.patternsFor(queue);
   }
 
   #rememberLast(message: Message, length: number, isAllowed: boolean): void {

@@ -93,7 +93,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   /** The length of the incomplete frame at which {@link parse} has stopped, as far as it is known. */
   protected abstract get frameLength(): number;
 
-  /** Whether the peer is still sending a message that is too large. */
+  /** Whether the peer may still be sending, such as a message that is too large. */
   protected abstract get isOverrun(): boolean;
 
   /** Called after a read in which the peer has published or changed its interest. */

@@ -53,7 +53,6 @@ export function clientView(client: Client) {
 
 function loginView(client: Client) {
   const { request, user, stopped } = client;
-  const isOverWebSocket = client.connection.isWebSocket === true;
   return {
     start: timeText(client.started),
     ...{ host: client.connection.remote.host, id: client.id, acc: client.account.name },
@@ -67,7 +66,7 @@ function loginView(client: Client) {
     ...(user === "" ? {} : userTokenView(request.jwt)),
     ...(client.roundTrip === 0 ? {} : { rtt: Number(nanosFromMillis(client.roundTrip)) }),
     ...(stopped === 0n ? {} : { stop: timeText(stopped) }),
-    ...{ kind: "Client", client_type: isOverWebSocket ? "websocket" : "nats" },
+    ...{ kind: "Client", client_type: client.type, ...given({ client_id: client.mqttClientId }) },
   };
 }
 

@@ -1,0 +1,65 @@
+/** Reads the `mqtt` block of the NATS server. */
+import { type ConfigIo, ConfigMap, type Entry, natsKind } from "../language/mod.ts";
+import type { NatsMqttOptions, NatsOptions } from "../nats_options.ts";
+import { canonicalKey } from "../rows/mod.ts";
+import { readAddressKey } from "./listen.ts";
+import type { NatsProblems } from "./problems.ts";
+import { readTls } from "./tls.ts";
+import { readPortLogins, readTimeout } from "./web_socket.ts";
+
+type Field<Type> = { [K in keyof NatsMqttOptions]: NatsMqttOptions[K] extends Type ? K : never }[keyof NatsMqttOptions];
+
+/** The field and the range of each integer. A 0 in the range selects the default. */
+const INTEGERS: ReadonlyMap<string, readonly [Field<number>, min: number, max: number]> = new Map([
+  ["max_ack_pending", ["maxAckPending", 0, 65_535]],
+  ["stream_replicas", ["streamReplicas", 0, 5]],
+  ["max_keep_alive", ["maxKeepAlive", 0, 65_535]],
+  ["max_sessions", ["maxSessions", 1, Number.MAX_SAFE_INTEGER]],
+  ["max_retained_messages", ["maxRetained", 1, Number.MAX_SAFE_INTEGER]],
+  ["max_subscriptions", ["maxSubscriptions", 1, Number.MAX_SAFE_INTEGER]],
+  ["max_queued_messages", ["maxQueuedMessages", 1, Number.MAX_SAFE_INTEGER]],
+  ["max_queued_bytes", ["maxQueuedBytes", 1, Number.MAX_SAFE_INTEGER]],
+]);
+const DURATIONS: ReadonlyMap<string, Field<number>> = new Map([
+  ["ack_wait", "ackWait"],
+  ["js_api_timeout", "streamTimeout"],
+  ["consumer_inactive_threshold", "inactiveThreshold"],
+]);
+const WITHOUT_CONSUMERS = ["consumer_replicas", "consumer_memory_storage"];
+
+export function readMqtt(entry: Entry, { mqtt }: NatsOptions, problems: NatsProblems, io: ConfigIo): void {
+  const { value } = entry;
+  if (value instanceof ConfigMap) {
+    for (const part of value.entries.values()) readPart(part, mqtt, problems, io);
+  } else if (value !== false && !entry.used) {
+    problems.error(entry, `Expected mqtt to be a map, got ${natsKind(value)}`);
+  }
+}
+
+function readPart(part: Entry, to: NatsMqttOptions, problems: NatsProblems, io: ConfigIo): void {
+  const key = canonicalKey("nats.mqtt", part.key) ?? "";
+  if (readAddressKey(key, part, to, problems) || readNumber(key, part, to, problems)) return;
+  if (key === "tls") to.tls = readTls(part, false, problems, io) ?? to.tls;
+  else if (key === "authorization") readPortLogins(part, to, problems);
+  else if (key === "no_auth_user") to.noAuthUser = problems.string(part) ?? to.noAuthUser;
+  else if (key === "js_domain") to.domain = problems.string(part) ?? to.domain;
+  else if (key === "reject_qos2_publish") to.rejectsQos2 = problems.boolean(part) ?? to.rejectsQos2;
+  else if (key === "downgrade_qos2_subscribe") to.downgradesQos2 = problems.boolean(part) ?? to.downgradesQos2;
+  else if (!WITHOUT_CONSUMERS.includes(part.key.toLowerCase())) problems.unknownField(part);
+  else if (part.value !== false && part.value !== 0n) {
+    problems.error(part, `"${part.key}" is not supported: every node stores the sessions on disk, so remove it`);
+  }
+}
+
+/** Returns `false` for a key that is neither an integer nor a duration. */
+function readNumber(key: string, part: Entry, to: NatsMqttOptions, problems: NatsProblems): boolean {
+  const duration = DURATIONS.get(key);
+  const [field, min = 0, max = Number.MAX_SAFE_INTEGER] = INTEGERS.get(key) ?? [duration];
+  if (field === undefined) return false;
+  const value = duration === undefined ? problems.integer(part) : readTimeout(part, problems, key);
+  if (value !== undefined && (value < min || value > max)) {
+    const range = max === Number.MAX_SAFE_INTEGER ? `be at least ${min}` : `in [${min}..${max}] range`;
+    problems.error(part, `invalid value ${value} of "${part.key}", should ${range}`);
+  } else to[field] = value || to[field];
+  return true;
+}

@@ -1,0 +1,136 @@
+/** The options of the MQTT port and its broker. */
+import type { OptionRow } from "./option_row.ts";
+
+const MQTT = { group: "nats.mqtt", kind: "special" } as const;
+const NUMBER = { ...MQTT, type: "integer" } as const;
+const DURATION = { ...MQTT, type: "duration" } as const;
+const AUTHORIZATION = { group: "nats.mqtt.authorization", kind: "special", defaultText: "none" } as const;
+
+export const mqttRows: readonly OptionRow[] = [
+  { group: "nats", kind: "special", keys: ["mqtt"], type: "map", help: "The MQTT port; see below", defaultText: "off" },
+  { ...MQTT, keys: ["listen"], help: "Address to listen on: `host:port` or a port", defaultText: "off" },
+  { ...MQTT, field: "nats.mqtt.host", keys: ["host", "net"], help: "Host to listen on", defaultText: "0.0.0.0" },
+  {
+    ...MQTT,
+    section: "JetStream Options",
+    kind: "int",
+    field: "nats.mqtt.port",
+    flags: ["mqtt"],
+    keys: ["port"],
+    placeholder: "port",
+    help: "Port for MQTT clients, usually 1883; -1 picks a free one. Needs JetStream",
+    defaultText: "off",
+  },
+  { ...MQTT, keys: ["tls"], type: "map", help: "TLS settings, as above", defaultText: "none" },
+  { ...MQTT, keys: ["authorization", "authentication"], type: "map", help: "See below", defaultText: "as for others" },
+  {
+    ...MQTT,
+    field: "nats.mqtt.noAuthUser",
+    keys: ["no_auth_user"],
+    help: "User for clients without credentials",
+    defaultText: "the one of other clients",
+  },
+  {
+    ...DURATION,
+    field: "nats.mqtt.ackWait",
+    keys: ["ack_wait", "ackwait"],
+    help: "Send an unacknowledged message again after this time. MQTT 5 forbids that, and is exempt",
+    defaultText: "only after a reconnect",
+  },
+  {
+    ...NUMBER,
+    field: "nats.mqtt.maxAckPending",
+    keys: ["max_ack_pending", "max_pending", "max_inflight"],
+    help: "Unacknowledged messages to one client",
+    defaultText: "1024",
+  },
+  {
+    ...DURATION,
+    field: "nats.mqtt.streamTimeout",
+    keys: ["js_api_timeout", "api_timeout"],
+    help: "How long a stream may take to store a message that it captures",
+    defaultText: "5s",
+  },
+  {
+    ...MQTT,
+    field: "nats.mqtt.domain",
+    keys: ["js_domain"],
+    help: "Only this server's own JetStream domain is accepted",
+    defaultText: "none",
+  },
+  {
+    ...NUMBER,
+    field: "nats.mqtt.streamReplicas",
+    keys: ["stream_replicas"],
+    help: "The replicas that select the account's tier. Every node stores the sessions",
+    defaultText: "the voters, at most 3",
+  },
+  {
+    ...DURATION,
+    field: "nats.mqtt.inactiveThreshold",
+    keys: ["consumer_inactive_threshold", "consumer_auto_cleanup"],
+    help: "The longest time that a session outlives its connection",
+    defaultText: "unlimited",
+  },
+  {
+    ...MQTT,
+    field: "nats.mqtt.rejectsQos2",
+    keys: ["reject_qos2_publish"],
+    help: "Close a connection that publishes with QoS 2",
+    defaultText: "false",
+  },
+  {
+    ...MQTT,
+    field: "nats.mqtt.downgradesQos2",
+    keys: ["downgrade_qos2_subscribe"],
+    help: "Grant subscriptions at most QoS 1",
+    defaultText: "false",
+  },
+  {
+    ...NUMBER,
+    field: "nats.mqtt.maxKeepAlive",
+    keys: ["max_keep_alive"],
+    help: "The longest keep-alive of an MQTT 5 client, in seconds",
+    defaultText: "unlimited",
+  },
+  { ...NUMBER, field: "nats.mqtt.maxSessions", keys: ["max_sessions"], help: "Sessions", defaultText: "100000" },
+  {
+    ...NUMBER,
+    field: "nats.mqtt.maxRetained",
+    keys: ["max_retained_messages"],
+    help: "Retained messages",
+    defaultText: "1000000",
+  },
+  {
+    ...NUMBER,
+    field: "nats.mqtt.maxSubscriptions",
+    keys: ["max_subscriptions"],
+    help: "Subscriptions of one session",
+    defaultText: "10000",
+  },
+  {
+    ...NUMBER,
+    field: "nats.mqtt.maxQueuedMessages",
+    keys: ["max_queued_messages"],
+    help: "Messages in one session's queue",
+    defaultText: "100000",
+  },
+  {
+    ...MQTT,
+    type: "size",
+    field: "nats.mqtt.maxQueuedBytes",
+    keys: ["max_queued_bytes"],
+    help: "Bytes in one session's queue",
+    defaultText: "256MB",
+  },
+  { ...AUTHORIZATION, field: "nats.mqtt.user", keys: ["user", "username"], help: "User name" },
+  { ...AUTHORIZATION, field: "nats.mqtt.password", keys: ["password", "pass"], help: "Password" },
+  { ...AUTHORIZATION, field: "nats.mqtt.token", keys: ["token"], help: "Token" },
+  {
+    ...AUTHORIZATION,
+    field: "nats.mqtt.authTimeout",
+    keys: ["timeout"],
+    help: "Timeout in seconds",
+    defaultText: "as for others",
+  },
+];

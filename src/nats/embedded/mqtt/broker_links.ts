@@ -1,0 +1,92 @@
+/** The broker's links to the other nodes. A node has one at a time. */
+import { NODE_TIMEOUT, type NodeLink, type NodeListener } from "../../../ports/mqtt.ts";
+import { type BrokerEvent, Link, type NodeRequest } from "../../../protocol/mqtt/mod.ts";
+import { type LinkEnd, type NodeChannel, TICK } from "./node_channel.ts";
+
+/** Messages with QoS 0 are dropped for a node while this many bytes wait for it. */
+const CONGESTED_BYTES = 16 * 1024 * 1024;
+
+const encoder = new TextEncoder();
+
+class RemoteNode implements NodeLink {
+  hello: Extract<NodeRequest, { kind: "hello" }> | undefined;
+  silentTicks = 0;
+  isClosed = false;
+
+  constructor(readonly address: string, readonly end: LinkEnd<BrokerEvent, NodeRequest>) {}
+
+  get node(): string {
+    return this.hello?.node ?? "";
+  }
+
+  get isCongested(): boolean {
+    return this.end.link.backlog > CONGESTED_BYTES;
+  }
+
+  send(event: BrokerEvent): void {
+    if (!this.isClosed) this.end.send(event);
+  }
+}
+
+export class BrokerLinks {
+  readonly #channel: NodeChannel;
+  readonly #term: number;
+  readonly #listener: NodeListener;
+  readonly #address: string;
+  /** By address. */
+  readonly #nodes = new Map<string, RemoteNode>();
+
+  constructor(channel: NodeChannel, term: number, listener: NodeListener) {
+    this.#channel = channel;
+    this.#term = term;
+    this.#listener = listener;
+    this.#address = channel.listen((frame, from) => this.#receive(frame, from));
+    this.tick();
+  }
+
+  tick(): void {
+    this.#channel.send(this.#channel.beacons, this.#address, encoder.encode(String(this.#term)));
+    for (const node of [...this.#nodes.values()]) {
+      if (++node.silentTicks * TICK > NODE_TIMEOUT) this.#end(node, true);
+      else node.end.heartbeat();
+    }
+  }
+
+  close(): void {
+    this.#channel.stopListening(this.#address);
+    for (const node of this.#nodes.values()) this.#reset(node);
+  }
+
+  #receive(frame: Uint8Array, from: string): void {
+    if (!this.#nodes.has(from) && Link.opens(frame)) {
+      this.#nodes.set(from, new RemoteNode(from, this.#channel.open(from, this.#address)));
+    }
+    const node = this.#nodes.get(from);
+    if (node === undefined) return this.#channel.send(from, this.#address, Link.RESET);
+    const requests = node.end.receive(frame);
+    if (requests === undefined) return this.#end(node, false);
+    node.silentTicks = 0;
+    for (const request of requests) {
+      if (request.kind === "hello") this.#replaceEarlier(node, request);
+      if (!node.isClosed) this.#listener.received(node, request);
+    }
+  }
+
+  #replaceEarlier(node: RemoteNode, hello: NonNullable<RemoteNode["hello"]>): void {
+    const other = [...this.#nodes.values()].find((each) => each.hello?.node === hello.node);
+    const isOvertaken = other?.hello?.process === hello.process && other.hello.attempt > hello.attempt;
+    node.hello = hello;
+    if (other !== undefined) this.#end(isOvertaken ? node : other, false);
+  }
+
+  #end(node: RemoteNode, isLost: boolean): void {
+    this.#reset(node);
+    this.#listener.closed(node, isLost);
+  }
+
+  #reset(node: RemoteNode): void {
+    node.isClosed = true;
+    this.#nodes.delete(node.address);
+    this.#channel.send(node.address, this.#address, Link.RESET);
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * One connection's requests to the broker. It keeps each until its reply, repeats it to a new broker, and hands out the
+ * replies in the order of the requests. It outlives the connection until the broker has recorded the close.
+ */
+import type {
+  BrokerEvent,
+  Claim,
+  ConnectionRequest,
+  ConnectRequest,
+  MqttMessage,
+  NodeRequest,
+  NumberedRequest,
+  Reply,
+} from "../../../protocol/mqtt/mod.ts";
+import type { Attachment, Uplink } from "./uplink.ts";
+
+/** The connection is not read while its requests without a reply have this size. */
+const WINDOW_BYTES = 2 * 1024 * 1024;
+/** What a request counts for besides its message. */
+const REQUEST_BYTES = 256;
+
+export interface RequestOwner {
+  readonly id: number;
+  /** Receives the events that are not replies. */
+  told(event: Exclude<BrokerEvent, { kind: "reply" | "detached" }>): void;
+  stranded(): void;
+}
+
+interface Pending {
+  readonly request: NodeRequest & NumberedRequest;
+  readonly done: (reply: Reply) => void;
+  readonly size: number;
+  reply: Reply | undefined;
+}
+
+export class BrokerRequests implements Attachment {
+  readonly #uplink: Uplink;
+  readonly #owner: RequestOwner;
+  readonly #claim: Claim;
+  /** By number. */
+  readonly #pending = new Map<number, Pending>();
+  #lastNumber = 0;
+  #firstNumber = 1;
+  #bytes = 0;
+  /** The size of the messages with QoS 0 since the last request. */
+  #castBytes = 0;
+  /** Whether any broker may know of the connection. */
+  #isKnown = false;
+  #isClosing = false;
+  #onSpace: (() => void) | undefined;
+  #onEnd: (() => void) | undefined;
+
+  constructor(uplink: Uplink, owner: RequestOwner, claim: Claim) {
+    this.#uplink = uplink;
+    this.#owner = owner;
+    this.#claim = claim;
+    uplink.attachments.set(owner.id, this);
+  }
+
+  connect(request: Omit<ConnectRequest, keyof Claim | "kind">, done: (reply: Reply) => void): void {
+    this.request({ kind: "connect", ...this.#claim, ...request }, done);
+  }
+
+  request(request: NumberedRequest, done: (reply: Reply) => void): void {
+    if (this.#isClosing) return;
+    const number = ++this.#lastNumber;
+    const numbered = Object.assign(request, { number, connection: this.#owner.id });
+    const size = this.#castBytes + (request.kind === "publish" ? sizeOf(request.message) : REQUEST_BYTES);
+    this.#castBytes = 0;
+    this.#bytes += size;
+    this.#pending.set(number, { request: numbered, done, size, reply: undefined });
+    this.#isClosing = request.kind === "close";
+    if (this.#uplink.send(numbered)) this.#isKnown = true;
+  }
+
+  /** Sends a message with QoS 0, which is lost if there is no broker. */
+  cast(message: MqttMessage): void {
+    this.#uplink.send({ kind: "cast", connection: this.#owner.id, message });
+    this.#castBytes += sizeOf(message);
+    if (this.#castBytes >= WINDOW_BYTES / 4) this.request({ kind: "barrier" }, () => {});
+  }
+
+  acknowledge(kind: Extract<ConnectionRequest["kind"], "received" | "completed">, sequence: number): void {
+    this.#uplink.send({ kind, connection: this.#owner.id, sequence });
+  }
+
+  /** Returns a promise if the connection must not be read now. */
+  whenReady(): Promise<void> | undefined {
+    return this.#bytes < WINDOW_BYTES ? undefined : new Promise((resolve) => this.#onSpace = resolve);
+  }
+
+  /** Only the first call counts. `done` runs when the broker has recorded the close, or never will. */
+  close(keepsWill: boolean, expiry?: number, done?: () => void): void {
+    this.#onSpace?.();
+    if (this.#isClosing) return;
+    this.#onEnd = done;
+    if (!this.#isKnown) return this.#end();
+    // A client that has got no CONNACK must not take a session over later, and has no will.
+    const isAccepted = !this.#isConnecting;
+    if (!isAccepted) this.#pending.delete(this.#firstNumber++);
+    this.request({ kind: "close", keepsWill: keepsWill && isAccepted, expiry }, () => this.#end());
+  }
+
+  attach(): void {
+    this.#isKnown = true;
+    if (!this.#isConnecting) this.#uplink.send({ kind: "attach", connection: this.#owner.id, ...this.#claim });
+    for (const { request, reply } of [...this.#pending.values()]) if (reply === undefined) this.#uplink.send(request);
+  }
+
+  received(event: BrokerEvent): void {
+    if (event.kind === "reply") return this.#replied(event);
+    if (event.kind === "detached") return this.attach();
+    if (event.kind === "evicted" && event.text !== undefined) this.#end();
+    this.#owner.told(event);
+  }
+
+  stranded(): void {
+    this.#owner.stranded();
+  }
+
+  get #isConnecting(): boolean {
+    return this.#pending.get(this.#firstNumber)?.request.kind === "connect";
+  }
+
+  #replied(reply: Reply): void {
+    const pending = this.#pending.get(reply.number);
+    if (pending === undefined) return;
+    pending.reply = reply;
+    // The broker does not reply to the requests of a connection that has lost its session.
+    if (pending.request.kind === "close") return this.#end();
+    for (const first of this.#pending.values()) {
+      if (first.reply === undefined) break;
+      this.#pending.delete(this.#firstNumber++);
+      this.#bytes -= first.size;
+      first.done(first.reply);
+    }
+    if (this.#bytes > WINDOW_BYTES / 2) return;
+    this.#onSpace?.();
+    this.#onSpace = undefined;
+  }
+
+  #end(): void {
+    this.#isClosing = true;
+    this.#pending.clear();
+    if (this.#uplink.attachments.delete(this.#owner.id)) {
+      this.#uplink.send({ kind: "forget", connection: this.#owner.id });
+    }
+    this.#onEnd?.();
+  }
+}
+
+function sizeOf({ subject, properties, payload }: MqttMessage): number {
+  return REQUEST_BYTES + subject.length + properties.length + payload.length;
+}

@@ -1,0 +1,142 @@
+/**
+ * The messages to one connection, and their acks. A new broker sends again what it does not know to be acknowledged. The
+ * client sees none of that: it gets each queued message once per connection.
+ */
+import type { Cancel } from "../../../ports/clock.ts";
+import {
+  type AckPacket,
+  type Delivery,
+  encodeAck,
+  isFailure,
+  NOTHING,
+  OutgoingPublish,
+  packetIdOf,
+  PacketType,
+  Reason,
+} from "../../../protocol/mqtt/mod.ts";
+import type { Millis, Sequence } from "../../../protocol/units.ts";
+import { type Established, TOPIC_ALIAS_MAXIMUM } from "./established.ts";
+import type { Name } from "./names.ts";
+import { admitDelivery } from "./rights.ts";
+
+interface InFlight {
+  readonly sequence: Sequence;
+  /** The packet that the client must send next. With `pubrel` the broker's commit is awaited instead. */
+  awaits: AckPacket["type"];
+  /** Kept only if it may be sent again, with the time at which it last was. */
+  resend?: { readonly delivery: Delivery; at: Millis } | undefined;
+}
+
+export class Deliveries {
+  readonly #shared: Established;
+  /** By packet identifier. */
+  readonly #inFlight = new Map<number, InFlight>();
+  #lastSequence: Sequence = 0;
+  #aliases: Map<string, number> | undefined;
+  #cancelTimer: Cancel | undefined;
+
+  constructor(shared: Established) {
+    this.#shared = shared;
+  }
+
+  deliver(delivery: Delivery): void {
+    const { client, port, requests, terms } = this.#shared;
+    const { qos, sequence } = delivery;
+    if (qos === 0) {
+      // The other half is left for acks and queued messages, which must not make the client a slow consumer.
+      if (client.outbox.pending > client.server.limits.maxPending / 2) port.dropped++;
+      else this.#write(delivery, 0);
+      return;
+    }
+    const id = packetIdOf(sequence);
+    const known = this.#inFlight.get(id);
+    if (known?.sequence === sequence) {
+      if (known.awaits === PacketType.pubrel) requests.acknowledge("received", sequence);
+      return;
+    }
+    if (sequence <= this.#lastSequence) return requests.acknowledge("completed", sequence);
+    this.#lastSequence = sequence;
+    const isSent = this.#write(delivery, id);
+    // A client that has gone must get the message from its next connection.
+    if (client.closed) return;
+    if (isSent) {
+      const isTimed = terms.version < 5 && port.options.ackWait > 0;
+      const resend = isTimed ? { delivery, at: client.server.clock.now() } : undefined;
+      this.#inFlight.set(id, { sequence, awaits: qos === 1 ? PacketType.puback : PacketType.pubrec, resend });
+      if (isTimed) this.#resendLater();
+    } else if (qos === 2 && delivery.isDuplicate) {
+      // The client may hold the identifier from an earlier connection, and only PUBREL frees it.
+      this.#inFlight.set(id, { sequence, awaits: PacketType.pubrel });
+      requests.acknowledge("received", sequence);
+    } else requests.acknowledge("completed", sequence);
+  }
+
+  /** The broker has committed the PUBREC. */
+  release(sequence: Sequence): void {
+    const { client, terms } = this.#shared;
+    const id = packetIdOf(sequence);
+    if (this.#inFlight.get(id)?.awaits === PacketType.pubcomp) return;
+    this.#inFlight.set(id, { sequence, awaits: PacketType.pubcomp });
+    client.write(encodeAck(terms.version, PacketType.pubrel, id, Reason.success));
+  }
+
+  /** An ack for an earlier connection's delivery is ignored, because that delivery is about to be repeated. */
+  acknowledged({ type, id, reason }: AckPacket): void {
+    const known = this.#inFlight.get(id);
+    if (known?.awaits !== type) return;
+    const isEnd = type !== PacketType.pubrec || isFailure(reason);
+    if (isEnd) this.#inFlight.delete(id);
+    else Object.assign(known, { awaits: PacketType.pubrel, resend: undefined });
+    this.#shared.requests.acknowledge(isEnd ? "completed" : "received", known.sequence);
+  }
+
+  stop(): void {
+    this.#cancelTimer?.();
+  }
+
+  /** Returns `false` if the client may not or cannot receive the message. */
+  #write(delivery: Delivery, id: number): boolean {
+    const { client, port, terms: { version, maxPacketSize } } = this.#shared;
+    const name = port.names.ofSubject(delivery.message.subject);
+    if (name === undefined || !admitDelivery(client, name, delivery)) return false;
+    const packet = this.#withAlias(delivery, id, name) ?? new OutgoingPublish(version, delivery, id, name.topic, 0);
+    if (packet.size <= maxPacketSize) client.writePublish(packet);
+    else {
+      port.dropped++;
+      client.report({ reason: Reason.tooLarge, text: `a message exceeds its maximum packet size of ${maxPacketSize}` });
+    }
+    return packet.size <= maxPacketSize;
+  }
+
+  /** The first topics get the aliases, and keep them. */
+  #withAlias(delivery: Delivery, id: number, { subject, topic }: Name): OutgoingPublish | undefined {
+    const { version, maxPacketSize, topicAliasMaximum } = this.#shared.terms;
+    if (topicAliasMaximum === 0) return undefined;
+    const aliases = this.#aliases ??= new Map();
+    const known = aliases.get(subject);
+    const alias = known ?? aliases.size + 1;
+    if (alias > Math.min(topicAliasMaximum, TOPIC_ALIAS_MAXIMUM)) return undefined;
+    const packet = new OutgoingPublish(version, delivery, id, known === undefined ? topic : NOTHING, alias);
+    if (packet.size > maxPacketSize) return undefined;
+    aliases.set(subject, alias);
+    return packet;
+  }
+
+  #resendLater(): void {
+    const { client, client: { server: { clock } }, port: { options: { ackWait } } } = this.#shared;
+    if (this.#cancelTimer !== undefined || ackWait === 0) return;
+    let due = Infinity;
+    for (const { resend } of this.#inFlight.values()) due = Math.min(due, (resend?.at ?? Infinity) + ackWait);
+    if (due === Infinity) return;
+    this.#cancelTimer = clock.wakeAt(due, () => {
+      const isIdle = client.outbox.pending === 0;
+      for (const [id, { resend }] of this.#inFlight) {
+        if (resend === undefined || resend.at + ackWait > clock.now()) continue;
+        resend.at = clock.now();
+        if (isIdle) this.#write({ ...resend.delivery, isDuplicate: true }, id);
+      }
+      this.#cancelTimer = undefined;
+      if (!client.closed) this.#resendLater();
+    });
+  }
+}

@@ -1,0 +1,206 @@
+/** An MQTT client from CONNECT to its close. It logs in like a NATS client, and then claims its session from the broker. */
+import { NODE_TIMEOUT } from "../../../ports/mqtt.ts";
+import type { Connection } from "../../../ports/network.ts";
+import {
+  type ConnectPacket,
+  type DisconnectPacket,
+  encodeConnack,
+  isFailure,
+  type MqttMessage,
+  type Packet,
+  PacketType,
+  PINGRESP,
+  Reason,
+  type Reply,
+} from "../../../protocol/mqtt/mod.ts";
+import type { ClientHost } from "../clients/mod.ts";
+import type { Admission } from "../security/mod.ts";
+import { BrokerRequests, type RequestOwner } from "./broker_requests.ts";
+import { connackProperties, connectRefusal, keepAliveOf, sessionExpiryOf } from "./connect.ts";
+import { Deliveries } from "./deliveries.ts";
+import type { Established } from "./established.ts";
+import { Filters } from "./filters.ts";
+import { MqttTransport } from "./mqtt_transport.ts";
+import { Publishes } from "./publishes.ts";
+import { admitMessage, mayPublish, type Refusal } from "./rights.ts";
+import type { Uplink } from "./uplink.ts";
+
+const NO_BROKER: Refusal = {
+  reason: Reason.unavailable,
+  text: 'no MQTT broker replies: the cluster needs a leader, routes between its nodes, and "mqtt" on each of them',
+};
+const TAKEN_OVER = "another connection has the same client id";
+
+export type ClientPort = Established["port"] & { readonly uplink: Uplink; uniqueId(): string };
+
+interface Handlers {
+  readonly requests: BrokerRequests;
+  readonly publishes: Publishes;
+  readonly deliveries: Deliveries;
+  readonly filters: Filters;
+}
+
+export class MqttClient extends MqttTransport implements RequestOwner {
+  readonly #port: ClientPort;
+  #handlers: Handlers | undefined;
+  /** The subject of the will, while the user may publish it. */
+  #willSubject: string | undefined;
+  #endsWithConnection = false;
+  #hasDisconnected = false;
+  /** Set while CONNECT waits for the broker. */
+  #stopWaiting: (() => void) | undefined;
+
+  constructor(id: number, connection: Connection, server: ClientHost, port: ClientPort) {
+    super(id, connection, server, "");
+    this.#port = port;
+  }
+
+  told(event: Parameters<RequestOwner["told"]>[0]): void {
+    if (this.closed || this.#hasDisconnected) return;
+    if (event.kind === "deliver") return this.#handlers?.deliveries.deliver(event);
+    if (event.kind === "release") return this.#handlers?.deliveries.release(event.sequence);
+    const { reason, text = reason === Reason.takenOver ? TAKEN_OVER : "its session has ended" } = event;
+    // DISCONNECT has no code for an unavailable server.
+    this.disconnect({ reason: this.isAccepted && reason === Reason.unavailable ? Reason.busy : reason, text });
+  }
+
+  stranded(): void {
+    // A CONNECT has its own timeout.
+    if (this.isAccepted) this.disconnect({ ...NO_BROKER, reason: Reason.busy });
+  }
+
+  /** After a reload, the will and the shared subscriptions follow the new permissions. */
+  override admit(admission: Admission): void {
+    super.admit(admission);
+    this.#handlers?.filters.restrictGroups();
+    if (this.#willSubject !== undefined && !mayPublish(this, this.#willSubject)) this.#revokeWill();
+  }
+
+  /** A user that is no longer admitted publishes nothing more. */
+  override revoked(): void {
+    if (this.#willSubject !== undefined) this.#revokeWill();
+  }
+
+  protected handle(packet: Packet): void {
+    const handlers = this.#handlers;
+    if (this.#hasDisconnected) return;
+    if (packet.type === PacketType.connect && !this.connected) return this.#connect(packet);
+    if (packet.type === PacketType.connect || handlers === undefined) {
+      return this.disconnect({ reason: Reason.protocolError, text: "CONNECT was sent twice" });
+    }
+    switch (packet.type) {
+      case PacketType.publish:
+        this.published(packet.payload.length);
+        handlers.publishes.publish(packet);
+        break;
+      case PacketType.pubrel:
+        handlers.publishes.release(packet.id);
+        break;
+      case PacketType.subscribe:
+        this.acted();
+        handlers.filters.subscribe(packet);
+        break;
+      case PacketType.unsubscribe:
+        this.acted();
+        handlers.filters.unsubscribe(packet);
+        break;
+      case PacketType.pingreq:
+        return this.write(PINGRESP);
+      case PacketType.disconnect:
+        return this.#disconnected(packet, handlers.requests);
+      default:
+        return handlers.deliveries.acknowledged(packet);
+    }
+    const ready = this.closed ? undefined : handlers.requests.whenReady();
+    if (ready !== undefined) this.waitFor(ready);
+  }
+
+  protected override left(reason: string): void {
+    super.left(reason);
+    this.#stopWaiting?.();
+    this.#handlers?.deliveries.stop();
+    this.#handlers?.requests.close(true);
+  }
+
+  #connect(packet: ConnectPacket): void {
+    this.maxPacketSize = packet.maxPacketSize;
+    this.mqttClientId = packet.clientId;
+    Object.assign(this.request, { user: packet.user, password: packet.password });
+    this.introduced();
+    const refusal = connectRefusal(packet, this.#port.options);
+    if (refusal !== undefined) return this.disconnect(refusal);
+    // The packet's views stay valid, because nothing is read before the reply.
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#stopWaiting = resolve;
+    this.waitFor(promise);
+    void this.logIn((admission) => {
+      if (this.closed) return;
+      if (admission === undefined) return this.refuse();
+      this.enter(admission);
+      if (!this.closed) this.#claimSession(packet, resolve);
+    });
+  }
+
+  #claimSession(packet: ConnectPacket, resume: () => void): void {
+    const port = this.#port;
+    const { version, maxPacketSize, topicAliasMaximum, cleanStart } = packet;
+    const will = this.#willOf(packet);
+    if (will !== undefined && "reason" in will) return this.disconnect(will);
+    this.#willSubject = will?.subject;
+    this.#endsWithConnection = packet.sessionExpiry === 0;
+    this.mqttClientId ||= port.uniqueId();
+    const requests = new BrokerRequests(port.uplink, this, {
+      ...{ account: this.account.name, clientId: this.mqttClientId, token: port.uniqueId() },
+      window: Math.min(packet.receiveMaximum, port.options.maxAckPending),
+      takesRefusals: version === 5,
+    });
+    const shared = { client: this, terms: { version, maxPacketSize, topicAliasMaximum }, requests, port };
+    const [publishes, deliveries, filters] = [new Publishes(shared), new Deliveries(shared), new Filters(shared)];
+    this.#handlers = { requests, publishes, deliveries, filters };
+    const { clock } = this.server;
+    const cancelTimeout = clock.wakeAt(clock.now() + NODE_TIMEOUT, () => this.disconnect(NO_BROKER));
+    this.#stopWaiting = () => {
+      this.#stopWaiting = undefined;
+      cancelTimeout();
+      resume();
+    };
+    const expiry = sessionExpiryOf(packet.sessionExpiry, port.options);
+    const willDelay = packet.will?.delay ?? 0;
+    requests.connect({ cleanStart, expiry, message: will, willDelay }, (reply) => this.#accepted(packet, reply));
+  }
+
+  #willOf({ will }: ConnectPacket): MqttMessage | Refusal | undefined {
+    if (will === undefined) return undefined;
+    const name = this.#port.names.ofTopic(will.topic);
+    if (name !== undefined) return admitMessage(this, this.#port.names, name, will);
+    return { reason: Reason.invalidTopic, text: "the will's topic is empty, has a wildcard, or is not UTF-8" };
+  }
+
+  #accepted(packet: ConnectPacket, { reasons: [reason = Reason.success], text = "", filters }: Reply): void {
+    if (isFailure(reason)) return this.disconnect({ reason, text });
+    const { options } = this.#port;
+    const own = { clientId: this.mqttClientId, maxPayload: this.limits.maxPayload };
+    this.write(encodeConnack(packet.version, reason, filters !== undefined, connackProperties(packet, options, own)));
+    this.isAccepted = true;
+    this.#stopWaiting?.();
+    this.#handlers?.filters.resumed(filters ?? []);
+    this.expectPackets(keepAliveOf(packet, options));
+    this.server.clientAdmitted(this);
+  }
+
+  /** The connection stays open until the broker has recorded the close, for a client that waits for that. */
+  #disconnected({ reason, sessionExpiry }: DisconnectPacket, requests: BrokerRequests): void {
+    if (this.#endsWithConnection && (sessionExpiry ?? 0) > 0) {
+      const text = "DISCONNECT sets a session expiry, but CONNECT had none";
+      return this.disconnect({ reason: Reason.protocolError, text });
+    }
+    this.#hasDisconnected = true;
+    const expiry = sessionExpiry === undefined ? undefined : sessionExpiryOf(sessionExpiry, this.#port.options);
+    requests.close(reason !== Reason.success, expiry, () => this.close("Client Closed", true));
+  }
+
+  #revokeWill(): void {
+    this.#willSubject = undefined;
+    this.#handlers?.requests.request({ kind: "revoke will" }, () => {});
+  }
+}

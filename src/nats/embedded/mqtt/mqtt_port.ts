@@ -1,0 +1,192 @@
+/** The MQTT port of one server: it accepts connections, links them to the broker, and hosts the broker on the leader. */
+import { type Cancel, sleep } from "../../../ports/clock.ts";
+import type { AccountTap, MqttHost, NodeListener } from "../../../ports/mqtt.ts";
+import type { Address, Connection, Listener } from "../../../ports/network.ts";
+import { hostPort } from "../../../protocol/addresses.ts";
+import { required } from "../../../protocol/assert.ts";
+import { MQTT_ACCOUNT } from "../../../protocol/mqtt_account.ts";
+import type { MqttMessage } from "../../../protocol/mqtt/mod.ts";
+import type { Millis } from "../../../protocol/units.ts";
+import { type AcceptingServer, ClientAcceptor } from "../client_acceptor.ts";
+import type { Client } from "../clients/mod.ts";
+import { ConnectionRate } from "../connection_rate.ts";
+import type { Account } from "../delivery/mod.ts";
+import { clientLimitOf, type EmbeddedNatsOptions, limitsOf } from "../embedded_nats_options.ts";
+import type { MqttOptions } from "../mqtt_options.ts";
+import type { Authenticator, ConnectionType, Credentials } from "../security/mod.ts";
+import { secure } from "../tls_handshake.ts";
+import { BrokerLinks } from "./broker_links.ts";
+import { type ClientPort, MqttClient } from "./mqtt_client.ts";
+import { Names } from "./names.ts";
+import { NodeChannel, TICK } from "./node_channel.ts";
+import { Tap } from "./tap.ts";
+import { Uplink } from "./uplink.ts";
+
+/** How long a shutdown waits for the broker to record that the connections have closed. */
+const FAREWELL_TIME: Millis = 1_000;
+const FAREWELL_POLL_INTERVAL: Millis = 5;
+
+export interface MqttPortDependencies {
+  readonly server: AcceptingServer & { readonly serverId: string; uniqueId(): string };
+  readonly listener: Listener;
+  account(name: string): Account;
+  authenticatorOf(options: Pick<EmbeddedNatsOptions, "authorization" | "tls">, type: ConnectionType): Authenticator;
+}
+
+export class MqttPort implements MqttHost, ClientPort {
+  readonly acceptor: ClientAcceptor;
+  readonly names = new Names();
+  readonly uplink: Uplink;
+  dropped = 0;
+  readonly #deps: MqttPortDependencies;
+  readonly #channel: NodeChannel | undefined;
+  readonly #rate: ConnectionRate;
+  #authenticators: readonly [direct: Authenticator, overWebSocket: Authenticator];
+  #links: BrokerLinks | undefined;
+  #cancelTick: Cancel | undefined;
+  #isStopping = false;
+
+  constructor(deps: MqttPortDependencies) {
+    const { server, server: { clock, delivery, limits, serverId } } = deps;
+    this.#deps = deps;
+    this.#authenticators = this.#currentAuthenticators();
+    const { group, node = serverId } = this.options;
+    this.#channel = server.options.cluster &&
+      new NodeChannel({ account: deps.account(MQTT_ACCOUNT), clock, delivery, limits, serverId, group });
+    this.uplink = new Uplink(this.#channel, { node, process: serverId });
+    this.#rate = new ConnectionRate(clock, server.log);
+    this.acceptor = new ClientAcceptor(deps.listener, server, (connection) => this.#handshake(connection));
+    this.#tickLater();
+  }
+
+  get options(): MqttOptions {
+    return required(this.#deps.server.options.mqtt, "the options of the MQTT port");
+  }
+
+  get limits(): MqttOptions {
+    return this.options;
+  }
+
+  get address(): Address {
+    return this.acceptor.address;
+  }
+
+  /** For example `mqtt://127.0.0.1:1883`. */
+  get url(): string {
+    return `${this.options.tls === undefined ? "mqtt" : "mqtts"}://${hostPort(this.address.host, this.address.port)}`;
+  }
+
+  get connections(): number {
+    return this.#clients.length;
+  }
+
+  get #clients(): Client[] {
+    return [...this.#deps.server.sessions.values()].filter(({ type }) => type === "mqtt");
+  }
+
+  get authTimeout(): Millis {
+    return limitsOf({ ...this.#deps.server.options, authorization: this.options.authorization }).authTimeout;
+  }
+
+  uniqueId(): string {
+    return this.#deps.server.uniqueId();
+  }
+
+  authenticatorOf({ isWebSocket }: Connection): Authenticator {
+    return this.#authenticators[isWebSocket === true ? 1 : 0];
+  }
+
+  /** MQTT has only a user name and a password, so the password is also the token or the bearer JWT. */
+  credentialsOf(given: Credentials): Credentials {
+    const isJwt = this.#deps.server.options.operators !== undefined && given.password.startsWith("eyJ");
+    const { user, password, token, nkey, signature, jwt = "" } = given;
+    return { user, password, token: token || password, nkey, signature, jwt: isJwt ? password : jwt };
+  }
+
+  /** Applies the server's current options. */
+  reload(): void {
+    this.#authenticators = this.#currentAuthenticators();
+  }
+
+  /** Serves a connection whose TLS or WebSocket handshake is complete. */
+  accept(connection: Connection): void {
+    const { server } = this.#deps;
+    if (this.#isStopping) return void connection.close();
+    const client = new MqttClient(server.nextConnectionId(), connection, server, this);
+    server.totals.connections++;
+    if (server.sessions.size >= clientLimitOf(server.options)) {
+      server.violations.error(() => `${client} - maximum connections exceeded`);
+      return client.close("Maximum Connections Exceeded");
+    }
+    server.sessions.set(client.id, client);
+    void client.run();
+  }
+
+  serve(term: number, listener: NodeListener): Cancel {
+    const links = this.#links = this.#channel && new BrokerLinks(this.#channel, term, listener);
+    const withdraw = this.uplink.offerLocal(term, listener);
+    return () => {
+      if (this.#links === links) this.#links = undefined;
+      links?.close();
+      withdraw();
+    };
+  }
+
+  tap(account: string, handler: (message: MqttMessage) => void): AccountTap {
+    const { names } = this;
+    const inbox = `_INBOX.${this.uniqueId()}.`;
+    return new Tap({
+      account: this.#deps.account(account),
+      delivery: this.#deps.server.delivery,
+      names,
+      inbox,
+      handler,
+    });
+  }
+
+  /** Closes the connections while the broker still runs, so that their wills and acks need not wait for a timeout. */
+  async disconnectAll(): Promise<void> {
+    const { clock } = this.#deps.server;
+    this.#isStopping = true;
+    for (const client of this.#clients) client.close("Server Shutdown", true);
+    const deadline = clock.now() + FAREWELL_TIME;
+    while (this.uplink.attachments.size > 0 && clock.now() < deadline) await sleep(clock, FAREWELL_POLL_INTERVAL);
+  }
+
+  /** Resolves when the port is free. */
+  close(): Promise<void> {
+    this.#isStopping = true;
+    this.#cancelTick?.();
+    this.#rate.close();
+    return this.acceptor.close();
+  }
+
+  async #handshake(connection: Connection): Promise<undefined> {
+    const { tls } = this.options;
+    if (tls === undefined) this.accept(connection);
+    else if (!this.#rate.admits(tls.connectionRateLimit ?? 0)) void connection.close();
+    else this.accept(await secure(connection, { network: this.#deps.server.network, tls }));
+    return undefined;
+  }
+
+  #currentAuthenticators(): readonly [Authenticator, Authenticator] {
+    const { authorization, webSocketAuthorization, tls } = this.options;
+    const webSocketTls = this.#deps.server.options.webSocket?.tls;
+    return [
+      this.#deps.authenticatorOf({ authorization, ...(tls && { tls }) }, "MQTT"),
+      this.#deps.authenticatorOf(
+        { authorization: webSocketAuthorization, ...(webSocketTls && { tls: webSocketTls }) },
+        "MQTT_WS",
+      ),
+    ];
+  }
+
+  #tickLater(): void {
+    const { clock } = this.#deps.server;
+    this.#cancelTick = clock.wakeAt(clock.now() + TICK, () => {
+      this.#tickLater();
+      this.#links?.tick();
+      this.uplink.tick();
+    });
+  }
+}

@@ -1,0 +1,210 @@
+/** MQTT on a client connection: framing, the keep-alive, and how an error reaches the client. */
+import type { Cancel } from "../../../ports/clock.ts";
+import { hostPort } from "../../../protocol/addresses.ts";
+import {
+  BadPacket,
+  decodePacket,
+  encodeConnack,
+  encodeDisconnect,
+  type OutgoingPublish,
+  type Packet,
+  packetLength,
+  PacketType,
+  Property,
+  Reason,
+  type Version,
+} from "../../../protocol/mqtt/mod.ts";
+import type { Millis } from "../../../protocol/units.ts";
+import { Client } from "../clients/mod.ts";
+import type { Refusal } from "./rights.ts";
+
+/** The time for CONNECT on a port without users, where the authentication timeout would be too short for slow links. */
+const CONNECT_TIMEOUT: Millis = 10_000;
+
+/** The reason codes for the close reasons that all clients share. Any other is a matter of authorization. */
+const SHARED_REASONS: ReadonlyMap<string, number> = new Map([
+  ["Maximum Connections Exceeded", Reason.quotaExceeded],
+  ["Maximum Account Connections Exceeded", Reason.quotaExceeded],
+  ["Maximum Subscriptions Exceeded", Reason.quotaExceeded],
+]);
+
+/** What monitoring shows for a reason code. Any other is a protocol violation. */
+const CLOSE_REASONS: ReadonlyMap<number, string> = new Map([
+  [Reason.notAuthorized, "Authorization Violation"],
+  [Reason.unavailable, "Broker Unavailable"],
+  [Reason.busy, "Broker Unavailable"],
+  [Reason.keepAliveTimeout, "Stale Connection"],
+  [Reason.takenOver, "Duplicate Client ID"],
+  [Reason.tooLarge, "Maximum Message Payload Exceeded"],
+  [Reason.quotaExceeded, "Quota Exceeded"],
+  [Reason.implementationSpecific, "Message Refused"],
+  [Reason.administrativeAction, "Session Ended"],
+]);
+
+export abstract class MqttTransport extends Client {
+  /** `undefined` until a CONNECT has named one. */
+  protected version: Version | undefined;
+  protected isAccepted = false;
+  /** The largest packet that the client takes. */
+  protected maxPacketSize = Infinity;
+  #wanted = 0;
+  #isParsing = false;
+  #heardAt: Millis = 0;
+  #cancelKeepAlive: Cancel | undefined;
+
+  /** Handles one packet. Its byte arrays are views of the read buffer. */
+  protected abstract handle(packet: Packet): void;
+
+  override get type(): "mqtt" {
+    return "mqtt";
+  }
+
+  override run(): Promise<void> {
+    const { clientPorts, log } = this.server;
+    if (log.debugging) log.debug(`${this} - Client connection created`);
+    const timeout = clientPorts.authTimeoutOf(this);
+    this.expectIdentity(clientPorts.hasUsers(this) ? timeout : Math.max(timeout, CONNECT_TIMEOUT));
+    const served = this.serve();
+    this.pings.stop();
+    return served;
+  }
+
+  disconnect({ reason, text }: Refusal): void {
+    if (this.closed) return;
+    const closeReason = CLOSE_REASONS.get(reason) ?? "Protocol Violation";
+    if (reason === Reason.takenOver || reason === Reason.keepAliveTimeout) this.server.log.debug(`${this} - ${text}`);
+    else this.report({ reason, text });
+    this.#tell(reason, text);
+    super.close(closeReason, true);
+  }
+
+  report({ text }: Refusal): void {
+    this.server.violations.error(() => `${this} - ${text}`);
+  }
+
+  override fail(text: string, reason: string, logged = text): void {
+    if (this.closed) return;
+    this.logFailure(reason, logged);
+    this.#tell(SHARED_REASONS.get(reason) ?? Reason.notAuthorized, text);
+    super.close(reason, true);
+  }
+
+  override close(reason: string, flush = false): void {
+    if (reason === "Server Shutdown" && !this.closed) {
+      this.#tell(this.isAccepted ? Reason.shuttingDown : Reason.unavailable, "the server shuts down");
+    }
+    super.close(reason, flush);
+  }
+
+  /** MQTT has no error that leaves the connection open. */
+  override sendError(): void {}
+
+  override write(bytes: Uint8Array): void {
+    if (this.closed || this.closeIfSlow(bytes.length)) return;
+    this.outbox.write(bytes);
+    this.server.turn.mark(this.outbox);
+  }
+
+  writePublish(packet: OutgoingPublish): void {
+    const { outbox } = this;
+    const { size } = packet;
+    if (this.closed || this.closeIfSlow(size)) return;
+    outbox.reserve(size);
+    outbox.length = packet.write(outbox.buffer, outbox.length);
+    this.received(packet.delivery.message.payload.length);
+    if (!outbox.dirty) this.server.turn.mark(outbox);
+  }
+
+  /** The NATS parser gets no input. */
+  override frame(): boolean {
+    return false;
+  }
+
+  override toString(): string {
+    const { host, port } = this.connection.remote;
+    const name = this.mqttClientId === "" ? "" : ` - ${JSON.stringify(this.mqttClientId.slice(0, 128))}`;
+    return `${hostPort(host, port)} - ${this.connection.isWebSocket === true ? "mid_ws" : "mid"}:${this.id}${name}`;
+  }
+
+  /** Closes the connection after one and a half intervals without input. */
+  protected expectPackets(seconds: number): void {
+    const { clock } = this.server;
+    const limit = seconds * 1_500;
+    const check = () => {
+      // The client is not to blame while the server does not read.
+      if (this.isWaiting) this.#heardAt = clock.now();
+      if (clock.now() - this.#heardAt < limit) this.#cancelKeepAlive = clock.wakeAt(this.#heardAt + limit, soon);
+      else this.disconnect({ reason: Reason.keepAliveTimeout, text: `no packet for ${limit / 1_000} s` });
+    };
+    // If this process was paused, the input that has arrived meanwhile counts.
+    const soon = () => clock.soon(() => this.closed || check());
+    this.#heardAt = clock.now();
+    if (seconds > 0) check();
+  }
+
+  protected override admits(byte: number): boolean {
+    if (this.version !== undefined || byte === PacketType.connect << 4) return true;
+    this.disconnect({ reason: Reason.protocolError, text: "the first packet is not CONNECT: is this an MQTT client?" });
+    return false;
+  }
+
+  protected override parse(bytes: Uint8Array, from: number, to: number): number {
+    let at = from;
+    this.#isParsing = true;
+    try {
+      while (this.isReady) {
+        const length = this.#wanted = packetLength(bytes, at, to);
+        const { maxPayload, maxControlLine } = this.limits;
+        if (length > maxPayload + maxControlLine) {
+          throw new BadPacket(Reason.tooLarge, `a packet has ${length} bytes, but max_payload is ${maxPayload}`);
+        }
+        if (length === 0 || at + length > to) break;
+        this.#wanted = 0;
+        this.handle(decodePacket(bytes, at, at += length, this.version ?? 4, this.#learnVersion));
+      }
+    } catch (error) {
+      if (!(error instanceof BadPacket)) throw error;
+      // A client of an unknown version gets the CONNACK that all versions understand.
+      if (error.reason === Reason.unsupportedVersion) this.version ??= 4;
+      this.disconnect({ reason: error.reason, text: error.message });
+    }
+    this.#isParsing = false;
+    return at;
+  }
+
+  protected override parsed(): void {
+    this.#heardAt = this.server.clock.now();
+  }
+
+  protected override get frameLength(): number {
+    return this.closed ? 0 : this.#wanted;
+  }
+
+  /** A client whose packet is refused has often sent further ones. */
+  protected override get isOverrun(): boolean {
+    return this.#isParsing;
+  }
+
+  protected override stopTimers(): void {
+    super.stopTimers();
+    this.#cancelKeepAlive?.();
+  }
+
+  readonly #learnVersion = (version: Version): void => {
+    this.version ??= version;
+  };
+
+  /** Before MQTT 5 only a CONNACK can name a reason, and none for an invalid packet. */
+  #tell(reason: number, text: string): void {
+    const { version } = this;
+    if (version === undefined) return;
+    const isInvalid = reason === Reason.malformed || reason === Reason.protocolError || reason === Reason.invalidTopic;
+    if (version < 5 && (this.isAccepted || isInvalid)) return;
+    const encode = (text?: string) => {
+      const properties = [[Property.reasonString, text]] as const;
+      return this.isAccepted ? encodeDisconnect(reason, properties) : encodeConnack(version, reason, false, properties);
+    };
+    const packet = encode(text);
+    this.outbox.write(packet.length <= this.maxPacketSize ? packet : encode());
+  }
+}

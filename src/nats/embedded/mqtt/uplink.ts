@@ -1,0 +1,131 @@
+/**
+ * This node's link to the broker with the highest term, in this process or on another node. On each new link the
+ * connections attach again.
+ */
+import type { Cancel } from "../../../ports/clock.ts";
+import { NODE_TIMEOUT, type NodeLink, type NodeListener } from "../../../ports/mqtt.ts";
+import { type BrokerEvent, type NodeRequest, textOf } from "../../../protocol/mqtt/mod.ts";
+import type { Millis } from "../../../protocol/units.ts";
+import { type NodeChannel, TICK } from "./node_channel.ts";
+
+/** After this silence another broker is accepted whatever its term. */
+const SUSPECT_TIME: Millis = 2_000;
+/** The node closes its connections before the broker would publish their wills. */
+const GIVE_UP_TIME: Millis = NODE_TIMEOUT - 2 * TICK;
+
+/** A connection, as its node's link sees it. */
+export interface Attachment {
+  /** Claims the session again, and repeats the requests that have no reply. */
+  attach(): void;
+  received(event: BrokerEvent): void;
+  /** No broker has been reachable for too long. */
+  stranded(): void;
+}
+
+interface LocalBroker {
+  readonly term: number;
+  readonly listener: NodeListener;
+}
+
+interface Current {
+  readonly broker: LocalBroker | string;
+  readonly term: number;
+  send(request: NodeRequest): void;
+  heartbeat(): void;
+  close(): void;
+}
+
+export class Uplink {
+  /** By connection id. A closed connection stays until the broker knows how it has ended. */
+  readonly attachments = new Map<number, Attachment>();
+  readonly #channel: NodeChannel | undefined;
+  readonly #identity: { readonly node: string; readonly process: string };
+  #local: LocalBroker | undefined;
+  #current: Current | undefined;
+  #attempts = 0;
+  #silentTicks = 0;
+
+  /** `channel` is absent on a server without routes. */
+  constructor(channel: NodeChannel | undefined, identity: { readonly node: string; readonly process: string }) {
+    this.#channel = channel;
+    this.#identity = identity;
+    channel?.listen((term, from) => this.#consider(from, Number(textOf(term))), channel.beacons);
+  }
+
+  /** Returns `false` if there is no link. Even otherwise the request may be lost with its link. */
+  send(request: NodeRequest): boolean {
+    this.#current?.send(request);
+    return this.#current !== undefined;
+  }
+
+  /** Offers the broker of this process until it is cancelled. */
+  offerLocal(term: number, listener: NodeListener): Cancel {
+    const local = this.#local = { term, listener };
+    this.#consider(local, term);
+    return () => {
+      if (this.#local === local) this.#local = undefined;
+      if (this.#current?.broker === local) this.#drop();
+    };
+  }
+
+  tick(): void {
+    if (this.#local !== undefined) this.#consider(this.#local, this.#local.term);
+    this.#silentTicks++;
+    this.#current?.heartbeat();
+    if (this.#silentTicks * TICK < GIVE_UP_TIME) return;
+    this.#drop();
+    for (const attachment of [...this.attachments.values()]) attachment.stranded();
+  }
+
+  #consider(broker: LocalBroker | string, term: number): void {
+    const current = this.#current;
+    if (current?.broker === broker) return;
+    if (current !== undefined && term <= current.term && this.#silentTicks * TICK < SUSPECT_TIME) return;
+    this.#drop();
+    this.#current = typeof broker === "string" ? this.#openRemote(broker, term) : this.#openLocal(broker);
+    this.send({ kind: "hello", ...this.#identity, attempt: ++this.#attempts });
+    for (const attachment of [...this.attachments.values()]) attachment.attach();
+    this.send({ kind: "attached" });
+  }
+
+  #drop(): void {
+    const current = this.#current;
+    this.#current = undefined;
+    current?.close();
+  }
+
+  #openLocal(broker: LocalBroker): Current {
+    const link: NodeLink = {
+      node: this.#identity.node,
+      isCongested: false,
+      send: (event) => this.#current === current && this.#dispatch(event),
+    };
+    const current: Current = {
+      ...{ broker, term: broker.term },
+      send: (request) => broker.listener.received(link, request),
+      heartbeat: () => this.#silentTicks = 0,
+      close: () => broker.listener.closed(link, false),
+    };
+    this.#silentTicks = 0;
+    return current;
+  }
+
+  #openRemote(broker: string, term: number): Current | undefined {
+    const channel = this.#channel;
+    if (channel === undefined) return undefined;
+    const address = channel.listen((frame) => {
+      const events = end.receive(frame);
+      if (events === undefined) return this.#drop();
+      this.#silentTicks = 0;
+      for (const event of events) this.#dispatch(event);
+    });
+    const end = channel.open<NodeRequest, BrokerEvent>(broker, address);
+    // The new broker gets some time to reply, but a link that never works must not keep the connections open.
+    this.#silentTicks = Math.min(this.#silentTicks, GIVE_UP_TIME / TICK - 2);
+    return { broker, term, send: end.send, heartbeat: end.heartbeat, close: () => channel.stopListening(address) };
+  }
+
+  #dispatch(event: BrokerEvent): void {
+    this.attachments.get(event.connection)?.received(event);
+  }
+}

@@ -1,0 +1,30 @@
+/** The options of the MQTT port. */
+import type { BrokerLimits } from "../../ports/mqtt.ts";
+import type { Millis } from "../../protocol/units.ts";
+import type { AuthorizationOptions, ClientTlsOptions } from "./embedded_nats_options.ts";
+
+export interface MqttOptions extends BrokerLimits {
+  readonly host: string;
+  /** 0 takes any free port. */
+  readonly port: number;
+  /** Absent: connections are not encrypted. */
+  readonly tls?: ClientTlsOptions;
+  /** The credentials for the MQTT port, and for MQTT on the WebSocket port. */
+  readonly authorization: AuthorizationOptions;
+  readonly webSocketAuthorization: AuthorizationOptions;
+  /** The servers with the same group share one broker. */
+  readonly group: string;
+  /** This server's name in its group, if it keeps that across restarts. */
+  readonly node?: string;
+  /** The unacknowledged deliveries per connection. */
+  readonly maxAckPending: number;
+  /** After this time a delivery is sent again to a client before MQTT 5; 0: only when it reconnects. */
+  readonly ackWait: Millis;
+  /** Per session. */
+  readonly maxSubscriptions: number;
+  /** In seconds; 0: no limit. */
+  readonly maxKeepAlive: number;
+  readonly maxSessionExpiry: number;
+  readonly rejectsQos2: boolean;
+  readonly downgradesQos2: boolean;
+}
