@@ -3,3 +3,5 @@ import "../../src/nats/embedded/leaves/leaves.ts";
 import "../../src/nats/embedded/operators/operator_mode.ts";
 import "../../src/nats/embedded/routes/routes.ts";
 import "../../src/disk_stall/mod.ts";
+import "../../src/nats/embedded/mqtt/mqtt_port.ts";
+import "../../src/server/mqtt/mod.ts";
