@@ -90,11 +90,12 @@ for (const kind of ["postgres", "mysql"] as const) {
     // As in a database that the Go server's scripts have made.
     await run("drop table ChannelNotes; delete from Messages; delete from Channels;");
     const second = await start();
-    const said = await second.store("B").then(() => "", (error: Error) => `${error.message}\n${second.server.tail()}`);
-    const [, statement] = /run "(CREATE TABLE [^"]+)"/.exec(said) ?? [];
-    assert.ok(statement !== undefined, said);
+    // The reply waits until the stream's record is written.
+    const waiting = second.store("B");
+    const [, statement] = await second.server.line(/run "(CREATE TABLE [^"]+)"/);
     await run(`${statement};`);
     await grant();
+    assert.equal(await waiting, 1);
     assert.equal(await second.store("C"), 1);
   });
 }
