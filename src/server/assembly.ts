@@ -3,7 +3,6 @@ import type { Journal } from "../ports/journal.ts";
 import { LimitedLog } from "../ports/limited_log.ts";
 import type { Corruption } from "../ports/store.ts";
 import type { Nuid } from "../protocol/nuid.ts";
-import type { PackedMessages } from "../protocol/operations.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { Machine } from "../streaming/mod.ts";
@@ -140,9 +139,8 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     buffers,
     clusterLimits,
   });
-  const acknowledge = (messages: PackedMessages) => leaderRole.acknowledgeAgain(messages);
   const deadLetters = new DeadLetters({ ...common, publisher });
-  const performing = { publisher, timers, deliverer, deadLetters, sessions, acknowledge, jetstream };
+  const performing = { publisher, timers, deliverer, deadLetters, sessions, jetstream };
   outbound.connect(new EffectPerformer({ ...common, ...performing }));
   const { belongTo, damages } = core;
   const places = () => placesOf(deps.disk, journal);
@@ -153,7 +151,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   });
   const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, arrivals };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);
-  const replica = new Replica({ ...replicaDeps, health, listener: leaderRole, published });
+  const replica = new Replica({ ...replicaDeps, health, listener: leaderRole, published, recent: buffers?.recent });
   return { publisher, deliverer, leaderRole, replica, jetstream, buffers, clusterLimits, reader, refusals, health };
 }
 

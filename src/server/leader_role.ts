@@ -4,12 +4,11 @@
 import type { Clock } from "../ports/clock.ts";
 import { isClusterJournal, type Journal } from "../ports/journal.ts";
 import type { Log } from "../ports/log.ts";
-import type { PackedMessages } from "../protocol/operations.ts";
 import type { Steps } from "../protocol/steps.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import { isLater } from "../protocol/units.ts";
 import type { Machine } from "../streaming/mod.ts";
-import { type ClusterLimits, type Failover, repeatAcks, repropose } from "./failover/mod.ts";
+import { type ClusterLimits, type Failover, repropose } from "./failover/mod.ts";
 import {
   type Expiry,
   type Outbound,
@@ -49,18 +48,11 @@ export interface LeaderRoleDependencies {
 
 export class LeaderRole implements ReplicaListener {
   readonly #deps: LeaderRoleDependencies;
-  /** The publishes whose acks an earlier leader may not have sent. */
-  #unsure: PackedMessages[] = [];
 
   constructor(deps: LeaderRoleDependencies) {
     this.#deps = deps;
     const { journal, buffers } = deps;
     if (buffers !== undefined && isClusterJournal(journal)) journal.observe(buffers.observer);
-  }
-
-  /** Schedules these publishes to be acknowledged again once clients are served. */
-  acknowledgeAgain(messages: PackedMessages): void {
-    this.#unsure.push(messages);
   }
 
   restored(): void {
@@ -98,9 +90,7 @@ export class LeaderRole implements ReplicaListener {
     expiry.start();
     if (clustered) log.notice("finished leader promotion actions");
     log.notice("Streaming Server is ready");
-    const unsure = this.#unsure;
-    this.#unsure = [];
-    void repeatAcks(unsure, (messages) => publisher.acknowledgeAgain(messages), { clock, replied, isOver });
+    buffers?.repeatAcks(replied, isOver);
   }
 
   /**
@@ -111,12 +101,13 @@ export class LeaderRole implements ReplicaListener {
     const { machine, journal, outbound, clock, jetstream, buffers, clustered } = this.#deps;
     for (const facts of clustered ? machine.statement() : []) yield journal.restate(facts);
     outbound.hold();
-    for (const _ of machine.lead({ now: clock.now(), wall: clock.wall(), timestampOf, unfinished })) {
+    const now = clock.now();
+    for (const _ of machine.lead({ now, wall: clock.wall(), timestampOf, unfinished })) {
       yield outbound.perform(machine.takeEffects());
     }
     outbound.perform(machine.takeEffects());
     if (jetstream !== undefined) yield* jetstream.prepareToLead();
-    if (buffers !== undefined) yield* buffers.prepareToLead();
+    if (buffers !== undefined) yield* buffers.prepareToLead(now);
     yield* outbound.releaseHeld();
   }
 
@@ -129,7 +120,6 @@ export class LeaderRole implements ReplicaListener {
     this.#deps.jetstream?.follow();
     this.#deps.buffers?.follow();
     expiry.stop();
-    this.#unsure = [];
     outbound.deactivate();
     this.#deps.deliverer.forget();
     machine.follow();

@@ -18,7 +18,6 @@ import type { Deliverer } from "./stan/mod.ts";
 import type { Publisher, RefusalCounts } from "./publish/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
 import type { HealthMonitor } from "./health_monitor.ts";
-import { Windows } from "../protocol/failover_windows.ts";
 import { initialState, recordAccount, recoverStore, type StoreRecovery } from "./recovery/mod.ts";
 
 /** How often stores may do their housekeeping. */
@@ -75,7 +74,6 @@ export class StreamingServer {
     const machineSettings = {
       ...settings,
       flagUncertain: clustered,
-      publishMemory: clustered ? Windows.recent : 0,
       debugging: log.debugging,
     };
     this.machine = new Machine(machineSettings, initialState(found.recovered, this.recorder, settings, log));
@@ -241,7 +239,6 @@ export class StreamingServer {
         await store.maintain(clock.now());
         store.reserve?.restore();
         this.reader.maintain(clock.now());
-        this.machine.maintain(clock.now());
         this.#replica.maintain();
         this.publisher.maintain();
         this.#buffers?.maintain();

@@ -115,7 +115,7 @@ Deno.test("invalid stream entries apply without an exception, with the same resu
       const entry = encodeOperations([randomOperation(random, leader)]);
       assert.deepEqual(apply(follower, entry, index), apply(leader, entry, index), `seed ${seed}, entry ${index}`);
       assert.equal(follower.state.digest, leader.state.digest);
-      if (random.chance(0.05)) follower.restore(leader.snapshot(), 0);
+      if (random.chance(0.05)) follower.restore(leader.snapshot());
     }
   }
 });

@@ -52,7 +52,6 @@ export function* lead(context: Context, beginning: Beginning): Steps {
   const promotion = { ...beginning, context, budget };
   context.leading = context.isPromoting = true;
   for (const channel of state.channels.values()) yield* prepareChannel(promotion, channel);
-  for (const messages of context.recentPublishes.all(now)) context.emit({ kind: "acknowledge", messages });
   for (const client of state.clients.values()) {
     client.missedHeartbeats = 0;
     client.awaitingHeartbeat = false;

@@ -67,7 +67,7 @@ Deno.test("a snapshot that begins between two steps has the state of that moment
   const steps = driver.leadInSteps();
   steps.next();
   const expected = driver.machine.snapshot();
-  const writer = driver.machine.beginSnapshot(driver.now);
+  const writer = driver.machine.beginSnapshot();
   assert.ok([...steps].length > 0);
   while (writer.step());
   assert.deepEqual(writer.finish(), expected);

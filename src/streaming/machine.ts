@@ -2,7 +2,7 @@
  * The state machine: the only API that changes the streaming state. It is synchronous and does no I/O. Time is passed
  * in, and what must happen is returned as effects. Standalone servers and cluster nodes run the same machine.
  */
-import type { DeliveryFact, Operation, Publish } from "../protocol/operations.ts";
+import type { DeliveryFact, Operation, PackedMessages, Publish } from "../protocol/operations.ts";
 import type { Outcome, Refusal } from "../protocol/outcomes.ts";
 import { runAtOnce, type Steps } from "../protocol/steps.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
@@ -47,7 +47,6 @@ import {
   type Effect,
   emptyState,
   isQuiescent,
-  type KnownPublishes,
   type MachineSettings,
   type State,
   type StoredMessages,
@@ -76,7 +75,6 @@ import {
   decodeSnapshot,
   encodeSnapshot,
   type FirstOf,
-  recentPublishes,
   replaceState,
   SnapshotGuard,
   SnapshotWriter,
@@ -205,8 +203,7 @@ export class Machine {
    * Begins a snapshot of the current state, the recent publishes and each channel's first message. It is written in
    * steps while the state changes. There is one at a time.
    */
-  beginSnapshot(now: Millis, firstOf: FirstOf = () => 0): SnapshotWriter {
-    const recent = this.#changing.unreplicated.recentPublishes.newest(now);
+  beginSnapshot(firstOf: FirstOf = () => 0, recent: readonly PackedMessages[] = []): SnapshotWriter {
     return this.#changing.writer = new SnapshotWriter(this.state, { recent, firstOf });
   }
 
@@ -215,17 +212,15 @@ export class Machine {
   }
 
   /** Throws if the bytes are not a valid snapshot, and leaves the state unchanged in that case. */
-  restore(snapshot: Uint8Array, now: Millis): void {
-    runAtOnce(this.restoreInSteps(decodeSnapshot(snapshot), now));
+  restore(snapshot: Uint8Array): void {
+    runAtOnce(this.restoreInSteps(decodeSnapshot(snapshot)));
   }
 
   /** As {@link restore}. The state changes in the last step only. */
-  *restoreInSteps(restored: StateSnapshot, now: Millis): Steps {
+  *restoreInSteps(restored: StateSnapshot): Steps {
     const fresh = yield* stateOf(restored);
     yield* this.#changing.completeSnapshot();
-    const context = this.#changing.unreplicated;
-    replaceState(context.state, fresh);
-    for (const messages of recentPublishes(restored)) context.recentPublishes.add(messages, now);
+    replaceState(this.#changing.unreplicated.state, fresh);
   }
 
   // Leader only.
@@ -246,26 +241,6 @@ export class Machine {
   /** Called after {@link lead}, when client requests are handled again: requests delivery rounds and idle timers. */
   beginServing(now: Millis): void {
     beginServing(this.#changing.unreplicated, now);
-  }
-
-  /** The leader is changing: recent publishes are kept for as long as clients may retry them. */
-  keepPublishes(now: Millis): void {
-    this.#changing.unreplicated.recentPublishes.keep(now);
-  }
-
-  /** Called periodically: frees the recent publishes that are too old to be retried. */
-  maintain(now: Millis): void {
-    this.#changing.unreplicated.recentPublishes.maintain(now);
-  }
-
-  /** Returns the recently applied publishes, covering at least the last `publishMemory` milliseconds. */
-  knownPublishes(now: Millis): Steps<KnownPublishes> {
-    return this.#changing.unreplicated.recentPublishes.known(now);
-  }
-
-  /** Whether any publish was applied recently. */
-  hasKnownPublishes(now: Millis): boolean {
-    return !this.#changing.unreplicated.recentPublishes.isEmpty(now);
   }
 
   /** Returns the complete delivery state in parts, which a new leader sends to replicas whose own may differ. */

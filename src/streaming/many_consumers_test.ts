@@ -21,7 +21,7 @@ Deno.test("a follower indexes many consumers as they are created or changed, and
   for (let i = 200; i < 400; i++) driver.consumer(`c${i}`, { filter_subject: "bar" });
   assert.equal(unselected(driver), 100);
   const snapshot = driver.machine.snapshot();
-  driver.replaceMachine().restore(snapshot, 0);
+  driver.replaceMachine().restore(snapshot);
   assert.equal(unselected(driver), 100);
 });
 

@@ -73,7 +73,6 @@ export {
   indexOf,
   isAhead,
   isIndexed,
-  type KnownPublishes,
   ownerOf,
   publishTime,
   type QueueGroup,
@@ -145,6 +144,7 @@ export {
   type ChannelSnapshot,
   decodeSnapshot,
   decodeSnapshotInSteps,
+  recentPublishes,
   SnapshotWriter,
   type StateSnapshot,
 } from "./snapshot/mod.ts";

@@ -31,7 +31,7 @@ function busy(): MachineDriver {
 Deno.test("a snapshot records each channel's first message as of the snapshot's start", () => {
   const { machine } = busy();
   const firsts = new Map([["foo", 7]]);
-  const writing = machine.beginSnapshot(0, (channel) => firsts.get(channel) ?? 0);
+  const writing = machine.beginSnapshot((channel) => firsts.get(channel) ?? 0);
   firsts.set("foo", 9);
   while (writing.step());
   machine.endSnapshot();
@@ -49,7 +49,7 @@ Deno.test("a channel with many consumers is written and read in steps, as of the
   const expected = driver.machine.snapshot();
   assert.ok(areEqual(StateSnapshot.encode(StateSnapshot.decode(expected)), expected));
 
-  const writing = driver.machine.beginSnapshot(0, () => 0);
+  const writing = driver.machine.beginSnapshot(() => 0);
   // The changes come while the channel is being copied.
   for (let i = 0; i < 3; i++) writing.step();
   driver.consumer("c999", { max_deliver: 5 });
@@ -66,7 +66,7 @@ Deno.test("a snapshot restored gives the same snapshot again", () => {
   const driver = busy();
   const snapshot = driver.machine.snapshot();
   const other = new Machine(SETTINGS);
-  other.restore(snapshot, 0);
+  other.restore(snapshot);
   assert.deepEqual(other.snapshot(), snapshot);
   const { state } = other;
   assert.deepEqual([...state.clients.keys()], [...driver.machine.state.clients.keys()]);
@@ -84,7 +84,7 @@ Deno.test("a restore replaces the state in place", () => {
   const { state } = driver.machine;
   driver.connect("x");
   driver.create("later");
-  driver.machine.restore(snapshot, 0);
+  driver.machine.restore(snapshot);
   assert.equal(driver.machine.state, state);
   assert.ok(!state.clients.has("x") && !state.channels.has("later"));
 });
@@ -92,8 +92,8 @@ Deno.test("a restore replaces the state in place", () => {
 Deno.test("invalid bytes and snapshots of another version are refused and change nothing", () => {
   const driver = busy();
   const before = driver.machine.snapshot();
-  assert.throws(() => driver.machine.restore(new Uint8Array([0x0a, 0x7f]), 0), /Malformed|wire type/);
-  assert.throws(() => driver.machine.restore(new Uint8Array([0x08, 0x02]), 0), /snapshot version 2/);
+  assert.throws(() => driver.machine.restore(new Uint8Array([0x0a, 0x7f])), /Malformed|wire type/);
+  assert.throws(() => driver.machine.restore(new Uint8Array([0x08, 0x02])), /snapshot version 2/);
   assert.deepEqual(driver.machine.snapshot(), before);
   assert.throws(() => decodeSnapshot(new Uint8Array(0)), /snapshot version 0/);
 });
@@ -106,7 +106,7 @@ Deno.test("a restored leader redelivers pending messages, then delivers new ones
   driver.publish(3);
   driver.received();
   const snapshot = driver.machine.snapshot();
-  driver.replaceMachine().restore(snapshot, 0);
+  driver.replaceMachine().restore(snapshot);
   driver.now += 60_000;
   driver.lead();
   driver.settle();
@@ -123,7 +123,7 @@ Deno.test("a message stamped by a clock that was hours ahead is redelivered with
   driver.publish(2);
   driver.received();
   const snapshot = driver.machine.snapshot();
-  driver.replaceMachine().restore(snapshot, 0);
+  driver.replaceMachine().restore(snapshot);
   driver.now -= 7_200_000;
   driver.lead();
   driver.advance(31_000);
@@ -211,7 +211,7 @@ Deno.test("a follower's own reassignment survives a restart, so the former membe
   learn(leader.facts.splice(0));
   leader.close(former);
   const snapshot = follower.machine.snapshot();
-  follower.replaceMachine().restore(snapshot, 0);
+  follower.replaceMachine().restore(snapshot);
   const { name: channel, incarnation } = leader.channel();
   learn([{ channel, incarnation, subscriptionId: former.id, sent: [], acknowledged: [1] }]);
   assert.deepEqual(pendingOf(follower), [[2]]);

@@ -54,7 +54,6 @@ export class MachineHost {
   now = 0;
   readonly deliveries: Delivery[] = [];
   readonly logs: string[] = [];
-  acknowledgedAgain = 0;
   /** The delivery facts in order, and the same facts with their subscriptions. */
   readonly facts: DeliveryFact[] = [];
   readonly news: (readonly [Subscription, DeliveryNews])[] = [];
@@ -302,9 +301,6 @@ export class MachineHost {
         break;
       case "evict client":
         this.evictions.push(effect.clientId);
-        break;
-      case "acknowledge":
-        this.acknowledgedAgain += effect.messages.count;
         break;
       case "delete channel":
         this.deletions.push({ channel: effect.channel, incarnation: effect.incarnation, last: effect.last });

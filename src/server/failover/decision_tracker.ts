@@ -1,6 +1,10 @@
-/** Follows the applied log entries and records which client requests they decide. */
+/**
+ * A node's record of the client requests that the log has decided. Each of its tables has its own limit, so that one
+ * kind of request cannot displace the decisions of another.
+ */
 import type { Clock } from "../../ports/clock.ts";
 import type { DecisionObserver } from "../../ports/journal.ts";
+import { Windows } from "../../protocol/failover_windows.ts";
 import { MARKS, messageKind, type Operation, type Publish } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
@@ -12,19 +16,27 @@ import {
   streamSeed,
 } from "../../protocol/request_keys.ts";
 import { isStreamPublish, type RequestLedger } from "../publish/mod.ts";
+import { RecentPublishes } from "./recent_publishes.ts";
 import { RecentReplies } from "./recent_replies.ts";
 
 export class DecisionTracker implements DecisionObserver {
-  readonly #ledger: RequestLedger;
-  readonly #clock: Clock;
+  /** Which requests are decided, by their hashes. */
+  readonly ledger: RequestLedger;
+  /**
+   * The stored STAN publishes. The replica adds them, because its snapshots carry them, also those that a forced
+   * membership change writes without a running journal.
+   */
+  readonly publishes = new RecentPublishes(Windows.recent);
+  /** The replies to JetStream publishes. */
   readonly replies = new RecentReplies();
+  readonly #clock: Clock;
   /** The leader counts neither the publishes that it receives nor its own decisions. */
   isLeading = false;
   /** False while only the preferred successor receives publishes. */
   receivesPublishes = true;
 
   constructor(ledger: RequestLedger, clock: Clock) {
-    this.#ledger = ledger;
+    this.ledger = ledger;
     this.#clock = clock;
   }
 
@@ -34,18 +46,24 @@ export class DecisionTracker implements DecisionObserver {
       const outcome = outcomes[i]!;
       if (operation.kind === "publish") this.#published(operation, outcome, isRecovered);
       const key = operationKey(operation);
-      if (key !== undefined && !isRefusal(outcome)) this.#ledger.executed(key, this.#clock.now());
+      if (key !== undefined && !isRefusal(outcome)) this.ledger.executed(key, this.#clock.now());
     }
   }
 
   replied(keys: readonly RequestKey[]): void {
     if (this.isLeading) return;
     const now = this.#clock.now();
-    for (const key of keys) if (this.receivesPublishes || !isStreamPublish(key)) this.#ledger.decided(key, now);
+    for (const key of keys) if (this.receivesPublishes || !isStreamPublish(key)) this.ledger.decided(key, now);
   }
 
   mayMissReplies(): void {
-    this.#ledger.missedDecisions(this.#clock.now());
+    this.ledger.missedDecisions(this.#clock.now());
+  }
+
+  /** Called about once per second. */
+  maintain(): void {
+    const now = this.#clock.now();
+    for (const table of [this.ledger, this.publishes, this.replies]) table.maintain(now);
   }
 
   #published({ channel, messages, time }: Publish, outcome: Outcome, isRecovered: boolean): void {
@@ -63,12 +81,11 @@ export class DecisionTracker implements DecisionObserver {
       const result = outcomes.next();
       const kind = messageKind(messages, i);
       if (kind === "stan") {
-        // The machine remembers the STAN publishes that it stores.
-        if (isRefused && isCounted) this.#ledger.decided(packedStanKey(messages, i), now);
+        if (isRefused && isCounted) this.ledger.decided(packedStanKey(messages, i), now);
         continue;
       }
       if (kind === "copy") continue;
-      if (isCounted) this.#ledger.decided(packedStreamPublishKey(seed, messages, i), now);
+      if (isCounted) this.ledger.decided(packedStreamPublishKey(seed, messages, i), now);
       this.replies.add(channel, bytes, bounds[mark + 2]!, bounds[mark + 3]!, result, decidedAt);
     }
   }

@@ -6,14 +6,16 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { DecisionObserver } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
+import type { PackedMessages } from "../../protocol/operations.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
-import type { RequestLedger } from "../publish/mod.ts";
 import { clientRequests, type RequestHandlers } from "../stan/mod.ts";
 import { DecisionTracker } from "./decision_tracker.ts";
 import { PublishReplay, type TakeLate } from "./publish_replay.ts";
+import type { RecentPublishes } from "./recent_publishes.ts";
+import { repeatAcks } from "./repeated_acks.ts";
 import { StanReplay } from "./stan_replay.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
 import { doInSlices, runInSlices } from "../../ports/time_slices.ts";
@@ -23,12 +25,12 @@ export class Failover {
   readonly #clock: Clock;
   readonly #handlers: RequestHandlers;
   readonly #machine: Machine;
-  readonly #ledger: RequestLedger;
   readonly #decisions: DecisionTracker;
   readonly #publishes: PublishReplay;
   readonly #requests: StanReplay;
   readonly #startedAt: Millis;
-  #leading = false;
+  /** The STAN publishes whose acks an earlier leader may not have sent. */
+  #unacknowledged: PackedMessages[] = [];
   /** Whether another server has led since this one was started. */
   #hasFollowed = false;
   #subscriptions: BusSubscription[] = [];
@@ -53,10 +55,10 @@ export class Failover {
     this.#clock = clock;
     this.#handlers = handlers;
     this.#machine = machine;
-    this.#ledger = ledger;
     this.#startedAt = clock.now();
     this.#decisions = new DecisionTracker(ledger, clock);
-    this.#publishes = new PublishReplay({ clock, publisher, machine, ledger, maxBytes: deps.keptBytes });
+    const stored = this.#decisions.publishes;
+    this.#publishes = new PublishReplay({ clock, publisher, stored, ledger, maxBytes: deps.keptBytes });
     const connectionOf = (clientId: string) => machine.state.clients.get(clientId);
     this.#requests = new StanReplay({ clock, ledger, connectionOf });
   }
@@ -66,18 +68,23 @@ export class Failover {
     return this.#decisions;
   }
 
+  /** The part of the decisions that the replica keeps. */
+  get recent(): RecentPublishes {
+    return this.#decisions.publishes;
+  }
+
   /** Subscribes to client requests, whichever server leads. */
   listen(info: ServerInfo): void {
     const { publisher } = this.#handlers;
     this.#subscribeToPublishes = () =>
       this.#bus.subscribe(`${info.publish}.>`, (message) => {
-        if (this.#leading) publisher.handle(message);
+        if (this.#decisions.isLeading) publisher.handle(message);
         else this.#publishes.keep(message);
       });
     this.#publishing = this.#subscribeToPublishes();
     this.#subscriptions = clientRequests(this.#handlers, info).map((request) =>
       this.#bus.subscribe(request.subject, (message) => {
-        if (!this.#leading) this.#requests.keep(request, message);
+        if (!this.#decisions.isLeading) this.#requests.keep(request, message);
         else if (!this.#requests.takeRefused(message)) request.handle(message);
       })
     );
@@ -96,17 +103,15 @@ export class Failover {
       this.#publishing?.unsubscribe();
       this.#publishing = undefined;
       this.#publishes.clear();
-      this.#ledger.forgetStreamPublishes();
+      this.#decisions.ledger.forgetStreamPublishes();
     }
   }
 
   /** Called about once per second. */
   maintain(): void {
-    const now = this.#clock.now();
     this.#publishes.maintain();
     this.#requests.maintain();
-    this.#ledger.maintain(now);
-    this.#decisions.replies.maintain(now);
+    this.#decisions.maintain();
   }
 
   stop(): void {
@@ -118,7 +123,8 @@ export class Failover {
   }
 
   /** Does the slow part of {@link lead} in advance. Requests are buffered meanwhile. */
-  prepareToLead(): Steps {
+  prepareToLead(promotedAt: Millis): Steps {
+    this.#unacknowledged = this.#decisions.publishes.all(promotedAt);
     return this.#publishes.prepare(!this.#hasFollowed);
   }
 
@@ -127,7 +133,7 @@ export class Failover {
    * have their replies. `unfinished` is true unless the previous leader transferred its leadership.
    */
   lead(unfinished = true): Awaitable<void> {
-    this.#leading = this.#decisions.isLeading = true;
+    this.#decisions.isLeading = true;
     const { total } = this.#decisions.replies;
     // A leader that transferred its leadership has sent all but its last replies.
     const since = this.#clock.now() - (unfinished ? Windows.publish : Windows.skew);
@@ -137,24 +143,31 @@ export class Failover {
     return replied;
   }
 
+  /** Repeats the acks of STAN publishes until `isOver`. `replied` is the result of {@link lead}. */
+  repeatAcks(replied: Awaitable<void>, isOver: () => boolean): void {
+    const acknowledge = (messages: PackedMessages) => this.#handlers.publisher.acknowledgeAgain(messages);
+    void repeatAcks(this.#unacknowledged.splice(0), acknowledge, { clock: this.#clock, replied, isOver });
+  }
+
   follow(): void {
-    this.#leading = this.#decisions.isLeading = false;
+    this.#unacknowledged = [];
+    this.#decisions.isLeading = false;
     this.#publishes.cancel();
     this.#handlers.publisher.expectAgain(undefined);
   }
 
   /** The role or the leader has changed. Unless `mayLead`, requests are only buffered and may be read late. */
   setMayLead(mayLead: boolean): void {
-    this.#machine.keepPublishes(this.#clock.now());
+    this.#decisions.publishes.keep(this.#clock.now());
     this.#hasFollowed ||= !mayLead;
     this.#bus.relax?.(!mayLead);
   }
 
   /** A snapshot has replaced the state. The entries that it covers may have decided buffered requests. */
   replaced(): void {
-    this.#ledger.missedExecutions(this.#clock.now());
+    this.#decisions.ledger.missedExecutions(this.#clock.now());
     const time = this.#clock.now() - (this.#hasFollowed ? 0 : this.#ageOfNewestMessage());
-    if (time + Windows.skew > this.#startedAt) this.#ledger.missedDecisions(time);
+    if (time + Windows.skew > this.#startedAt) this.#decisions.ledger.missedDecisions(time);
   }
 
   #ageOfNewestMessage(): Millis {
@@ -171,7 +184,7 @@ export class Failover {
     const replies = await runInSlices(this.#decisions.replies.repeatable(total, since), this.#clock);
     await doInSlices(() => {
       // The newest publishes come first: their clients are the most likely to wait.
-      const reply = this.#leading ? replies.pop() : undefined;
+      const reply = this.#decisions.isLeading ? replies.pop() : undefined;
       if (reply !== undefined) this.#handlers.publisher.replyAgain(reply.channel, reply.subject, reply.outcome);
       return reply !== undefined;
     }, this.#clock);

@@ -10,7 +10,7 @@ import { Machine } from "../../streaming/mod.ts";
 import { RequestLedger } from "../publish/request_ledger.ts";
 import { Failover } from "./failover.ts";
 
-const SETTINGS = { heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 10_000 };
+const SETTINGS = { heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1 };
 const encoder = new TextEncoder();
 
 function clientOf({ buffer, payloadStart, payloadEnd }: Inbound): string {
@@ -102,7 +102,7 @@ Deno.test("preparing to lead drops only stored publishes, and keeps those that a
   // Each of these fills a slab, and only whole slabs are dropped.
   const askLater = (name: string) => fixture.ask(name.padEnd(70_000));
   for (const name of ["stored", "one", "stored"]) await askLater(name);
-  const steps = fixture.buffers.prepareToLead();
+  const steps = fixture.buffers.prepareToLead(fixture.clock.now());
   steps.next();
   await askLater("two");
   runAtOnce(steps);

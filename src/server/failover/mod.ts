@@ -5,7 +5,6 @@
 export { ClusterLimits } from "./cluster_limits.ts";
 export { Failover } from "./failover.ts";
 export type { TakeLate } from "./publish_replay.ts";
-export { repeatAcks } from "./repeated_acks.ts";
 export { repropose } from "./reproposal.ts";
 export { metaStepDown, stepDown } from "./step_down.ts";
 export { RequestBuffer } from "./request_buffer.ts";

@@ -5,9 +5,9 @@ import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import type { RequestKey } from "../../protocol/request_keys.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
-import type { KnownPublishes, Machine } from "../../streaming/mod.ts";
-import type { Publisher, RequestLedger } from "../publish/mod.ts";
+import type { KnownPublishes, Publisher, RequestLedger } from "../publish/mod.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
+import type { RecentPublishes } from "./recent_publishes.ts";
 import { RequestBuffer } from "./request_buffer.ts";
 
 /** The stream that a buffered JetStream publish belongs to. */
@@ -20,7 +20,7 @@ export interface TakeLate {
 export class PublishReplay {
   readonly #clock: Clock;
   readonly #publisher: Publisher;
-  readonly #machine: Machine;
+  readonly #stored: RecentPublishes;
   readonly #ledger: RequestLedger;
   /** A STAN publish has no stream. */
   readonly #buffer: RequestBuffer<TakeLate | undefined>;
@@ -35,14 +35,14 @@ export class PublishReplay {
     deps: {
       clock: Clock;
       publisher: Publisher;
-      machine: Machine;
+      stored: RecentPublishes;
       ledger: RequestLedger;
       maxBytes?: number | undefined;
     },
   ) {
     this.#clock = deps.clock;
     this.#publisher = deps.publisher;
-    this.#machine = deps.machine;
+    this.#stored = deps.stored;
     this.#ledger = deps.ledger;
     this.#buffer = new RequestBuffer(Windows.publish, deps.maxBytes ?? bufferSizes().keptPublishes);
   }
@@ -50,7 +50,7 @@ export class PublishReplay {
   /** Does the slow part of {@link release} in advance: indexes the stored publishes, and drops the decided ones. */
   *prepare(isFirst: boolean): Steps {
     if (this.#isUnused(isFirst)) return;
-    const known = this.#known = yield* this.#machine.knownPublishes(this.#clock.now());
+    const known = this.#known = yield* this.#stored.known(this.#clock.now());
     // A decision is final: if an identical publish arrives later, the replay takes that copy.
     yield* this.#buffer.dropDecided((each) =>
       each.tag === undefined ? this.#publisher.isKnown(each.message, known) : !this.#ledger.isUndecided(each.key)
@@ -64,7 +64,7 @@ export class PublishReplay {
 
   /** Whether no publisher has missed an ack. None retries then, and new publishes need no duplicate check. */
   #isUnused(isFirst: boolean): boolean {
-    return isFirst && this.#buffer.isEmpty && !this.#machine.hasKnownPublishes(this.#clock.now());
+    return isFirst && this.#buffer.isEmpty && this.#stored.isEmpty(this.#clock.now());
   }
 
   /**
@@ -74,7 +74,7 @@ export class PublishReplay {
   release(isFirst: boolean): Awaitable<void> {
     if (this.#known === undefined && this.#isUnused(isFirst)) return;
     const now = this.#clock.now();
-    const known = this.#known ?? runAtOnce(this.#machine.knownPublishes(now));
+    const known = this.#known ?? runAtOnce(this.#stored.known(now));
     const wasEmpty = this.#buffer.isEmpty;
     // A publish whose decision may have been forgotten could be stored twice.
     const recent = this.#buffer.take(Math.max(now - Windows.publish, this.#ledger.since, known.since + Windows.skew));

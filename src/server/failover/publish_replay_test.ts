@@ -4,7 +4,7 @@ import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import type { Steps } from "../../protocol/steps.ts";
-import type { KnownPublishes } from "../../streaming/mod.ts";
+import type { KnownPublishes } from "../publish/mod.ts";
 import { RequestLedger } from "../publish/request_ledger.ts";
 import { PublishReplay } from "./publish_replay.ts";
 
@@ -16,11 +16,11 @@ class Fixture {
   readonly client = this.net.connect("client");
   /** The publishes passed to the publisher, as `payload reply`. */
   readonly told: string[] = [];
-  /** What the machine remembers of publishes that were applied. */
+  /** What the node remembers of publishes that were applied. */
   known: KnownPublishes = { keys: { has: () => false }, since: -Infinity, until: Infinity };
   /** The publishes whose retries the publisher expects. */
   readonly expected: (KnownPublishes | undefined)[] = [];
-  /** Whether the machine remembers any. */
+  /** Whether the node remembers any. */
   remembers = false;
   /** Resolves when the publisher has replied. */
   readonly replied = Promise.resolve();
@@ -42,7 +42,7 @@ class Fixture {
           return this.replied;
         },
       },
-      machine: { knownPublishes: () => this.#index(), hasKnownPublishes: () => this.remembers },
+      stored: { known: () => this.#index(), isEmpty: () => !this.remembers },
     } as never);
     this.net.connect("node").subscribe("_STAN.pub.cid.>", (message) => this.buffer.keep(message));
   }

@@ -18,7 +18,7 @@ import type { Outcome } from "../../protocol/outcomes.ts";
 import type { Stored } from "../../protocol/publish_outcomes.ts";
 import { PubMsgOffsets } from "../../protocol/publish_request.ts";
 import { type Awaitable, isLater, type Millis, type Nanos } from "../../protocol/units.ts";
-import { isAhead, type KnownPublishes, type Machine } from "../../streaming/mod.ts";
+import { isAhead, type Machine } from "../../streaming/mod.ts";
 import { earlyRequestKey, type EarlyRequests } from "./early_requests.ts";
 import { type KnownClient, KnownNames } from "./known_names.ts";
 import {
@@ -45,6 +45,17 @@ const DELIVERY_OVERHEAD = 10 + 11 + 2 + 6;
  * without an ack.
  */
 const MAX_REPLY_DELAY: Millis = 50;
+
+/** The recently applied STAN publishes. Publishes that are applied later are added. */
+export interface KnownPublishes {
+  readonly keys: {
+    has(client: Uint8Array, start: number, end: number, guid: Uint8Array, guidStart: number, guidEnd: number): boolean;
+  };
+  /** The set includes everything applied after this time. */
+  readonly since: Millis;
+  /** No retry is expected after this time. */
+  readonly until: Millis;
+}
 
 export class Publisher {
   readonly #machine: Machine;

@@ -14,6 +14,7 @@ import { runAtOnce } from "../../protocol/steps.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { Machine } from "../../streaming/mod.ts";
+import { RecentPublishes } from "../failover/recent_publishes.ts";
 import { Publisher } from "./publisher.ts";
 
 const SETTINGS = { heartbeatInterval: 1_000, heartbeatTimeout: 1_000, heartbeatFailCount: 1 };
@@ -24,7 +25,8 @@ class Fixture {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly client = this.net.connect("client");
-  readonly machine = new Machine({ ...SETTINGS, publishMemory: 10_000 });
+  readonly machine = new Machine(SETTINGS);
+  readonly recent = new RecentPublishes(10_000);
   readonly publisher: Publisher;
   /** Overrides for the results of the next commits. */
   failure: NotCommitted | undefined;
@@ -80,6 +82,7 @@ class Fixture {
   }
 
   #apply(operations: readonly Operation[]): Outcome[] {
+    for (const each of operations) if (each.kind === "publish") this.recent.add(each.messages, this.clock.now());
     return operations.map((operation) => this.machine.apply(operation, ++this.#index, this.clock.now()));
   }
 
@@ -183,7 +186,7 @@ Deno.test("after a change of leader a message that is stored is acknowledged tho
   const connId = encoder.encode("conn-me");
   assert.equal(await fixture.publish("foo", { connId }), "");
   fixture.disconnect("me");
-  fixture.publisher.expectAgain(runAtOnce(fixture.machine.knownPublishes(fixture.clock.now())));
+  fixture.publisher.expectAgain(runAtOnce(fixture.recent.known(fixture.clock.now())));
   assert.equal(await fixture.publish("foo", { connId }), "");
   assert.equal(await fixture.publish("foo", { connId, guid: "new" }), "stan: invalid publish request");
   assert.equal(fixture.machine.state.channels.get("foo")?.last, 1);
@@ -194,7 +197,7 @@ Deno.test("the publishes known from a leader change expire even without traffic"
   const connId = encoder.encode("conn-me");
   await fixture.publish("foo", { connId });
   fixture.disconnect("me");
-  const known = runAtOnce(fixture.machine.knownPublishes(fixture.clock.now()));
+  const known = runAtOnce(fixture.recent.known(fixture.clock.now()));
   fixture.publisher.expectAgain(known);
   await fixture.clock.advance(known.until - fixture.clock.now());
   fixture.publisher.maintain();

@@ -12,11 +12,12 @@ import {
   messageKind,
   type Operation,
   type Original,
+  type PackedMessages,
   type Publish,
 } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { findInSteps, type Steps } from "../../protocol/steps.ts";
-import { type Awaitable, handled, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
+import { type Awaitable, handled, isLater, type Millis, type Nanos, type Sequence } from "../../protocol/units.ts";
 import {
   type Channel,
   loadingChannel,
@@ -35,6 +36,12 @@ import { doInSlices, runInSlices } from "../../ports/time_slices.ts";
 /** A client's publish is applied sooner than this after it got its timestamp. */
 const RESTORED_AGE: Nanos = 10_000_000_000n;
 
+/** A cluster node's record of the recently stored STAN publishes. A snapshot carries the newest beside the state. */
+export interface StoredPublishes {
+  add(messages: PackedMessages, now: Millis): void;
+  newest(now: Millis): PackedMessages[];
+}
+
 export interface ApplierDependencies {
   readonly machine: Machine;
   readonly recorder: Recorder;
@@ -46,6 +53,7 @@ export interface ApplierDependencies {
   readonly published: (channels: ReadonlySet<string>) => void;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
   readonly unverified: Set<string>;
+  readonly recent: StoredPublishes | undefined;
 }
 
 /** Outcomes by position; `undefined` for an operation that has none yet. */
@@ -68,6 +76,7 @@ export class OperationApplier {
   readonly #arrivals: Arrivals;
   readonly #published: (channels: ReadonlySet<string>) => void;
   readonly #unverified: Set<string>;
+  readonly #recent: StoredPublishes | undefined;
   /** Set if the store was full for an operation of the current apply. */
   #failure: StoreFailed | undefined;
   readonly #failed = new Set<Operation>();
@@ -82,6 +91,7 @@ export class OperationApplier {
     this.#arrivals = deps.arrivals;
     this.#published = deps.published;
     this.#unverified = deps.unverified;
+    this.#recent = deps.recent;
   }
 
   apply(operations: readonly Operation[], index: number): Awaitable<readonly Outcome[]> {
@@ -300,7 +310,9 @@ export class OperationApplier {
       outcomes.push(outcome);
       if (operation.kind === "publish") {
         channels.add(operation.channel);
-        if (operation.original?.subscriptionId === 0 && !isRefusal(outcome)) this.#remove(operation.original);
+        if (isRefusal(outcome)) continue;
+        this.#recent?.add(operation.messages, now);
+        if (operation.original?.subscriptionId === 0) this.#remove(operation.original);
       } else if (operation.kind === "create channel") this.#limit(operation.channel);
     }
     this.#outbound.perform(this.#machine.takeEffects());

@@ -7,7 +7,6 @@ import type { Journal } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import type { PackedMessages } from "../../protocol/operations.ts";
 import { StepBudget, type Steps } from "../../protocol/steps.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { type Effect, redeliveriesKey, type StreamEffect, type Subscription } from "../../streaming/mod.ts";
@@ -24,8 +23,6 @@ export interface Performers {
   more(channel: string): void;
   /** An ack arrived on a subscription's ack inbox: `buffer[start, end)`. */
   acknowledged(subscription: Subscription, buffer: Uint8Array, start: number, end: number): void;
-  /** Acknowledges publishes to their publishers. */
-  acknowledge(messages: PackedMessages): void;
   heartbeat(clientId: string): void;
   evictClient(clientId: string): void;
   deleteChannel(effect: Extract<Effect, { kind: "delete channel" }>): void;
@@ -300,9 +297,6 @@ export class Outbound {
         break;
       case "heartbeat":
         performers.heartbeat(effect.clientId);
-        break;
-      case "acknowledge":
-        performers.acknowledge(effect.messages);
         break;
       case "evict client":
         performers.evictClient(effect.clientId);

@@ -16,10 +16,11 @@ import {
   decodeSnapshotInSteps,
   DIGEST_SCHEME,
   type Machine,
+  recentPublishes,
   type SnapshotWriter,
 } from "../../streaming/mod.ts";
 import { Arrivals } from "./arrivals.ts";
-import { OperationApplier } from "./operation_applier.ts";
+import { OperationApplier, type StoredPublishes } from "./operation_applier.ts";
 import { inheritedSnapshot } from "./inherited_snapshot.ts";
 import { recordsOf } from "./state_records.ts";
 import type { MessageReader } from "./message_reader.ts";
@@ -54,6 +55,7 @@ export class Replica implements ReplicaPort {
   readonly #outbound: Outbound;
   readonly #clock: Clock;
   readonly #listener: ReplicaListener;
+  readonly #recent: StoredPublishes | undefined;
   readonly #belongTo: (identity: string) => Awaitable<void>;
   readonly #applying: OperationApplier;
   readonly #compactor: StreamCompactor;
@@ -77,7 +79,7 @@ export class Replica implements ReplicaPort {
       published: (channels: ReadonlySet<string>) => void;
       /** Records the cluster's identity in the store. */
       belongTo: (identity: string) => Awaitable<void>;
-      /** In a cluster, records the requests that took effect. */
+      recent?: StoredPublishes | undefined;
       /** Records the arrival of messages that expire by age. */
       arrivals?: Arrivals;
       /** The corruption that the store found. */
@@ -95,6 +97,7 @@ export class Replica implements ReplicaPort {
     this.#outbound = outbound;
     this.#clock = clock;
     this.#listener = listener;
+    this.#recent = deps.recent;
     this.#belongTo = deps.belongTo;
     this.damages = damages;
     this.#health = deps.health;
@@ -115,6 +118,7 @@ export class Replica implements ReplicaPort {
         published(channels);
       },
       unverified: this.#unverified,
+      recent: deps.recent,
     });
   }
 
@@ -218,7 +222,7 @@ export class Replica implements ReplicaPort {
     this.#outbound.reportNow();
     const firstOf = (name: string) =>
       Math.min(this.#recorder.channels.get(name)?.messages.first ?? 0, (this.#lastOf(name) ?? 0) + 1);
-    const writing = this.#machine.beginSnapshot(this.#clock.now(), firstOf);
+    const writing = this.#machine.beginSnapshot(firstOf, this.#recent?.newest(this.#clock.now()));
     const done = doInSlices(() => writing.step(), this.#clock);
     return isLater(done) ? done.then(() => this.#snapshotDone(writing)) : this.#snapshotDone(writing);
   }
@@ -253,9 +257,10 @@ export class Replica implements ReplicaPort {
     try {
       const pauses = new Pauses(this.#clock);
       await restoreMessages(channels, checker, source, this.#recorder, () => pauses.pause());
-      const steps = this.#machine.restoreInSteps(decoded, this.#clock.now());
+      const steps = this.#machine.restoreInSteps(decoded);
       const done = doInSlices(() => !steps.next().done, this.#clock);
       if (isLater(done)) await done;
+      for (const messages of recentPublishes(decoded)) this.#recent?.add(messages, this.#clock.now());
       this.#unverified.clear();
       this.#restoring = undefined;
     } finally {

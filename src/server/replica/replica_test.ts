@@ -21,8 +21,8 @@ function setUp(channels: number, look: number) {
   /** Steps of each turn. */
   const turns: number[] = [0];
   const begin = machine.beginSnapshot.bind(machine);
-  machine.beginSnapshot = (now, firstOf) => {
-    const writing = begin(now, firstOf);
+  machine.beginSnapshot = (firstOf) => {
+    const writing = begin(firstOf);
     const step = writing.step.bind(writing);
     writing.step = () => {
       turns[turns.length - 1]!++;

@@ -4,7 +4,6 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
-import type { PackedMessages } from "../../protocol/operations.ts";
 import type { Effect, Machine, StreamEffect, Subscription } from "../../streaming/mod.ts";
 import { type Outbound, PAUSED_DELIVERY_RETRY, type Performers, type Recorder, type Timers } from "../replica/mod.ts";
 import type { DeadLetters } from "./dead_letters.ts";
@@ -25,8 +24,6 @@ export interface EffectPerformerDependencies {
   readonly outbound: Outbound;
   readonly clock: Clock;
   readonly log: Log;
-  /** As {@link Performers.acknowledge}. */
-  readonly acknowledge: (messages: PackedMessages) => void;
   /** Absent where JetStream is not served. */
   readonly jetstream: Pick<Performers, "onStreams"> | undefined;
 }
@@ -54,10 +51,6 @@ export class EffectPerformer implements Performers {
 
   acknowledged(subscription: Subscription, buffer: Uint8Array, start: number, end: number): void {
     this.#deps.deliverer.acknowledged(subscription, buffer, start, end);
-  }
-
-  acknowledge(messages: PackedMessages): void {
-    this.#deps.acknowledge(messages);
   }
 
   heartbeat(clientId: string): void {

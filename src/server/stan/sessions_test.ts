@@ -8,7 +8,7 @@ import { serverInfo } from "../../protocol/subjects.ts";
 import { Machine } from "../../streaming/mod.ts";
 import { Sessions } from "./sessions.ts";
 
-const SETTINGS = { heartbeatInterval: 60_000, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 10_000 };
+const SETTINGS = { heartbeatInterval: 60_000, heartbeatTimeout: 1, heartbeatFailCount: 1 };
 const encoder = new TextEncoder();
 
 class Fixture {

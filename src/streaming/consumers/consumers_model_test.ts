@@ -108,8 +108,8 @@ class Play {
     for (const sequence of this.acked) if (!this.settled.has(sequence)) this.acked.delete(sequence);
     const snapshot = follower.machine.snapshot();
     driver.follow();
-    driver.replaceMachine().restore(snapshot, 0);
-    follower.replaceMachine().restore(snapshot, 0);
+    driver.replaceMachine().restore(snapshot);
+    follower.replaceMachine().restore(snapshot);
     driver.lead();
     this.look();
   }

@@ -7,7 +7,6 @@ import type { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Effect } from "./effects.ts";
 import type { Rollup, StagedPublish } from "./staged_publish.ts";
-import { RecentPublishes } from "./recent_publishes.ts";
 import type { Channel, Consumer, State, StreamChannel, Subscription } from "./state.ts";
 
 /** What a machine needs to know besides its state. Times in milliseconds. */
@@ -21,11 +20,6 @@ export interface MachineSettings {
    * server became leader are flagged as possibly redelivered. False when absent.
    */
   readonly flagUncertain?: boolean;
-  /**
-   * How long publishes are remembered, so that this server can acknowledge them again when it becomes leader. 0 when
-   * absent.
-   */
-  readonly publishMemory?: number;
   /**
    * `false` on a standalone server. It has no Raft log, so it writes checkpoints, and no older peers, so the current
    * rules apply to every stream. True when absent.
@@ -55,7 +49,6 @@ export class Context {
   isPromoting = false;
   /** Channels whose creation was allowed but is not applied yet, by lower-cased name. */
   readonly planned = new Map<string, string>();
-  readonly recentPublishes: RecentPublishes;
   /** The results of the precondition checks of staged publishes. */
   readonly stagedPublishes = new Map<Publish, StagedPublish>();
   /** Leader only: the rollups of the publish that is being applied. */
@@ -83,7 +76,6 @@ export class Context {
   constructor(state: State, settings: MachineSettings) {
     this.state = state;
     this.settings = settings;
-    this.recentPublishes = new RecentPublishes(settings.publishMemory ?? 0);
   }
 
   emit(effect: Effect): void {

@@ -2,7 +2,6 @@
  * The side effects that the machine requests; it performs none itself. Their order matters: state is recorded before
  * anything is sent. `Outbound` performs them, and drops those that send while this server is passive.
  */
-import type { PackedMessages } from "../../protocol/operations.ts";
 import type { SubscriptionState } from "../../protocol/stored_records.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, Client, Consumer, Subscription } from "./state.ts";
@@ -56,11 +55,6 @@ export type Effect =
    * again, or one call could not deliver everything. Emitted at most once until that call.
    */
   | { readonly kind: "more"; readonly channel: string }
-  /**
-   * Acknowledge these publishes, possibly again, because the previous leader may not have. The message fields are
-   * omitted, and the bytes are valid until the next operation is applied.
-   */
-  | { readonly kind: "acknowledge"; readonly messages: PackedMessages }
   /**
    * Call {@link Machine.wake} with `key` at `at` (monotonic); replaces an earlier wake-up under the same key.
    * `Infinity` cancels.

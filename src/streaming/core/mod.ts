@@ -50,7 +50,6 @@ export { awaitsFirstDelivery, awaitsKeys, mayBeHeld, ordersByKey, releaseKey, re
 export { keyOf } from "./held_messages.ts";
 export { KeyOrder } from "./key_order.ts";
 export { LegacyRemovals, type RecordedRemovals } from "./legacy_removals.ts";
-export type { KnownPublishes } from "./recent_publishes.ts";
 export {
   allConsumersOf,
   consumerIndexOf,

@@ -118,7 +118,7 @@ Deno.test("a snapshot carries the committed acks, and which consumer has exhaust
   driver.add("a.x", "a.x", "a.x");
   driver.finish(c!, [3], [1]);
   const snapshot = driver.machine.snapshot();
-  driver.replaceMachine().restore(snapshot, driver.now);
+  driver.replaceMachine().restore(snapshot);
   assert.deepEqual(driver.machine.snapshot(), snapshot);
   const restored = ({ name }: Consumer) => driver.channel(CHANNEL).consumers.get(name)!;
   driver.finish(restored(d!), [1, 2, 3]);

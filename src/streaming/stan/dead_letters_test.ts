@@ -124,13 +124,13 @@ Deno.test("a follower that missed the last deliveries knows the dead letter and 
   for (const group of ["", "g"]) {
     const leader = limited();
     const follower = new MachineDriver({}, false);
-    follower.machine.restore(leader.machine.snapshot(), 0);
+    follower.machine.restore(leader.machine.snapshot());
     follower.publish(3);
     const both = (run: (driver: MachineDriver) => void) => [leader, follower].forEach(run);
     const subscription = leader.sub({ durable: "d", group, ackWait: 1_000 });
     leader.publish(3);
     leader.ack(subscription, 1);
-    follower.machine.restore(leader.machine.snapshot(), 0);
+    follower.machine.restore(leader.machine.snapshot());
     leader.publish(1);
     follower.publish(1);
     leader.facts.splice(0);

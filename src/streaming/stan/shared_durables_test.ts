@@ -66,7 +66,7 @@ Deno.test("a shared durable stays shared after a restart and in a snapshot", () 
   driver.close(durable);
   driver.restart(1_000);
   const again = new MachineDriver({}, false);
-  again.machine.restore(driver.machine.snapshot(), 0);
+  again.machine.restore(driver.machine.snapshot());
   assert.deepEqual([...again.channel().consumers.keys()], ["me_d"]);
   const back = driver.sub(OPTIONS);
   assert.equal(back.group, driver.channel().consumers.get("me_d")!.group);

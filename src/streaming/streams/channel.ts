@@ -150,7 +150,7 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
   if (firstLeft !== undefined) trimTo(context, channel, firstLeft);
   if (origins !== undefined) recordOrigins(context, asStream(channel), origins);
   if (rollups !== undefined && context.leading) context.appliedRollups.push(...rollups);
-  const outcome: Outcome = {
+  return {
     kind: "published",
     first,
     count,
@@ -158,8 +158,6 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
     ...(previous && { previous }),
     ...(details && { details }),
   };
-  context.recentPublishes.add(operation.messages, now);
-  return outcome;
 }
 
 const parts = new MessageParts();

@@ -34,7 +34,7 @@ Deno.test("deleted sequences survive a snapshot and a restart", () => {
   for (const sequence of [2_001, 999, 1_000, 2_002]) erase(driver, sequence);
   const stored = driver.channels.get("foo")!;
   const snapshot = driver.machine.snapshot();
-  driver.replaceMachine().restore(snapshot, 0);
+  driver.replaceMachine().restore(snapshot);
   assert.deepEqual(deletions(driver), [999, 1_000, 2_001, 2_002]);
   const metadata = stored.notes;
   const channel = {

@@ -76,7 +76,7 @@ Deno.test("message ids survive a snapshot", () => {
   const driver = streaming();
   publish(driver, ["Nats-Msg-Id: a"], ["Nats-Msg-Id: b"]);
   const snapshot = driver.machine.snapshot();
-  driver.replaceMachine().restore(snapshot, 0);
+  driver.replaceMachine().restore(snapshot);
   assert.deepEqual(unstored(publish(driver, ["Nats-Msg-Id: b"], ["Nats-Expected-Last-Msg-Id: b"])), [[0, 2]]);
   assert.deepEqual(driver.machine.state.streams.get("foo"), driver.channel());
 });

@@ -15,7 +15,7 @@ function begun(): MachineDriver {
 Deno.test("a snapshot keeps the mark of an unfinished restore", () => {
   const [driver, other] = [begun(), new MachineDriver()];
   driver.commit({ ...MARK, step: "advance", last: 3, time: 7n });
-  other.machine.restore(driver.machine.snapshot(), 0);
+  other.machine.restore(driver.machine.snapshot());
   assert.deepEqual({ ...other.channel().restoreMark }, { job: "j", last: 3, time: 7n });
 });
 

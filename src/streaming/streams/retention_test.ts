@@ -85,7 +85,7 @@ Deno.test("messages with a TTL are due at its end, on every replica", () => {
   publish(driver, { subject: "a.x", lines: lines("3") }, { subject: "a.y", lines: lines("1") }, { subject: "b" });
   const now = Number(driver.wall / 1_000_000n);
   const replica = new Machine(SETTINGS);
-  replica.restore(driver.machine.snapshot(), 0);
+  replica.restore(driver.machine.snapshot());
   for (const { state } of [driver.machine, replica]) {
     const { ending } = state.channels.get(CHANNEL)!.stream!.index!;
     assert.deepEqual([999, 1_000, 3_000].map((later) => ending.due(now + later)), [[], [2], [1, 2]]);
@@ -259,7 +259,7 @@ Deno.test("random publishes, purges and limit changes end alike on replicas, aft
         assert.deepEqual(left(driver), model.list.map(({ sequence, subject }) => [sequence, subject]));
       }
       const replica = new Machine(SETTINGS);
-      replica.restore(driver.machine.snapshot(), 0);
+      replica.restore(driver.machine.snapshot());
       assert.deepEqual(left({ machine: replica }), left(driver));
       const { expiredBefore } = driver.channel(CHANNEL);
       for (const first of [purgedBefore, expiredBefore]) {

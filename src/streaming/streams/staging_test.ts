@@ -70,7 +70,7 @@ Deno.test("snapshots and rollbacks change no outcome of batches and counters", (
       const publish = publishOf(randomMessages(random, fast), BigInt(step) * 1_000_000_000n);
       if (random.chance(0.3)) {
         const snapshot = disturbed.machine.snapshot();
-        disturbed.replaceMachine().restore(snapshot, 0);
+        disturbed.replaceMachine().restore(snapshot);
       }
       if (random.chance(0.3)) {
         disturbed.machine.stage(publish, disturbed.channel(CHANNEL).last);

@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
+import { recorderOf } from "../../../tests/support/recorder.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { Windows } from "../../protocol/failover_windows.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
-import { Machine } from "../machine.ts";
+import { openMemoryStore } from "../../store/mod.ts";
+import { Machine } from "../../streaming/mod.ts";
+import { RequestLedger } from "../publish/mod.ts";
+import { Replica } from "../replica/mod.ts";
+import { DecisionTracker } from "./decision_tracker.ts";
 import type { PublishKeys } from "./publish_keys.ts";
 import { RecentPublishes } from "./recent_publishes.ts";
 
@@ -33,10 +40,6 @@ function texts(packed: readonly PackedMessages[]): string[] {
   );
 }
 
-function lead(machine: Machine, now: number): void {
-  runAtOnce(machine.lead({ now, wall: 1n, timestampOf: () => 0n, unfinished: false }));
-}
-
 Deno.test("guid, reply and client of recent publishes are remembered, in order", () => {
   const recent = new RecentPublishes(1_000);
   recent.add(messages("a", "b-", "c"), 0);
@@ -44,13 +47,10 @@ Deno.test("guid, reply and client of recent publishes are remembered, in order",
   assert.deepEqual(texts(recent.all(600)), ["a>reply.a>me", "b->>me", "c>reply.c>me", "d>reply.d>me"]);
 });
 
-Deno.test("nothing is remembered longer than the span after the newest, or with a span of 0", () => {
+Deno.test("nothing is remembered longer than the span after the newest", () => {
   const recent = new RecentPublishes(1_000);
   recent.add(messages("a"), 0);
   assert.deepEqual(texts(recent.all(1_001)), []);
-  const none = new RecentPublishes(0);
-  none.add(messages("a"), 0);
-  assert.deepEqual(texts(none.all(0)), []);
 });
 
 Deno.test("the memory of expired publishes is freed", () => {
@@ -80,77 +80,79 @@ Deno.test("memory is bounded: the oldest are forgotten first", () => {
   assert.equal(texts(remembered.slice(-1)).pop(), "newest>reply.newest>me");
 });
 
-Deno.test("a new leader acknowledges recent publishes, whichever node was leader then", () => {
-  const settings = { heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 5_000 };
-  const machine = new Machine(settings);
-  machine.apply({ kind: "create channel", channel: "foo" }, 1, 0);
-  machine.apply({ kind: "publish", channel: "foo", time: 1n, messages: messages("a", "b") }, 2, 0);
-  machine.takeEffects();
-  lead(machine, 100);
-  const again = machine.takeEffects().flatMap((each) => each.kind === "acknowledge" ? texts([each.messages]) : []);
-  assert.deepEqual(again, ["a>reply.a>me", "b>reply.b>me"]);
+const UNLIMITED = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
+
+/** A node's replica with its decisions, at a time that the test sets. */
+class Node {
+  now = 0;
+  #index = 0;
+  readonly clock: Clock = {
+    now: () => this.now,
+    wall: () => 1n,
+    soon: (run) => queueMicrotask(run),
+    wakeAt: (_at, run) => (queueMicrotask(run), () => {}),
+  };
+  readonly machine = new Machine({ heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1 });
+  readonly decisions = new DecisionTracker(new RequestLedger(), this.clock);
+  readonly replica = new Replica({
+    ...{ machine: this.machine, clock: this.clock, recent: this.decisions.publishes, listener: { restored() {} } },
+    ...{
+      recorder: recorderOf(openMemoryStore({ limits: { maxChannels: 0, global: UNLIMITED } })),
+      published() {},
+      outbound: { reportNow() {}, perform() {}, takeRefused: () => [] },
+    },
+  } as never);
+
+  async publish(now: number, guids: string[], channel = "foo"): Promise<void> {
+    this.now = now;
+    const publish = { kind: "publish", channel, time: 1n, messages: messages(...guids) } as const;
+    await this.replica.apply([{ kind: "create channel", channel: "foo" }, publish], ++this.#index);
+  }
+
+  restore(snapshot: Uint8Array): Promise<void> {
+    return this.replica.restore(snapshot, { fetch: () => Promise.resolve() } as never);
+  }
+
+  remembered(now: number): string[] {
+    return texts(this.decisions.publishes.all(now));
+  }
+}
+
+Deno.test("a node remembers the publishes that its log has stored, and not those that it has refused", async () => {
+  const node = new Node();
+  await node.publish(0, ["a", "b"]);
+  await node.publish(0, ["c"], "unknown");
+  assert.deepEqual(node.remembered(100), ["a>reply.a>me", "b>reply.b>me"]);
 });
 
-/** A machine's snapshot, as one for another node is written. */
-function snapshotOf(machine: Machine, now: number): Uint8Array {
-  const writing = machine.beginSnapshot(now);
-  while (writing.step());
-  machine.endSnapshot();
-  return writing.finish();
-}
-
-const REMEMBERING = { heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 5_000 };
-
-function publishing(machine: Machine, index: number, now: number, ...guids: string[]): void {
-  machine.apply({ kind: "publish", channel: "foo", time: 1n, messages: messages(...guids) }, index, now);
-}
-
-Deno.test("a snapshot carries the recent publishes to the node that restores it", () => {
-  const machine = new Machine(REMEMBERING);
-  machine.apply({ kind: "create channel", channel: "foo" }, 1, 0);
-  publishing(machine, 2, 0, ...Array.from({ length: 5_000 }, (_, i) => `old ${i}`));
-  publishing(machine, 3, 9_000, "a", "b-", "c");
-  const other = new Machine(REMEMBERING);
-  other.apply({ kind: "create channel", channel: "foo" }, 1, 0);
-  publishing(other, 2, 0, "own");
-  other.restore(snapshotOf(machine, 10_000), 100);
-  publishing(other, 4, 100, "d");
-  other.takeEffects();
-  lead(other, 200);
-  const again = other.takeEffects().flatMap((each) => each.kind === "acknowledge" ? texts([each.messages]) : []);
+Deno.test("a snapshot carries the recent publishes to the node that restores it", async () => {
+  const [node, other] = [new Node(), new Node()];
+  await node.publish(0, Array.from({ length: 5_000 }, (_, i) => `old ${i}`));
+  await node.publish(19_000, ["a", "b-", "c"]);
+  await other.publish(100, ["own"]);
+  await other.restore(await node.replica.snapshot());
+  await other.publish(100, ["d"]);
   const news = ["a>reply.a>me", "b->>me", "c>reply.c>me", "d>reply.d>me"];
-  assert.deepEqual(again.filter((each) => !each.startsWith("old")), ["own>reply.own>me", ...news]);
-  const { keys } = runAtOnce(other.knownPublishes(200));
-  const known = () => [..."abcdef"].filter((guid) => keys.has(text("me"), 0, 2, text(guid), 0, 1));
-  assert.deepEqual(known(), ["a", "c", "d"]);
+  assert.deepEqual(other.remembered(200).filter((each) => !each.startsWith("old")), ["own>reply.own>me", ...news]);
+  const { keys } = runAtOnce(other.decisions.publishes.known(200));
+  assert.deepEqual([..."abcdef"].filter((guid) => keys.has(text("me"), 0, 2, text(guid), 0, 1)), ["a", "c", "d"]);
   // They are kept as long after the restore as after a publish.
-  other.follow();
-  lead(other, 5_101);
-  assert.ok(other.takeEffects().every(({ kind }) => kind !== "acknowledge"));
+  assert.deepEqual(other.remembered(101 + Windows.recent), []);
 });
 
-Deno.test("recent publishes add a bounded size to a snapshot, and are not part of the compared state", () => {
-  const [machine, other] = [new Machine(REMEMBERING), new Machine(REMEMBERING)];
-  for (const each of [machine, other]) each.apply({ kind: "create channel", channel: "foo" }, 1, 0);
+Deno.test("recent publishes add a bounded size to a snapshot, and are not part of the compared state", async () => {
+  const [node, other] = [new Node(), new Node()];
   const guids = Array.from({ length: 1_000 }, (_, i) => `guid-of-22-characters-${i}`);
-  for (let i = 0; i < 100; i++) for (const each of [machine, other]) publishing(each, 2 + i, i, ...guids);
-  const snapshot = snapshotOf(machine, 100);
+  for (let i = 0; i < 100; i++) await node.publish(i, guids);
+  const snapshot = await node.replica.snapshot();
   assert.ok(snapshot.length > 1_000_000 && snapshot.length < 2.2 * 1024 * 1024, `${snapshot.length} bytes`);
-  const bare = machine.snapshot();
+  const bare = node.machine.snapshot();
   assert.ok(bare.length < 100);
   // Compatibility in both directions with releases whose snapshots lack this field.
-  const restored = new Machine(REMEMBERING);
-  restored.restore(bare, 0);
-  assert.deepEqual([
-    restored.snapshot(),
-    runAtOnce(restored.knownPublishes(0)).keys.has(text("me"), 0, 2, text("a"), 0, 1),
-  ], [
-    bare,
-    false,
-  ]);
-  restored.restore(snapshot, 0);
-  assert.deepEqual(restored.snapshot(), bare);
-  assert.deepEqual(other.snapshot(), bare);
+  await other.restore(bare);
+  assert.deepEqual([other.machine.snapshot(), other.remembered(0)], [bare, []]);
+  await other.restore(snapshot);
+  assert.deepEqual(other.machine.snapshot(), bare);
 });
 
 Deno.test("publishes are known by client and guid, those that are applied later too, for a while", () => {

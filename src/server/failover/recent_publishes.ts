@@ -8,6 +8,7 @@ import { MARKS, messageKind, type PackedMessages } from "../../protocol/operatio
 import { copyBytes } from "../../protocol/bytes.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
+import type { KnownPublishes } from "../publish/mod.ts";
 import { PublishKeys } from "./publish_keys.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
 
@@ -33,15 +34,6 @@ interface Slab {
   keptUntil: Millis;
 }
 
-/** The recently applied STAN publishes. Publishes that are applied later are added. */
-export interface KnownPublishes {
-  readonly keys: Pick<PublishKeys, "has">;
-  /** The set includes everything applied after this time. */
-  readonly since: Millis;
-  /** No retry is expected after this time. */
-  readonly until: Millis;
-}
-
 export class RecentPublishes {
   readonly #span: Millis;
   readonly #slabs: Slab[] = [];
@@ -50,7 +42,7 @@ export class RecentPublishes {
   /** The key set that was returned last, while it is still being extended. */
   #openKeys: { readonly keys: PublishKeys; readonly until: Millis } | undefined;
 
-  /** `span` is how long publishes are remembered; 0 disables this. */
+  /** `span` is how long publishes are remembered. */
   constructor(span: Millis) {
     this.#span = span;
   }
@@ -58,7 +50,6 @@ export class RecentPublishes {
   /** Remembers the guid, reply subject and client of each STAN publish. */
   add(messages: PackedMessages, now: Millis): void {
     const { count, bytes, bounds } = messages;
-    if (this.#span <= 0) return;
     if (this.#openKeys !== undefined) this.#extendKeys(messages, now);
     let slab = this.#slabs[this.#slabs.length - 1];
     for (let i = 0; i < count; i++) {
