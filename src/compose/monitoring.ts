@@ -4,21 +4,15 @@ import type { Diagnosis, DiagnosisScope } from "../protocol/diagnosis.ts";
 import { OPERATIONS_VERSION, versionOf } from "../protocol/features.ts";
 import type { Refusal } from "../protocol/outcomes.ts";
 import { jsonPage, jsonPieces, type Page } from "../protocol/json_page.ts";
-import type { Awaitable } from "../protocol/units.ts";
+import { type Awaitable, isLater } from "../protocol/units.ts";
 import {
-  diagnose,
-  errorPage,
   healthOf,
+  loadReports,
   MessageTimes,
-  metricsPage,
   type Monitored,
-  NATS_PAGES,
   Rates,
+  type Reports,
   StartupProblems,
-  statusFile,
-  statusPage,
-  STREAMING_LISTS,
-  streamingPage,
 } from "../server/mod.ts";
 import type { PausablePart } from "../disk_stall/mod.ts";
 import { emptyState } from "../streaming/mod.ts";
@@ -60,8 +54,11 @@ export class Monitoring {
 
   /** As {@link RunningServer.page}. */
   page(path: string, query: URLSearchParams, address: string): Awaitable<Page | undefined> {
+    const reports = loadReports();
+    if (isLater(reports)) return reports.then(() => this.page(path, query, address));
+    const { errorPage, statusFile } = reports;
     const { server, readable } = this.#lifecycle;
-    if (path === "/metrics") return this.#metrics(query, address);
+    if (path === "/metrics") return this.#metrics(reports, query, address);
     if (path === "/") return statusFile(path, this.#natsIndex());
     if (path !== "/streaming" && !path.startsWith("/streaming/")) return this.#natsPageAt(path, query);
     if (/^\/streaming\/status[._]/.test(path)) return statusFile(path);
@@ -69,15 +66,16 @@ export class Monitoring {
     if (needsConsistency && this.#part?.isStalled) return errorPage(503, NOT_FRESH);
     const confirm = needsConsistency ? server?.journal.confirm?.() : undefined;
     if (confirm !== undefined) {
-      return confirm.then((fresh) => fresh ? this.#streamingPage(path, query) : errorPage(503, NOT_FRESH));
+      return confirm.then((fresh) => fresh ? this.#streamingPage(reports, path, query) : errorPage(503, NOT_FRESH));
     }
     return readable === undefined
-      ? this.#streamingPage(path, query)
-      : readable.then(() => this.#streamingPage(path, query));
+      ? this.#streamingPage(reports, path, query)
+      : readable.then(() => this.#streamingPage(reports, path, query));
   }
 
-  diagnose(scope: DiagnosisScope): Promise<Diagnosis | Refusal> {
-    return diagnose(this.#monitored(), scope, this.#host.system.clock);
+  async diagnose(scope: DiagnosisScope): Promise<Diagnosis | Refusal> {
+    const { diagnose } = await loadReports();
+    return await diagnose(this.#monitored(), scope, this.#host.system.clock);
   }
 
   /** The embedded NATS server's index page, with links relative to the root; empty with an external server. */
@@ -137,7 +135,7 @@ export class Monitoring {
     return jsonPage({ status: "unavailable", error: text }, callback, "", 503);
   }
 
-  async #metrics(query: URLSearchParams, address: string): Promise<Page> {
+  async #metrics({ metricsPage, NATS_PAGES }: Reports, query: URLSearchParams, address: string): Promise<Page> {
     await this.#lifecycle.readable;
     const pages: [string, Record<string, unknown>][] = [];
     for (const [name, path] of Object.entries(NATS_PAGES)) {
@@ -169,7 +167,11 @@ export class Monitoring {
     return page && JSON.parse(page.body);
   }
 
-  #streamingPage(path: string, query: URLSearchParams): Awaitable<Page | undefined> {
+  #streamingPage(
+    { statusPage, STREAMING_LISTS, streamingPage }: Reports,
+    path: string,
+    query: URLSearchParams,
+  ): Awaitable<Page | undefined> {
     if (path === "/streaming/healthz") return this.#healthPage(query);
     if (path === "/streaming/statusz") return statusPage(query, this.#monitored(), this.#memory);
     const { clock } = this.#host.system;

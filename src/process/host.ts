@@ -17,8 +17,7 @@ import {
   systemPasswordHasher,
   systemRandom,
 } from "../system/mod.ts";
-import { PageLogin } from "./page_login.ts";
-import { startMonitor } from "./monitor.ts";
+import { loadReports } from "../server/mod.ts";
 import type { ProcessFiles } from "./process_files.ts";
 
 export interface HostRequest {
@@ -45,10 +44,15 @@ export function hostOf({ options, log, files, onFatal }: HostRequest): Host {
     openFiles,
     async monitor(pages) {
       files.listening();
-      const login = !options.streaming.pageLogin ? undefined : (isSecure: boolean) => {
+      if (options.nats.httpPort === 0 && options.nats.httpsPort === 0) return undefined;
+      // Loaded now, because the pages must also respond when no file can be opened.
+      await loadReports();
+      const { startMonitor } = await import("./monitor.ts");
+      const PageLogin = options.streaming.pageLogin ? (await import("./page_login.ts")).PageLogin : undefined;
+      const login = PageLogin && ((isSecure: boolean) => {
         const port = async () => JSON.parse((await pages("/varz", new URLSearchParams()))?.body ?? "{}").port;
         return new PageLogin({ options, system, isSecure, port });
-      };
+      });
       return await startMonitor(options.nats, pages, {
         login,
         clock: system.clock,

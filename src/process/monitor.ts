@@ -35,13 +35,12 @@ export async function startMonitor(
   nats: NatsOptions,
   pages: Pages,
   { clock, files, log, embedded, login: openLogin }: MonitorContext,
-): Promise<Monitor | undefined> {
+): Promise<Monitor> {
   if (nats.httpPort !== 0 && nats.httpsPort !== 0) {
     throw new StartFailed(`can't specify both HTTP (${nats.httpPort}) and HTTPs (${nats.httpsPort}) ports`);
   }
   const isSecure = nats.httpsPort !== 0;
   const asked = isSecure ? nats.httpsPort : nats.httpPort;
-  if (asked === 0) return undefined;
   let tls = isSecure ? tlsFiles(nats, files) : undefined;
   const port = asked === -1 ? 0 : asked;
   const shared = new SharedPages(pages, clock);

@@ -36,11 +36,12 @@ async function neededBy(...paths: string[]): Promise<Set<string>> {
   return found;
 }
 
-Deno.test("a start with a memory store loads no Node module except the one for buffers", async () => {
+Deno.test("a start with a memory store loads no optional part, and no Node module except the one for buffers", async () => {
   const parts = ["embedded_nats", "memory_store", "solo_journal"].map((name) => `src/compose/plugins/${name}.ts`);
   const modules = [...await neededBy("cli.ts", ...parts)];
   assert.ok(modules.some((specifier) => specifier.endsWith("/src/nats/embedded/mod.ts")), "the graph was read");
   assert.deepEqual(modules.filter((specifier) => !specifier.startsWith("file:")), ["node:buffer"]);
-  assert.deepEqual(modules.filter((specifier) => specifier.includes("/store/sql/")), []);
-  assert.deepEqual(modules.filter((specifier) => specifier.includes("/embedded/tracing/")), []);
+  const optional =
+    /\/(store\/sql|embedded\/tracing|server\/(admin|jetstream)|raft)\/|\/(reports|monitor|page_login)\.ts$/;
+  assert.deepEqual(modules.filter((specifier) => optional.test(specifier)), []);
 });

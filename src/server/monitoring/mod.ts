@@ -3,14 +3,20 @@
  * Knows the streaming state and the stores, and only reads them.
  * Must not know request handling or consensus; the caller passes in the leadership state.
  */
+import type { Awaitable } from "../../protocol/units.ts";
+
 export { clusterLines, identityLines, limitsTable, subjectLines } from "./banner.ts";
-export { diagnose } from "./diagnosis.ts";
 export { healthOf } from "./health.ts";
 export { MessageTimes } from "./message_times.ts";
-export { metricsPage } from "./metrics.ts";
-export { NATS_PAGES } from "./nats_metrics.ts";
-export { errorPage, type LimitsPage, type Monitored, STREAMING_LISTS, streamingPage } from "./pages.ts";
+export type { LimitsPage, Monitored } from "./pages.ts";
 export { Rates } from "./rates.ts";
 export { type StartupProblem, StartupProblems } from "./startup_problems.ts";
-export { statusPage } from "./status.ts";
-export { statusFile } from "./status_files.ts";
+
+export type Reports = typeof import("./reports.ts");
+
+let reports: Reports | undefined;
+
+/** Returns at once after the first call has resolved. */
+export function loadReports(): Awaitable<Reports> {
+  return reports ?? import("./reports.ts").then((loaded) => reports = loaded);
+}
