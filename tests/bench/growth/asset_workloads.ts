@@ -95,6 +95,20 @@ async function manyPending({ servers, client, figures, size }: Run): Promise<voi
   figures.cost("purge", await servers.costOf(() => client.api("STREAM.PURGE.S")));
 }
 
+/** On an interest stream, a cumulative ack also removes the messages. */
+async function cumulativeAck({ servers, client, figures, size }: Run): Promise<void> {
+  await client.createStream("S", { retention: "interest" });
+  await client.createConsumer("S", "C", { ack_policy: "all", max_ack_pending: -1, ack_wait: 3_600e9 });
+  await client.publish(size, (i) => `S.${i % 1_000}`);
+  let last = "";
+  await client.pull("S", "C", size, ({ reply }) => last = reply!);
+  const ack = async () => {
+    await client.connection.request(last, "+ACK", { timeout: TEST_TIMEOUT });
+    await eventually(async () => (await client.state("S")).messages === 0 || undefined, "the removal");
+  };
+  figures.cost("ack and remove all", await servers.costOf(ack));
+}
+
 async function purgeWithConsumers({ servers, client, figures, size }: Run): Promise<void> {
   await client.createStream("S");
   await repeat(300, (i) => client.createConsumer("S", `C${i}`), 4);
@@ -146,6 +160,8 @@ export const ASSET_WORKLOADS: readonly Workload[] = [
   { name: "watchers", unit: "KV watchers", size: 100, run: watchers },
   { name: "naks", unit: "pending messages", size: 10_000, run: delayedNaks },
   { name: "pending", unit: "pending messages", size: 10_000, run: manyPending },
+  { name: "cumulative-ack", unit: "pending messages", size: 10_000, run: cumulativeAck },
+  { name: "cumulative-ack-cluster", unit: "pending messages", size: 10_000, nodes: 3, run: cumulativeAck },
   { name: "purges", unit: "messages, 300 idle consumers", size: 20_000, run: purgeWithConsumers },
   { name: "subjects", unit: "subjects", size: 300, run: manySubjects },
   { name: "connections", unit: "connections", size: 1_000, run: connections },
