@@ -3,9 +3,7 @@
  * whether it is compressed, so the setting can change at any time and can differ between nodes. Readers, other nodes and
  * backups see only original messages. `bytes` and `footprint` count what is stored.
  */
-import { compactLog, footprintOf } from "../../ports/log_compaction.ts";
 import {
-  type ChannelLimits,
   type ChannelStore,
   type CompactionRequest,
   type MessageLog,
@@ -14,6 +12,7 @@ import {
   type MessageVisitor,
   type RecoveredState,
 } from "../../ports/store.ts";
+import { WrappedLog } from "../../ports/wrapped_log.ts";
 import { compressFields, decompressMessage, isCompressed } from "../../protocol/compressed_message.ts";
 import { STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/mod.ts";
 import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
@@ -36,7 +35,7 @@ export function recoveredWithCompression(state: RecoveredState | undefined): Rec
   return { ...state, channels: new Map(channels) };
 }
 
-export class CompressedLog implements MessageLog {
+export class CompressedLog extends WrappedLog implements MessageLog {
   /** Whether new messages are compressed. */
   compresses = false;
   readonly summary?: MessageSummary;
@@ -44,34 +43,29 @@ export class CompressedLog implements MessageLog {
   readonly wasCompacted?: (sequence: Sequence) => boolean;
   readonly skipRemoved?: (sequence: Sequence) => Awaitable<boolean>;
   readonly #channel: string;
-  readonly #inner: MessageLog;
 
   constructor(channel: string, inner: MessageLog) {
+    super(inner);
     this.#channel = channel;
-    this.#inner = inner;
     if (inner.summary !== undefined) this.summary = inner.summary;
-    if ((inner.compact ?? inner.squeeze) !== undefined) this.compact = (request) => compactLog(inner, request);
+    if ((inner.compact ?? inner.squeeze) !== undefined) this.compact = (request) => this.compactInner(request);
     if (inner.wasCompacted !== undefined) this.wasCompacted = (sequence) => inner.wasCompacted!(sequence);
     if (inner.skipRemoved !== undefined) this.skipRemoved = (sequence) => inner.skipRemoved!(sequence);
-  }
-
-  setLimits(limits: ChannelLimits): void {
-    this.#inner.setLimits(limits);
   }
 
   append(sequence: Sequence, timestamp: Nanos, fields: Uint8Array, start: Offset, end: Offset): void {
     // Only a forged backup can have the mark. Such a message is wrapped, so that it too is read back unchanged.
     const hasMark = isCompressed(fields, start, end);
     const stored = this.compresses || hasMark ? compressFields(fields, start, end, hasMark) : undefined;
-    if (stored === undefined) this.#inner.append(sequence, timestamp, fields, start, end);
-    else this.#inner.append(sequence, timestamp, stored, 0, stored.length);
+    if (stored === undefined) this.inner.append(sequence, timestamp, fields, start, end);
+    else this.inner.append(sequence, timestamp, stored, 0, stored.length);
   }
 
   /** The corrupt record may have either form. The store accepts the one that has its length. */
   mend(sequence: Sequence, timestamp: Nanos, fields: Uint8Array, start: Offset, end: Offset): boolean {
     const hasMark = isCompressed(fields, start, end);
     const forms = [compressFields(fields, start, end, hasMark), hasMark ? undefined : fields.subarray(start, end)];
-    return forms.some((form) => form !== undefined && this.#inner.mend?.(sequence, timestamp, form, 0, form.length));
+    return forms.some((form) => form !== undefined && this.inner.mend?.(sequence, timestamp, form, 0, form.length));
   }
 
   /** `maxBytes` limits the original bytes, because callers size their replies by it. */
@@ -79,7 +73,7 @@ export class CompressedLog implements MessageLog {
     let visited = 0;
     let stoppedAt: Sequence | undefined;
     let failure: Malformed | undefined;
-    const next = this.#inner.read(from, to, maxBytes, (sequence, buffer, start, end) => {
+    const next = this.inner.read(from, to, maxBytes, (sequence, buffer, start, end) => {
       if (isCompressed(buffer, start, end)) {
         try {
           buffer = decompressMessage(buffer, start, end);
@@ -102,51 +96,5 @@ export class CompressedLog implements MessageLog {
       throw new MessagesUnreadable(stoppedAt!, stoppedAt!, problem, { cause: failure });
     };
     return isLater(next) ? next.then(finish) : finish(next);
-  }
-
-  get first(): Sequence {
-    return this.#inner.first;
-  }
-  get last(): Sequence {
-    return this.#inner.last;
-  }
-  get count(): number {
-    return this.#inner.count;
-  }
-  get bytes(): number {
-    return this.#inner.bytes;
-  }
-  get mayLackBeginning(): boolean | undefined {
-    return this.#inner.mayLackBeginning;
-  }
-  get footprint(): number | undefined {
-    return footprintOf(this.#inner);
-  }
-  get lastTimestamp(): Nanos {
-    return this.#inner.lastTimestamp;
-  }
-  flush(): Awaitable<void> {
-    return this.#inner.flush();
-  }
-  erase(sequence: Sequence): Awaitable<void> {
-    return this.#inner.erase(sequence);
-  }
-  sequenceAt(timestamp: Nanos, now?: Nanos): Awaitable<Sequence> {
-    return this.#inner.sequenceAt(timestamp, now);
-  }
-  evictBefore(sequence: Sequence, durably?: boolean): void {
-    this.#inner.evictBefore(sequence, durably);
-  }
-  persistEvictions(): Awaitable<void> {
-    return this.#inner.persistEvictions?.();
-  }
-  forgetAfter(sequence: Sequence): Awaitable<void> {
-    return this.#inner.forgetAfter(sequence);
-  }
-  skipTo(sequence: Sequence): void {
-    this.#inner.skipTo(sequence);
-  }
-  empty(restartAt?: Sequence): Awaitable<void> {
-    return this.#inner.empty(restartAt);
   }
 }

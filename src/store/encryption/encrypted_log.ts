@@ -1,7 +1,5 @@
 /** A channel's message log that encrypts on append and decrypts on read. */
-import { compactLog, footprintOf } from "../../ports/log_compaction.ts";
 import {
-  type ChannelLimits,
   type CompactionRequest,
   type MessageLog,
   type MessageSummary,
@@ -9,6 +7,7 @@ import {
   type MessageVisitor,
   StoreFailed,
 } from "../../ports/store.ts";
+import { WrappedLog } from "../../ports/wrapped_log.ts";
 import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { encryptedSummary } from "./encrypted_summary.ts";
@@ -16,40 +15,23 @@ import type { MessageCipher } from "./message_cipher.ts";
 import { SealBroken } from "./sealer.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";
 
-export class EncryptedLog implements MessageLog {
+export class EncryptedLog extends WrappedLog implements MessageLog {
   readonly summary?: MessageSummary;
   readonly #channel: string;
-  readonly #inner: MessageLog;
   readonly #cipher: MessageCipher;
 
   constructor(channel: string, inner: MessageLog, cipher: MessageCipher) {
+    super(inner);
     this.#channel = channel;
-    this.#inner = inner;
     this.#cipher = cipher;
     if (inner.summary !== undefined) this.summary = encryptedSummary(inner.summary, () => cipher.streamSealer);
   }
 
-  get first(): Sequence {
-    return this.#inner.first;
-  }
-  get last(): Sequence {
-    return this.#inner.last;
-  }
-  get count(): number {
-    return this.#inner.count;
-  }
-  get bytes(): number {
-    return this.#inner.bytes;
-  }
-  get lastTimestamp(): Nanos {
-    return this.#inner.lastTimestamp;
-  }
-
   append(sequence: Sequence, timestamp: Nanos, fields: Uint8Array, start: Offset, end: Offset): void {
-    if (sequence <= this.#inner.last) return;
+    if (sequence <= this.inner.last) return;
     const length = this.#cipher.seal(fields, start, end);
-    if (length === undefined) this.#inner.append(sequence, timestamp, fields, start, end);
-    else this.#inner.append(sequence, timestamp, this.#cipher.scratch, 0, length);
+    if (length === undefined) this.inner.append(sequence, timestamp, fields, start, end);
+    else this.inner.append(sequence, timestamp, this.#cipher.scratch, 0, length);
   }
 
   /** A repair must have the length of the corrupt record, which may be from a release that left subjects readable. */
@@ -57,15 +39,15 @@ export class EncryptedLog implements MessageLog {
     return [false, true].some((keepsSubject) => {
       const length = this.#cipher.seal(fields, start, end, keepsSubject);
       return length === undefined
-        ? this.#inner.mend?.(sequence, timestamp, fields, start, end)
-        : this.#inner.mend?.(sequence, timestamp, this.#cipher.scratch, 0, length);
+        ? this.inner.mend?.(sequence, timestamp, fields, start, end)
+        : this.inner.mend?.(sequence, timestamp, this.#cipher.scratch, 0, length);
     });
   }
 
   read(from: Sequence, to: Sequence, maxBytes: number, visit: MessageVisitor): Awaitable<Sequence> {
     let visited = 0;
     let failure: { readonly sequence: Sequence; readonly error: StoreFailed } | undefined;
-    const next = this.#inner.read(from, to, maxBytes, (sequence, buffer, start, end) => {
+    const next = this.inner.read(from, to, maxBytes, (sequence, buffer, start, end) => {
       try {
         const length = this.#cipher.open(buffer, start, end);
         visited++;
@@ -95,7 +77,7 @@ export class EncryptedLog implements MessageLog {
   async tryKey(sequence: Sequence): Promise<"opened" | "plain" | "unreadable" | SealBroken> {
     let result: "opened" | "plain" | "unreadable" | SealBroken = "unreadable";
     try {
-      await this.#inner.read(sequence, sequence, 0, (_sequence, buffer, start, end) => {
+      await this.inner.read(sequence, sequence, 0, (_sequence, buffer, start, end) => {
         result = this.#cipher.open(buffer, start, end) === undefined ? "plain" : "opened";
         return true;
       });
@@ -106,47 +88,13 @@ export class EncryptedLog implements MessageLog {
     return result;
   }
 
-  setLimits(limits: ChannelLimits): void {
-    this.#inner.setLimits(limits);
-  }
-
-  flush(): Awaitable<void> {
-    return this.#inner.flush();
-  }
-  get mayLackBeginning(): boolean | undefined {
-    return this.#inner.mayLackBeginning;
-  }
-  get footprint(): number | undefined {
-    return footprintOf(this.#inner);
-  }
   compact(request: CompactionRequest): Awaitable<boolean> {
-    return compactLog(this.#inner, request);
+    return this.compactInner(request);
   }
   wasCompacted(sequence: Sequence): boolean {
-    return this.#inner.wasCompacted?.(sequence) ?? false;
+    return this.inner.wasCompacted?.(sequence) ?? false;
   }
   skipRemoved(sequence: Sequence): Awaitable<boolean> {
-    return this.#inner.skipRemoved?.(sequence) ?? false;
-  }
-  erase(sequence: Sequence): Awaitable<void> {
-    return this.#inner.erase(sequence);
-  }
-  sequenceAt(timestamp: Nanos, now?: Nanos): Awaitable<Sequence> {
-    return this.#inner.sequenceAt(timestamp, now);
-  }
-  evictBefore(sequence: Sequence, durably?: boolean): void {
-    this.#inner.evictBefore(sequence, durably);
-  }
-  persistEvictions(): Awaitable<void> {
-    return this.#inner.persistEvictions?.();
-  }
-  forgetAfter(sequence: Sequence): Awaitable<void> {
-    return this.#inner.forgetAfter(sequence);
-  }
-  skipTo(sequence: Sequence): void {
-    this.#inner.skipTo(sequence);
-  }
-  empty(restartAt?: Sequence): Awaitable<void> {
-    return this.#inner.empty(restartAt);
+    return this.inner.skipRemoved?.(sequence) ?? false;
   }
 }
