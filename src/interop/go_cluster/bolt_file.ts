@@ -4,6 +4,7 @@
  */
 import type { OpenFile } from "../../ports/files.ts";
 import type { Offset } from "../../protocol/units.ts";
+import { viewOf } from "../../protocol/bytes.ts";
 import { GoFileCorrupt } from "./corruption.ts";
 
 const BRANCH = 1, LEAF = 2, META = 4;
@@ -189,10 +190,6 @@ export function fnv1a(bytes: Uint8Array): bigint {
   let hash = 0xcbf29ce484222325n;
   for (const byte of bytes) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
   return hash;
-}
-
-function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 function compare(a: Uint8Array, b: Uint8Array): number {

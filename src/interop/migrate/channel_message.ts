@@ -1,5 +1,5 @@
 /** Decodes a batch of a channel's stored messages. */
-import { COPIED_HEAD } from "../../protocol/administration.ts";
+import { messagesIn as storedIn } from "../../protocol/copied_messages.ts";
 import { bytes as data, int64, message } from "../../protocol/schema.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 
@@ -22,18 +22,8 @@ const Stored = message({ data: data(4), timestamp: int64(5), headers: data(100) 
 
 /** `first`: the first message's sequence. Throws RangeError or Malformed for an invalid batch. */
 export function messagesIn(bytes: Uint8Array, first: Sequence): ChannelMessage[] {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  const messages: ChannelMessage[] = [];
-  for (let at = 0; at < bytes.length;) {
-    const start = at + COPIED_HEAD;
-    at = start + view.getUint32(at, true);
-    const { data, timestamp, headers } = Stored.decode(bytes, start, at);
-    messages.push({
-      sequence: first + messages.length,
-      data,
-      timestamp,
-      ...headers.length > 0 && { hasHeaders: true },
-    });
-  }
-  return messages;
+  return [...storedIn(bytes)].map((stored, i) => {
+    const { data, timestamp, headers } = Stored.decode(stored);
+    return { sequence: first + i, data, timestamp, ...headers.length > 0 && { hasHeaders: true } };
+  });
 }

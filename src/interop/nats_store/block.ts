@@ -1,10 +1,10 @@
 /** Reads the records of a message block, `N.blk`. */
-import { sameBytes } from "../../protocol/bytes.ts";
+import { sameBytes, viewOf } from "../../protocol/bytes.ts";
 import { HighwayHash } from "../../protocol/highway_hash.ts";
 import { CHUNK_HEADER_SIZE, chunkSize, CorruptStream, decodeChunk } from "../../protocol/s2_stream.ts";
 import { fromHalves, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { CHECKSUM_SIZE, checksumKey } from "./checksum.ts";
-import { CorruptFile, Fields, viewOf } from "./fields.ts";
+import { CorruptFile, Fields } from "./fields.ts";
 
 export interface StoredMessage {
   readonly sequence: Sequence;

@@ -1,6 +1,7 @@
 /** A sparse bitmap of sequences, and nats-server's encoding of one. */
 import { fromHalves, type Sequence } from "../../protocol/units.ts";
-import { CorruptFile, type Fields, viewOf } from "./fields.ts";
+import { viewOf } from "../../protocol/bytes.ts";
+import { CorruptFile, type Fields } from "./fields.ts";
 
 const PAGE_BITS = 1024;
 const MAGIC = 0x16;

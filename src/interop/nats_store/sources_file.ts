@@ -3,10 +3,10 @@
  *
  *     | version 1 | count u64 | the stream's next sequence u64 | count × | name | position varint | identity | |
  */
-import { joined } from "../../protocol/bytes.ts";
+import { joined, viewOf } from "../../protocol/bytes.ts";
 import type { SourcesState } from "../../protocol/jetstream/mod.ts";
 import { varintLength, writeVarint } from "../../protocol/varint.ts";
-import { CorruptFile, Fields, viewOf } from "./fields.ts";
+import { CorruptFile, Fields } from "./fields.ts";
 
 export const SOURCES_FILE = "sources.db";
 const VERSION = 1;

@@ -3,7 +3,6 @@
  * idempotent, also across a change of leader. `stream_restores.ts` loads streams, and `replayed_streams.ts` has what these
  * commands do with a stream.
  */
-import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { assert } from "../../protocol/assert.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
@@ -13,6 +12,7 @@ import { Malformed } from "../../protocol/varint.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { type Channel, copyMark, durableRestoration, rebuildProblem } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
+import { messagesIn } from "../../protocol/copied_messages.ts";
 import type { AdminHandler, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
 import { commit, commitBarrier } from "../publish/mod.ts";
@@ -102,7 +102,7 @@ async function append(deps: AdminDependencies, request: AdminRequest): Promise<R
   const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
   const after = request.whole("last_seq");
-  const copied = messagesIn(request.bytes);
+  const copied = copiedIn(request.bytes);
   const problem = rebuildProblem(channel) ?? refusalToReplay(channel, copied);
   if (problem !== undefined) return { kind: "refused", text: problem };
   const present = channel.last - after;
@@ -135,22 +135,16 @@ function timeOf(copied: readonly CopiedMessage[], count: number): Nanos {
 }
 
 /** Throws BadAdminRequest. */
-function messagesIn(bytes: Uint8Array): CopiedMessage[] {
-  const messages: CopiedMessage[] = [];
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+function copiedIn(bytes: Uint8Array): CopiedMessage[] {
   try {
-    for (let at = 0; at < bytes.length;) {
-      const start = at + COPIED_HEAD;
-      at = start + view.getUint32(at, true);
-      if (at > bytes.length) throw new RangeError("a message ends early");
-      const { timestamp, fieldsStart, fieldsEnd } = splitStored(bytes, start, at);
-      messages.push({ timestamp, fields: bytes.subarray(fieldsStart, fieldsEnd) });
-    }
+    return [...messagesIn(bytes)].map((stored) => {
+      const { timestamp, fieldsStart, fieldsEnd } = splitStored(stored, 0, stored.length);
+      return { timestamp, fields: stored.subarray(fieldsStart, fieldsEnd) };
+    });
   } catch (error) {
     if (!(error instanceof RangeError || error instanceof Malformed)) throw error;
     throw new BadAdminRequest(`these are no copied messages: ${error.message}`);
   }
-  return messages;
 }
 
 /** Messages that were published together share an operation. In a stream their times differ by a nanosecond each. */

@@ -1,5 +1,5 @@
 /** Passes the records of one stream of a backup to the loader. */
-import { COPIED_HEAD, type RestoreRecord } from "../../protocol/administration.ts";
+import { type RestoreRecord } from "../../protocol/administration.ts";
 import { parseClientJson } from "../../protocol/client_json.ts";
 import {
   type ApiError,
@@ -17,6 +17,8 @@ import { storedFields } from "../../protocol/stored_fields.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import type { Channel } from "../../streaming/mod.ts";
+import { viewOf } from "../../protocol/bytes.ts";
+import { messagesIn } from "../../protocol/copied_messages.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 /** The part of `jetstream/load/stream_load.ts` that a restore uses. */
@@ -87,7 +89,7 @@ export class RestoredStream {
       this.isPrepared = true;
       return;
     }
-    for (const message of messagesIn(bytes, kind === "messages")) {
+    for (const message of loadedIn(bytes, kind === "messages")) {
       if (message.sequence > last) {
         throw new BadAdminRequest(`message ${message.sequence} follows the last one, ${last}`);
       }
@@ -99,17 +101,12 @@ export class RestoredStream {
 }
 
 /** `isConsecutive`: the first sequence precedes the messages, of which the deleted ones are empty. */
-function* messagesIn(bytes: Uint8Array, isConsecutive: boolean): Generator<LoadedMessage> {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+function* loadedIn(bytes: Uint8Array, isConsecutive: boolean): Generator<LoadedMessage> {
   try {
-    let sequence = isConsecutive ? Number(view.getBigUint64(0, true)) : 0;
-    for (let at = isConsecutive ? SEQUENCE_BYTES : 0; at < bytes.length; sequence++) {
-      const start = at + COPIED_HEAD;
-      at = start + view.getUint32(at, true);
-      if (at > bytes.length) throw new RangeError("a message ends early");
-      if (at === start) continue;
-      const message = storedFields(bytes.subarray(start, at));
-      yield isConsecutive ? { ...message, sequence } : message;
+    let next = isConsecutive ? Number(viewOf(bytes).getBigUint64(0, true)) : 0;
+    for (const stored of messagesIn(bytes.subarray(isConsecutive ? SEQUENCE_BYTES : 0))) {
+      const sequence = next++;
+      if (stored.length > 0) yield isConsecutive ? { ...storedFields(stored), sequence } : storedFields(stored);
     }
   } catch (error) {
     if (!(error instanceof RangeError || error instanceof Malformed)) throw error;
