@@ -7,5 +7,5 @@ export { openServerLog } from "./logging.ts";
 export { ProcessFiles } from "./process_files.ts";
 export { configurationProblems } from "./check.ts";
 export { hostOf, systemWith } from "./host.ts";
-export { ExitCode, type ProcessRequest, runProcess } from "./run.ts";
+export { runProcess } from "./run.ts";
 export { signalServer } from "./signal_command.ts";

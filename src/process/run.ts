@@ -20,7 +20,7 @@ import { FileFailed } from "../ports/files.ts";
 import type { Log } from "../ports/log.ts";
 import { NetworkFailed } from "../ports/network.ts";
 import { StoreFailed } from "../ports/store.ts";
-import { StartFailed } from "../protocol/errors.ts";
+import { messageOf, StartFailed } from "../protocol/errors.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import { type RunningServer, serve, STORES } from "../compose/mod.ts";
 import { identityLines } from "../server/mod.ts";
@@ -106,7 +106,7 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
   if (code !== ExitCode.failed) log.streaming.notice("Shutting down.");
   const tellsOfNats = code !== ExitCode.failed && running !== undefined && options.streaming.natsServer === "";
   if (tellsOfNats) log.nats.notice("Initiating Shutdown...");
-  await running?.stop().catch((error: unknown) => log.streaming.error(`Error on shutdown: ${textOf(error)}`));
+  await running?.stop().catch((error: unknown) => log.streaming.error(`Error on shutdown: ${messageOf(error)}`));
   if (tellsOfNats) log.nats.notice("Server Exiting..");
   files.stopped();
   stopSignals();
@@ -153,7 +153,7 @@ async function refuse({ line, hint }: StartRefusal, options: Options, log: Serve
 
 /** Prints a failure to open the log to the terminal, with a timestamp in whole seconds. */
 function logUnavailable(error: unknown): undefined {
-  printError(`${timeOfDay(false).slice(0, SECONDS_LENGTH)} ${textOf(error)}\n`);
+  printError(`${timeOfDay(false).slice(0, SECONDS_LENGTH)} ${messageOf(error)}\n`);
 }
 
 /** The length of `2026/11/22 09:46:19`. */
@@ -171,8 +171,4 @@ function failedToStart(error: unknown, log: ServerLog): number {
     return ExitCode.failed;
   }
   throw error;
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

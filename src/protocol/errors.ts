@@ -70,3 +70,8 @@ export class StartFailed extends Error {
     this.isWholeLine = options.isWholeLine ?? false;
   }
 }
+
+/** The text of anything thrown. */
+export function messageOf(thrown: unknown): string {
+  return thrown instanceof Error ? thrown.message : String(thrown);
+}

@@ -50,3 +50,19 @@ function isText(text: string, bytes: Uint8Array, start: number, length: number):
   }
   return true;
 }
+
+/** UTF-8 order, which differs from UTF-16 order only beyond the basic plane. */
+export function byBytes(a: string, b: string): number {
+  const length = Math.min(a.length, b.length);
+  for (let i = 0; i < length; i++) {
+    const left = a.charCodeAt(i);
+    const right = b.charCodeAt(i);
+    if (left !== right) return rank(left) - rank(right);
+  }
+  return a.length - b.length;
+}
+
+/** Surrogates encode code points above the basic plane, so they sort last. */
+function rank(unit: number): number {
+  return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit;
+}

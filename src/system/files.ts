@@ -11,6 +11,7 @@ import {
   type PendingCall,
 } from "../ports/files.ts";
 import type { Millis, Offset } from "../protocol/units.ts";
+import { byBytes } from "../protocol/text.ts";
 import { type DiskCall, diskCalls } from "./disk_calls.ts";
 import { isEntryName } from "./entry_names.ts";
 import { openFileLimits } from "./file_limit.ts";
@@ -369,16 +370,4 @@ function failed(action: string, path: string, cause: unknown): FileFailed {
   const { code, message } = cause as { code?: unknown; message?: string };
   const failure = failures.get(String(code)) ?? "other";
   return new FileFailed(failure, path, `cannot ${action} ${path}: ${message ?? cause}`, { cause });
-}
-
-const encoder = new TextEncoder();
-
-function byBytes(a: string, b: string): number {
-  const left = encoder.encode(a);
-  const right = encoder.encode(b);
-  const shared = Math.min(left.length, right.length);
-  for (let i = 0; i < shared; i++) {
-    if (left[i] !== right[i]) return left[i]! - right[i]!;
-  }
-  return left.length - right.length;
 }

@@ -12,17 +12,10 @@ export { systemFiles } from "./files.ts";
 export { isAnyHost } from "./any_address.ts";
 export { machineAddresses, systemNetwork } from "./network.ts";
 export { type LogSettings, type LogSink, ServerLog, terminalSink, timeOfDay } from "./log.ts";
-export { fileSink, type LogFileOptions } from "./log_file.ts";
-export { openSyslog, type SyslogOptions } from "./syslog.ts";
-export {
-  type HttpHandler,
-  type HttpOptions,
-  type HttpRequest,
-  type HttpResponse,
-  type HttpServer,
-  serveHttp,
-} from "./http.ts";
-export { interrupted, onSignals, type Signal } from "./signals.ts";
+export { fileSink } from "./log_file.ts";
+export { openSyslog } from "./syslog.ts";
+export { type HttpRequest, type HttpResponse, serveHttp } from "./http.ts";
+export { interrupted, onSignals } from "./signals.ts";
 export { memoryLimit } from "./memory_limit.ts";
 export { keepWithin } from "./memory_pressure.ts";
 export * from "./process.ts";

@@ -4,7 +4,7 @@
  */
 import type { OpenFile } from "../../ports/files.ts";
 import type { Offset } from "../../protocol/units.ts";
-import { viewOf } from "../../protocol/bytes.ts";
+import { compareBytes, viewOf } from "../../protocol/bytes.ts";
 import { GoFileCorrupt } from "./corruption.ts";
 
 const BRANCH = 1, LEAF = 2, META = 4;
@@ -101,7 +101,7 @@ export class BoltFile {
       const element = PAGE_HEADER + i * ELEMENT;
       if (flags === BRANCH) {
         // An element's subtree holds the keys from its own key up to, but not including, the next element's.
-        if (from !== undefined && i + 1 < count && compare(this.#branchKey(page, element + ELEMENT), from) <= 0) {
+        if (from !== undefined && i + 1 < count && compareBytes(this.#branchKey(page, element + ELEMENT), from) <= 0) {
           continue;
         }
         const child = Number(view.getBigUint64(element + 8, true));
@@ -113,7 +113,7 @@ export class BoltFile {
       const end = middle + view.getUint32(element + 12, true);
       if (end > page.bytes.length) throw this.#corrupt(at + element, "an entry reaches beyond its page");
       const key = page.bytes.subarray(start, middle);
-      if (from !== undefined && compare(key, from) < 0) continue;
+      if (from !== undefined && compareBytes(key, from) < 0) continue;
       if (!visit(key, page.bytes.subarray(middle, end), at + middle, view.getUint32(element, true))) return false;
     }
     return true;
@@ -190,10 +190,4 @@ export function fnv1a(bytes: Uint8Array): bigint {
   let hash = 0xcbf29ce484222325n;
   for (const byte of bytes) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
   return hash;
-}
-
-function compare(a: Uint8Array, b: Uint8Array): number {
-  const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
-  return a.length - b.length;
 }

@@ -1,4 +1,5 @@
 /** Writes a new bbolt database: two meta pages, a leaf with the buckets, and a page for each large bucket. */
+import { compareBytes } from "../../protocol/bytes.ts";
 import { fnv1a } from "./bolt_file.ts";
 
 const PAGE = 4096;
@@ -52,7 +53,7 @@ interface Element {
 
 function leaf(id: number, elements: readonly Element[]): Uint8Array {
   if (elements.length > MOST_ENTRIES) throw new RangeError(`${elements.length} entries do not fit into one page`);
-  const sorted = [...elements].sort((a, b) => compare(a.key, b.key));
+  const sorted = [...elements].sort((a, b) => compareBytes(a.key, b.key));
   const size = sorted.reduce((sum, { key, value }) => sum + ELEMENT + key.length + value.length, HEADER);
   const bytes = new Uint8Array(size);
   const view = new DataView(bytes.buffer);
@@ -101,13 +102,7 @@ function meta(id: number, end: number): Uint8Array {
 }
 
 function sortedByKey<T>(list: (readonly [Uint8Array, T])[]): (readonly [Uint8Array, T])[] {
-  return list.sort(([a], [b]) => compare(a, b));
-}
-
-function compare(a: Uint8Array, b: Uint8Array): number {
-  const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
-  return a.length - b.length;
+  return list.sort(([a], [b]) => compareBytes(a, b));
 }
 
 function bytesOf(text: string): Uint8Array {

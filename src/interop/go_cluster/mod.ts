@@ -4,7 +4,7 @@
  * Must not know this server's own log, or how nodes agree which state counts.
  */
 export { GoFileCorrupt } from "./corruption.ts";
-export { holdsGoNode, type NodePast, type ReadingOptions, readNodePast, SealedWithAnotherKey } from "./node_past.ts";
-export { type GoNodeContent, writeGoNode } from "./go_node_writer.ts";
+export { type NodePast, readNodePast, SealedWithAnotherKey } from "./node_past.ts";
+export { writeGoNode } from "./go_node_writer.ts";
 export { goPredecessors } from "./go_node.ts";
-export { type Channel, type GoSubscription, type Group, groupLastSent, type State, subscriptionsOf } from "./state.ts";
+export { type Channel, groupLastSent, type State, subscriptionsOf } from "./state.ts";

@@ -5,4 +5,4 @@
  */
 export * from "./formats.ts";
 export { directoryFolder, type StreamFolder } from "./stream_folder.ts";
-export { openStream, type OpenStreamOptions, type StoredConsumer, type StoredStream } from "./stored_stream.ts";
+export { openStream, type StoredConsumer, type StoredStream } from "./stored_stream.ts";

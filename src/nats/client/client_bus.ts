@@ -1,4 +1,5 @@
 /** The message bus over a client connection to an external NATS server. */
+import { messageOf } from "../../protocol/errors.ts";
 import { type ProtocolHandler, QueuedIteratorImpl, type Status } from "./library.ts";
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -14,7 +15,7 @@ import type { Network } from "../../ports/network.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { DataPlane } from "./data_plane.ts";
-import { connectFailure, NatsFailed, reasonOf, textOf } from "./errors.ts";
+import { connectFailure, NatsFailed, reasonOf } from "./errors.ts";
 import { RepeatedFailureLog } from "./repeated_failure_log.ts";
 import { libraryConnection } from "./nats_core.ts";
 import { type ClientBusOptions, linkOf } from "./client_bus_options.ts";
@@ -290,7 +291,9 @@ class ClientBus implements MessageBus {
     this.#requests.abandon();
     if (this.#closing) return;
     if (this.#told === true) this.#failures.end();
-    const line = `connection "${this.#name}" has been disconnected: ${reason === undefined ? "EOF" : textOf(reason)}`;
+    const line = `connection "${this.#name}" has been disconnected: ${
+      reason === undefined ? "EOF" : messageOf(reason)
+    }`;
     if (this.#failures.isNews(line)) this.#log.error(line);
     this.#tell(false);
   }

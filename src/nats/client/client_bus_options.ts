@@ -1,6 +1,7 @@
 /** Converts the options for an external NATS server to those of `@nats-io/nats-core`. */
+import { messageOf } from "../../protocol/errors.ts";
 import { type Auth, type ConnectionOptions, jwtAuthenticator, nkeyAuthenticator, nkeys } from "./library.ts";
-import { NatsFailed, textOf } from "./errors.ts";
+import { NatsFailed } from "./errors.ts";
 import { type KnownServer, ServerList } from "./server_list.ts";
 import { parseServerUrl } from "./server_url.ts";
 import { checkedTls, type ClientTls } from "./tls_options.ts";
@@ -107,7 +108,7 @@ function checkedSeed(seed: string): Uint8Array {
   try {
     if (nkeys.fromSeed(bytes).getPublicKey().startsWith("U")) return bytes;
   } catch (cause) {
-    throw new NatsFailed("BAD_CREDENTIALS", `nats: invalid nkey seed: ${textOf(cause)}`, { cause });
+    throw new NatsFailed("BAD_CREDENTIALS", `nats: invalid nkey seed: ${messageOf(cause)}`, { cause });
   }
   return fail("nats: Not a valid nkey user seed");
 }

@@ -1,5 +1,6 @@
 /** The errors of a connection to a NATS server, with the texts that operators know from the NATS clients. */
 import { NetworkFailed } from "../../ports/network.ts";
+import { messageOf } from "../../protocol/errors.ts";
 
 export type NatsFailureCode =
   | "NO_SERVERS"
@@ -25,7 +26,7 @@ export class NatsFailed extends Error {
 /** The error of {@link connectBus} if no server accepted. `cause` is the last server's error. */
 export function connectFailure(cause: unknown): NatsFailed {
   if (cause instanceof NatsFailed) return cause;
-  const text = textOf(cause);
+  const text = messageOf(cause);
   const refusal = serverRefusal(text, cause);
   if (refusal.code !== "OTHER") return refusal;
   if (isNetworkCode(cause, "ECONNREFUSED")) return noServers(cause);
@@ -40,17 +41,12 @@ export function connectFailure(cause: unknown): NatsFailed {
 /** Returns why one server did not accept the connection. */
 export function reasonOf(cause: unknown): string {
   const failure = connectFailure(cause);
-  return failure.code === "NO_SERVERS" ? textOf(failure.cause) : failure.message;
+  return failure.code === "NO_SERVERS" ? messageOf(failure.cause) : failure.message;
 }
 
 /** No server listens at any address in the list. */
 export function noServers(cause: unknown): NatsFailed {
   return new NatsFailed("NO_SERVERS", "nats: no servers available for connection", { cause });
-}
-
-/** The text of anything thrown. */
-export function textOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
 /** Returns the error for a server's `-ERR`. */

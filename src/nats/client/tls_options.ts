@@ -1,6 +1,7 @@
 /** The client's TLS options, validated before anything is dialed. */
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from "node:crypto";
-import { NatsFailed, textOf } from "./errors.ts";
+import { messageOf } from "../../protocol/errors.ts";
+import { NatsFailed } from "./errors.ts";
 
 /** The TLS options towards NATS. Certificates and keys are PEM texts, not file names. */
 export interface ClientTls {
@@ -48,6 +49,6 @@ function check(what: string, run: () => void): void {
   try {
     run();
   } catch (cause) {
-    throw new NatsFailed("BAD_CREDENTIALS", `${what}: ${textOf(cause)}`, { cause });
+    throw new NatsFailed("BAD_CREDENTIALS", `${what}: ${messageOf(cause)}`, { cause });
   }
 }

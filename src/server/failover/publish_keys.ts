@@ -1,6 +1,6 @@
 /** A set of STAN publishes, keyed by the bytes of client and guid. It allocates nothing per message. */
 import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
-import { copyBytes, sameBytes } from "../../protocol/bytes.ts";
+import { copyBytes, grown, sameBytes } from "../../protocol/bytes.ts";
 
 const FIRST_BYTES = 64 * 1024;
 const FIRST_KEYS = 1024;
@@ -95,11 +95,6 @@ export class PublishKeys {
     this.#slots = new Int32Array(2 * this.#slots.length);
     for (let key = 0; key < this.size; key++) this.#place(key, this.#fields[key * FIELDS + 3]!);
   }
-}
-
-function grown<T extends Uint8Array | Int32Array>(from: T, to: T): T {
-  to.set(from);
-  return to;
 }
 
 /** FNV-1a over client and guid, folded so that the low bits are well mixed. */

@@ -15,7 +15,8 @@ import {
   type State,
   type Subscription,
 } from "../../streaming/mod.ts";
-import { byBytes, pageOf, paging, wholeNumber } from "./paging.ts";
+import { byBytes } from "../../protocol/text.ts";
+import { pageOf, paging, wholeNumber } from "./paging.ts";
 import type { StartupProblem } from "./startup_problems.ts";
 import type { JetStreamState } from "./status_streams.ts";
 import { findSubscriptions } from "./subscription_list.ts";

@@ -1,4 +1,5 @@
 /** Pages and sorts lists as the Go server does. */
+import { byBytes } from "../../protocol/text.ts";
 
 const PAGE_LIMIT = 1024;
 
@@ -25,22 +26,6 @@ export function wholeNumber(text: string | null): number | undefined {
 export function pageOf<T>(items: ReadonlyMap<string, T>, { offset, limit }: Paging): T[] {
   const names = [...items.keys()].sort(byBytes);
   return names.slice(offset, offset + limit).map((name) => items.get(name)!);
-}
-
-/** UTF-8 order, which differs from UTF-16 order only beyond the basic plane. */
-export function byBytes(a: string, b: string): number {
-  const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) {
-    const left = a.charCodeAt(i);
-    const right = b.charCodeAt(i);
-    if (left !== right) return rank(left) - rank(right);
-  }
-  return a.length - b.length;
-}
-
-/** Surrogates encode code points above the basic plane, so they sort last. */
-function rank(unit: number): number {
-  return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit;
 }
 
 export type Compare<T> = (a: T, b: T) => number;

@@ -17,10 +17,11 @@ import {
   type Subscription,
   undeliveredTo,
 } from "../../streaming/mod.ts";
+import { byBytes } from "../../protocol/text.ts";
 import { diagnoseSubscription } from "./consumer_diagnosis.ts";
 import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
-import { byBytes, highestFirst, sortedPage } from "./paging.ts";
+import { highestFirst, sortedPage } from "./paging.ts";
 import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } from "./status_query.ts";
 import type { RateOf } from "./rates.ts";
 import { kindOf, nameOf } from "./status_streams.ts";

@@ -3,8 +3,9 @@ import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import { type Channel, type Consumer, isIndexed, type StorageBytes, type StreamChannel } from "../../streaming/mod.ts";
+import { byBytes } from "../../protocol/text.ts";
 import type { Monitored } from "./pages.ts";
-import { byBytes, highestFirst, sortedPage } from "./paging.ts";
+import { highestFirst, sortedPage } from "./paging.ts";
 import type { RateOf } from "./rates.ts";
 import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } from "./status_query.ts";
 

@@ -1,7 +1,7 @@
 /** Searches the subscriptions of all channels, and counts them by condition. */
 import { type ConditionName, conditionNameOf, ownerOf, type Subscription, undeliveredTo } from "../../streaming/mod.ts";
+import { byBytes } from "../../protocol/text.ts";
 import type { Monitored } from "./pages.ts";
-import { byBytes } from "./paging.ts";
 
 /** An empty field matches every subscription. */
 export interface SubscriptionFilter {

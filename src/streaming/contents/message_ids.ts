@@ -6,7 +6,7 @@
  * positions from the newest to the oldest, and ends at the first position that has left the queue. Eviction therefore
  * only advances the queue's start.
  */
-import { copyBytes, sameBytes } from "../../protocol/bytes.ts";
+import { copyBytes, grown, sameBytes } from "../../protocol/bytes.ts";
 import { encodeText } from "../../protocol/text.ts";
 import type { Millis, Offset, Sequence } from "../../protocol/units.ts";
 
@@ -217,10 +217,10 @@ class Page {
     const row = this.#used++;
     const start = startOf(this.#words, row);
     if (row * WORDS === this.#words.length) {
-      this.#words = copied(this.#words, new Int32Array(2 * row * WORDS));
-      this.#numbers = copied(this.#numbers, new Float64Array(2 * row * 2));
+      this.#words = grown(this.#words, new Int32Array(2 * row * WORDS));
+      this.#numbers = grown(this.#numbers, new Float64Array(2 * row * 2));
     }
-    if (start + length > this.#bytes.length) this.#bytes = copied(this.#bytes, new Uint8Array(2 * start + length));
+    if (start + length > this.#bytes.length) this.#bytes = grown(this.#bytes, new Uint8Array(2 * start + length));
     this.#words[row * WORDS + END] = copyBytes(scratch, 0, length, this.#bytes, start);
     this.#words[row * WORDS + HASH] = hash;
     this.#numbers[2 * row] = sequence;
@@ -291,9 +291,4 @@ class Page {
 
 function startOf(words: Int32Array, row: number): Offset {
   return row === 0 ? 0 : words[(row - 1) * WORDS + END]!;
-}
-
-function copied<T extends Int32Array | Float64Array | Uint8Array>(from: T, into: T): T {
-  into.set(from);
-  return into;
 }

@@ -73,7 +73,6 @@ export {
   emptyState,
   hasIndex,
   type IndexedChannel,
-  type IndexedStream,
   indexOf,
   isIndexed,
   type QueueGroup,

@@ -67,7 +67,10 @@ function isHere(subscription: Subscription): boolean {
 }
 
 /** Returns {@link Backlog.missed} alone, which is cheap. `first` is the channel's first message. */
-export function missedBy({ channel, position, members }: Durable, first: Sequence): number {
+export function missedBy(
+  { channel, position, members }: Pick<Durable, "channel" | "position" | "members">,
+  first: Sequence,
+): number {
   const consumer = members[0]?.group?.consumer;
   // With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer.
   const wantsAll = consumer === undefined ||

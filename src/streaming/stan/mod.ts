@@ -66,4 +66,4 @@ export {
   nextFor,
   undeliveredTo,
 } from "./subscription_condition.ts";
-export { close, positionBefore, revoke, subscribe, unsubscribe } from "./subscription_lifecycle.ts";
+export { positionBefore, revoke, subscribe, unsubscribe } from "./subscription_lifecycle.ts";

@@ -3,6 +3,7 @@
  * which the monitoring pages and the admin commands share. A follower reports only what the replicated state shows.
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import { missedBy } from "./backlog.ts";
 import { type Destination, movedTo } from "./moved.ts";
 import { countUndelivered, filtersOf, firstUndelivered, isUnwanted, type Subscription } from "../core/mod.ts";
 
@@ -67,7 +68,13 @@ export function conditionOf(subscription: Subscription, first: Sequence, leader:
     name,
     undelivered,
     unacknowledged: pending.size - (unsent?.size ?? 0),
-    missed: leader === "here" ? missedBy(subscription, first) : 0,
+    missed: leader === "here" && movedTo(subscription) === undefined
+      ? missedBy({
+        channel: subscription.channel,
+        position: subscription.group ?? subscription,
+        members: [subscription],
+      }, first)
+      : 0,
     oldest: oldestOf(pending.keys().filter((sequence) => unsent?.has(sequence) !== true)),
     ...(nextAttempt === undefined ? {} : { nextAttempt }),
     ...(moved === undefined ? {} : { moved }),
@@ -91,17 +98,6 @@ export function isStalled({ consumer }: Subscription, name: ConditionName): bool
   if (name !== "unasked" || consumer === undefined) return STALLED.has(name);
   const { redeliveryQueue, keys } = consumer.dispatch;
   return redeliveryQueue.values().some((sequence) => keys?.unsent.has(sequence) !== true);
-}
-
-/** With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer. */
-function missedBy(subscription: Subscription, first: Sequence): number {
-  if (movedTo(subscription) !== undefined) return 0;
-  const { channel, group } = subscription;
-  const { lastSent, missed } = group ?? subscription;
-  const consumer = group?.consumer;
-  const wantsAll = consumer === undefined ||
-    (filtersOf(consumer.config).length === 0 && channel.stream?.config.retention === "limits");
-  return missed + (wantsAll ? Math.max(0, first - lastSent - 1) : 0);
 }
 
 /** Returns the number of messages not yet sent to the subscription or its group; 0 if it has moved to JetStream. */
