@@ -27,3 +27,4 @@ export type * from "./options.ts";
 export type { StoreType } from "./store_type.ts";
 export { helpOf } from "./usage.ts";
 export type * from "./nats_options.ts";
+export { cleanPath } from "./language/mod.ts";

@@ -1,5 +1,5 @@
 /** The monitoring listener: one HTTP server for the pages of NATS and of streaming. */
-import type { NatsOptions } from "../config/mod.ts";
+import { cleanPath, type NatsOptions } from "../config/mod.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Files } from "../ports/files.ts";
 import type { Log } from "../ports/log.ts";
@@ -110,7 +110,8 @@ export async function respond(
   { path, query, address, agent }: HttpRequest,
   pages: Pages<SharedPage>,
 ): Promise<HttpResponse> {
-  const cleaned = cleanPath(path);
+  const bare = cleanPath(`/${path}`);
+  const cleaned = path.endsWith("/") && bare !== "/" ? `${bare}/` : bare;
   if (cleaned !== path) {
     const search = query.toString();
     const location = search === "" ? cleaned : `${cleaned}?${search}`;
@@ -128,15 +129,4 @@ export async function respond(
 
 function attribute(text: string): string {
   return text.replace(/[<>&"']/g, (character) => `&#${character.charCodeAt(0)};`);
-}
-
-/** Removes empty and dot segments, and keeps a trailing slash. */
-function cleanPath(path: string): string {
-  const kept: string[] = [];
-  for (const segment of path.split("/")) {
-    if (segment === "..") kept.pop();
-    else if (segment !== "" && segment !== ".") kept.push(segment);
-  }
-  const cleaned = `/${kept.join("/")}`;
-  return path.endsWith("/") && cleaned !== "/" ? `${cleaned}/` : cleaned;
 }

@@ -1,5 +1,5 @@
 /** Passes the records of one stream of a backup to the loader. */
-import { type RestoreRecord } from "../../protocol/administration.ts";
+import type { RestoreRecord } from "../../protocol/administration.ts";
 import { parseClientJson } from "../../protocol/client_json.ts";
 import {
   type ApiError,

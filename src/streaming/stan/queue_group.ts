@@ -59,6 +59,25 @@ export function takesPlaceholder(channel: Channel, name: string): boolean {
   return channel.groups.get(name)?.placeholder !== undefined;
 }
 
+/** Adds a new subscription to the channel. A member's durable name is part of its group's name. */
+export function addSubscription(
+  channel: Channel,
+  group: QueueGroup | undefined,
+  operation: Subscribe,
+  lastSent: Sequence,
+): Subscription {
+  const { clientId, inbox, ackInbox, maxInFlight, ackWaitInSecs, durableName } = operation;
+  const subscription = subscriptionOf(channel, group, {
+    ...{ id: ++channel.lastSubscriptionId, clientId, inbox, ackInbox, maxInFlight, ackWaitInSecs, lastSent },
+    queueGroup: group?.name ?? "",
+    durableName: group === undefined ? durableName : "",
+    isDurable: durableName !== "",
+    isClosed: false,
+  });
+  channel.subscriptions.set(subscription.id, subscription);
+  return subscription;
+}
+
 /** Adds a member, or turns the placeholder into one. `startAfter` counts for the first member of a new group only. */
 export function join(
   context: Context,
@@ -80,20 +99,7 @@ export function join(
     storeRecord(context, placeholder, "update");
     return placeholder;
   }
-  const member = subscriptionOf(channel, group, {
-    id: ++channel.lastSubscriptionId,
-    clientId: operation.clientId,
-    queueGroup: name,
-    inbox: operation.inbox,
-    ackInbox: operation.ackInbox,
-    maxInFlight: operation.maxInFlight,
-    ackWaitInSecs: operation.ackWaitInSecs,
-    durableName: "",
-    lastSent: group.lastSent,
-    isDurable: operation.durableName !== "",
-    isClosed: false,
-  });
-  channel.subscriptions.set(member.id, member);
+  const member = addSubscription(channel, group, operation, group.lastSent);
   group.members.push(member);
   bringOnline(member, client);
   storeRecord(context, member, "create");

@@ -5,7 +5,7 @@
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { missedBy } from "./backlog.ts";
 import { type Destination, movedTo } from "./moved.ts";
-import { countUndelivered, filtersOf, firstUndelivered, isUnwanted, type Subscription } from "../core/mod.ts";
+import { countUndelivered, firstUndelivered, isUnwanted, type Subscription } from "../core/mod.ts";
 
 export const CONDITIONS = [
   /** All messages are acknowledged. */
@@ -58,7 +58,8 @@ const OLDEST_MAX = 5;
 
 /** The condition of a subscription whose channel's first message is `first`. */
 export function conditionOf(subscription: Subscription, first: Sequence, leader: Leader): Condition {
-  const { pending } = subscription;
+  const { channel, group, pending } = subscription;
+  const positioned = { channel, position: group ?? subscription, members: [subscription] };
   const unsent = subscription.consumer?.dispatch.keys?.unsent;
   const undelivered = undeliveredTo(subscription, first);
   const name = nameOf(subscription, undelivered, leader);
@@ -68,13 +69,7 @@ export function conditionOf(subscription: Subscription, first: Sequence, leader:
     name,
     undelivered,
     unacknowledged: pending.size - (unsent?.size ?? 0),
-    missed: leader === "here" && movedTo(subscription) === undefined
-      ? missedBy({
-        channel: subscription.channel,
-        position: subscription.group ?? subscription,
-        members: [subscription],
-      }, first)
-      : 0,
+    missed: leader === "here" && moved === undefined ? missedBy(positioned, first) : 0,
     oldest: oldestOf(pending.keys().filter((sequence) => unsent?.has(sequence) !== true)),
     ...(nextAttempt === undefined ? {} : { nextAttempt }),
     ...(moved === undefined ? {} : { moved }),

@@ -16,11 +16,10 @@ import {
   type State,
   type Subscription,
   subscriptionLine,
-  subscriptionOf,
   takeOffline,
   takeOver,
 } from "../core/mod.ts";
-import { join, leave, storeRecord, takesPlaceholder } from "./queue_group.ts";
+import { addSubscription, join, leave, storeRecord, takesPlaceholder } from "./queue_group.ts";
 import { clientOfShared, groupOf } from "./shared_durables.ts";
 
 /** Attaches a subscription. Nothing is sent to it before the client has its reply ({@link Machine.started}). */
@@ -82,20 +81,7 @@ function attach(context: Context, channel: Channel, operation: Subscribe, client
   const key = operation.durableName === "" ? "" : durableKey(operation.clientId, channel.name, operation.durableName);
   const durable = channel.durables.get(key);
   if (durable !== undefined) return resume(context, durable, operation, client, now);
-  const subscription = subscriptionOf(channel, undefined, {
-    id: ++channel.lastSubscriptionId,
-    clientId: operation.clientId,
-    queueGroup: "",
-    inbox: operation.inbox,
-    ackInbox: operation.ackInbox,
-    maxInFlight: operation.maxInFlight,
-    ackWaitInSecs: operation.ackWaitInSecs,
-    durableName: operation.durableName,
-    lastSent: startAfter,
-    isDurable: operation.durableName !== "",
-    isClosed: false,
-  });
-  channel.subscriptions.set(subscription.id, subscription);
+  const subscription = addSubscription(channel, undefined, operation, startAfter);
   if (key !== "") channel.durables.set(key, subscription);
   bringOnline(subscription, client);
   storeRecord(context, subscription, "create");

@@ -27,9 +27,9 @@ Deno.test("an account's view shows its own streams, also after a snapshot has re
   const shown = () =>
     views.map(({ streams, subjects }) => [streams.get("foo")?.name, subjects.findCovering("foo")?.value, streams.size]);
   const nothing = [undefined, undefined, 0];
-  follower.machine.restore(withTwoAccounts().machine.snapshot(), follower.now);
+  follower.machine.restore(withTwoAccounts().machine.snapshot());
   assert.deepEqual(shown(), [["foo", "foo", 1], ["$JS.@B.foo", "foo", 1], nothing]);
-  follower.machine.restore(new MachineDriver().machine.snapshot(), follower.now);
+  follower.machine.restore(new MachineDriver().machine.snapshot());
   assert.deepEqual(shown(), [nothing, nothing, nothing]);
 });
 
