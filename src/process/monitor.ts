@@ -1,5 +1,5 @@
 /** The monitoring listener: one HTTP server for the pages of NATS and of streaming. */
-import type { NatsOptions } from "../config/mod.ts";
+import { cleanPath, type NatsOptions } from "../config/mod.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Files } from "../ports/files.ts";
 import type { Log } from "../ports/log.ts";
@@ -35,13 +35,12 @@ export async function startMonitor(
   nats: NatsOptions,
   pages: Pages,
   { clock, files, log, embedded, login: openLogin }: MonitorContext,
-): Promise<Monitor | undefined> {
+): Promise<Monitor> {
   if (nats.httpPort !== 0 && nats.httpsPort !== 0) {
     throw new StartFailed(`can't specify both HTTP (${nats.httpPort}) and HTTPs (${nats.httpsPort}) ports`);
   }
   const isSecure = nats.httpsPort !== 0;
   const asked = isSecure ? nats.httpsPort : nats.httpPort;
-  if (asked === 0) return undefined;
   let tls = isSecure ? tlsFiles(nats, files) : undefined;
   const port = asked === -1 ? 0 : asked;
   const shared = new SharedPages(pages, clock);
@@ -111,7 +110,8 @@ export async function respond(
   { path, query, address, agent }: HttpRequest,
   pages: Pages<SharedPage>,
 ): Promise<HttpResponse> {
-  const cleaned = cleanPath(path);
+  const bare = cleanPath(`/${path}`);
+  const cleaned = path.endsWith("/") && bare !== "/" ? `${bare}/` : bare;
   if (cleaned !== path) {
     const search = query.toString();
     const location = search === "" ? cleaned : `${cleaned}?${search}`;
@@ -129,15 +129,4 @@ export async function respond(
 
 function attribute(text: string): string {
   return text.replace(/[<>&"']/g, (character) => `&#${character.charCodeAt(0)};`);
-}
-
-/** Removes empty and dot segments, and keeps a trailing slash. */
-function cleanPath(path: string): string {
-  const kept: string[] = [];
-  for (const segment of path.split("/")) {
-    if (segment === "..") kept.pop();
-    else if (segment !== "" && segment !== ".") kept.push(segment);
-  }
-  const cleaned = `/${kept.join("/")}`;
-  return path.endsWith("/") && cleaned !== "/" ? `${cleaned}/` : cleaned;
 }

@@ -74,7 +74,6 @@ export {
   indexOf,
   isAhead,
   isIndexed,
-  type KnownPublishes,
   ownerOf,
   publishTime,
   type QueueGroup,
@@ -146,6 +145,7 @@ export {
   type ChannelSnapshot,
   decodeSnapshot,
   decodeSnapshotInSteps,
+  recentPublishes,
   SnapshotWriter,
   type StateSnapshot,
 } from "./snapshot/mod.ts";

@@ -3,8 +3,9 @@
  * which the monitoring pages and the admin commands share. A follower reports only what the replicated state shows.
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import { missedBy } from "./backlog.ts";
 import { type Destination, movedTo } from "./moved.ts";
-import { countUndelivered, filtersOf, firstUndelivered, isUnwanted, type Subscription } from "../core/mod.ts";
+import { countUndelivered, firstUndelivered, isUnwanted, type Subscription } from "../core/mod.ts";
 
 export const CONDITIONS = [
   /** All messages are acknowledged. */
@@ -57,7 +58,8 @@ const OLDEST_MAX = 5;
 
 /** The condition of a subscription whose channel's first message is `first`. */
 export function conditionOf(subscription: Subscription, first: Sequence, leader: Leader): Condition {
-  const { pending } = subscription;
+  const { channel, group, pending } = subscription;
+  const positioned = { channel, position: group ?? subscription, members: [subscription] };
   const unsent = subscription.consumer?.dispatch.keys?.unsent;
   const undelivered = undeliveredTo(subscription, first);
   const name = nameOf(subscription, undelivered, leader);
@@ -67,7 +69,7 @@ export function conditionOf(subscription: Subscription, first: Sequence, leader:
     name,
     undelivered,
     unacknowledged: pending.size - (unsent?.size ?? 0),
-    missed: leader === "here" ? missedBy(subscription, first) : 0,
+    missed: leader === "here" && moved === undefined ? missedBy(positioned, first) : 0,
     oldest: oldestOf(pending.keys().filter((sequence) => unsent?.has(sequence) !== true)),
     ...(nextAttempt === undefined ? {} : { nextAttempt }),
     ...(moved === undefined ? {} : { moved }),
@@ -91,17 +93,6 @@ export function isStalled({ consumer }: Subscription, name: ConditionName): bool
   if (name !== "unasked" || consumer === undefined) return STALLED.has(name);
   const { redeliveryQueue, keys } = consumer.dispatch;
   return redeliveryQueue.values().some((sequence) => keys?.unsent.has(sequence) !== true);
-}
-
-/** With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer. */
-function missedBy(subscription: Subscription, first: Sequence): number {
-  if (movedTo(subscription) !== undefined) return 0;
-  const { channel, group } = subscription;
-  const { lastSent, missed } = group ?? subscription;
-  const consumer = group?.consumer;
-  const wantsAll = consumer === undefined ||
-    (filtersOf(consumer.config).length === 0 && channel.stream?.config.retention === "limits");
-  return missed + (wantsAll ? Math.max(0, first - lastSent - 1) : 0);
 }
 
 /** Returns the number of messages not yet sent to the subscription or its group; 0 if it has moved to JetStream. */
