@@ -225,6 +225,7 @@ export class Monitoring {
       places: server?.health.places ?? [],
       startupProblems: this.startupProblems.all,
       jetstream: server?.jetstream?.inspector,
+      mqtt: server?.mqtt,
       connections: (query) => {
         const page = this.#lifecycle.nats?.page("/connz", query);
         return page?.status === 200 ? JSON.parse(page.body) : undefined;

@@ -60,3 +60,27 @@ export interface MqttHost {
   serve(term: number, listener: NodeListener): Cancel;
   tap(account: string, handler: (message: MqttMessage) => void): AccountTap;
 }
+
+export interface AccountStatus {
+  readonly account: string;
+  readonly sessions: number;
+  readonly connected: number;
+  readonly subscriptions: number;
+  readonly queuedMessages: number;
+  readonly retainedMessages: number;
+}
+
+/** What has happened since this server started, while it led. */
+export interface Counters {
+  /** Messages that were not queued for a session because its queue was full. */
+  overflowed: number;
+  /** Publishes that were refused for a limit, a full disk or by a stream. */
+  refused: number;
+  wills: number;
+}
+
+/** What monitoring shows. */
+export interface MqttStatus extends Readonly<Counters>, Pick<MqttHost, "connections" | "dropped"> {
+  /** Empty on a follower. */
+  readonly accounts: readonly AccountStatus[];
+}

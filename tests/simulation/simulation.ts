@@ -44,6 +44,9 @@ export const INVARIANTS = [
   "batches are whole",
   "counters are exact",
   "schedules fire exactly once",
+  "delivered as promised",
+  "one connection",
+  "wills are exact",
 ] as const;
 
 export type InvariantName = typeof INVARIANTS[number];

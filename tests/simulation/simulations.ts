@@ -6,6 +6,7 @@ import { serverSimulation } from "./servers/server_simulation.ts";
 import type { Simulation } from "./simulation.ts";
 import { streamSimulation } from "./streams/stream_simulation.ts";
 import { storageSimulation } from "./streams/storage_simulation.ts";
+import { mqttSimulation } from "./mqtt/mqtt_simulation.ts";
 
 export const SIMULATIONS: readonly Simulation[] = [
   raftSimulation,
@@ -14,4 +15,5 @@ export const SIMULATIONS: readonly Simulation[] = [
   jetStreamSimulation,
   streamSimulation,
   storageSimulation,
+  mqttSimulation,
 ];

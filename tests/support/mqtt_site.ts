@@ -14,7 +14,10 @@ import { RecordingLog } from "./recording_log.ts";
 import { SeededRandom } from "./seeded_random.ts";
 import { SocketNet, SocketProcess } from "./socket_net.ts";
 import { ProcessClock, VirtualClock } from "./virtual_clock.ts";
+import { loadReports } from "../../src/server/mod.ts";
 import "./preloaded.ts";
+
+await loadReports();
 
 /** In virtual time. Only a script that hangs reaches it. */
 const SCRIPT_TIMEOUT: Millis = 900_000;
@@ -110,6 +113,7 @@ export class SiteNode {
   fatal: string | undefined;
   /** Prepares the disk of each new process. */
   onDisk: (files: MemoryFiles) => void = () => {};
+  onLine: ((line: string) => void) | undefined;
   readonly host: string;
   #sockets: SocketProcess | undefined;
   #isOpen = false;
@@ -134,6 +138,7 @@ export class SiteNode {
     const network = this.#sockets = new SocketProcess(site.net, this.name, this.host, clock);
     const log = this.log = new RecordingLog();
     [this.isUp, this.#isOpen, this.fatal] = [true, false, undefined];
+    log.onLine = this.onLine;
     this.onDisk(files);
     const fail = (reason: string) => {
       if (this.clock !== clock || !this.isUp) return;

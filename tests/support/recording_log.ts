@@ -7,6 +7,7 @@ export class RecordingLog implements Log {
   readonly lines: string[] = [];
   readonly debugging: boolean;
   readonly tracing: boolean;
+  onLine: ((line: string) => void) | undefined;
   #waiting: (() => void)[] = [];
 
   constructor({ debugging = false, tracing = false } = {}) {
@@ -48,6 +49,7 @@ export class RecordingLog implements Log {
 
   #add(line: string): void {
     this.lines.push(line);
+    this.onLine?.(line);
     if (this.#waiting.length === 0) return;
     const waiting = this.#waiting;
     this.#waiting = [];

@@ -73,6 +73,7 @@ function* sectionsOf(server: Measured, listed: Listed): Generator<string> {
   yield serverMetrics(server, listed);
   yield measuredMetrics(server);
   yield accountMetrics(server);
+  yield mqttMetrics(server);
   yield diskMetrics(server);
   if (server.cluster !== undefined) yield raftMetrics(server.cluster, server.address);
 }
@@ -307,6 +308,24 @@ function accountMetrics({ jetstream, address }: Measured): string {
     ["nss_account_memory_bytes", "gauge", "Bytes in its memory streams, times their replicas", (each) => each.memory],
     ["nss_account_max_storage_bytes", "gauge", "Its limit for file streams, if it has no tiers", limit("max_storage")],
     ["nss_account_max_memory_bytes", "gauge", "Its limit for memory streams, if it has no tiers", limit("max_memory")],
+  ]);
+}
+
+function mqttMetrics({ mqtt, address }: Measured): string {
+  const status = mqtt?.status;
+  if (status === undefined) return "";
+  return table([status], () => labelText({ server_id: address }), [
+    ["nss_mqtt_connections", "gauge", "MQTT connections of this node", (each) => each.connections],
+    ["nss_mqtt_dropped_total", "counter", "Messages not sent: QoS 0 to a slow client, or too large", (s) => s.dropped],
+    ["nss_mqtt_overflowed_total", "counter", "Messages that a full queue has missed", (each) => each.overflowed],
+    ["nss_mqtt_refused_total", "counter", "Publishes that the broker could not store", (each) => each.refused],
+    ["nss_mqtt_wills_total", "counter", "Published wills", (each) => each.wills],
+  ]) + table(status.accounts, ({ account }) => labelText({ account, server_id: address }), [
+    ["nss_mqtt_sessions", "gauge", "MQTT sessions of the account", (each) => each.sessions],
+    ["nss_mqtt_connected_sessions", "gauge", "Its sessions with a connection", (each) => each.connected],
+    ["nss_mqtt_subscriptions", "gauge", "The subscriptions of its sessions", (each) => each.subscriptions],
+    ["nss_mqtt_queued_messages", "gauge", "The messages in their queues", (each) => each.queuedMessages],
+    ["nss_mqtt_retained_messages", "gauge", "Its retained messages", (each) => each.retainedMessages],
   ]);
 }
 

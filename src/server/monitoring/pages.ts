@@ -20,6 +20,7 @@ import { pageOf, paging, wholeNumber } from "./paging.ts";
 import type { StartupProblem } from "./startup_problems.ts";
 import type { JetStreamState } from "./status_streams.ts";
 import { findSubscriptions } from "./subscription_list.ts";
+import type { MqttStatus } from "../../ports/mqtt.ts";
 
 /** The input of all monitoring pages. */
 export interface Monitored {
@@ -67,6 +68,8 @@ export interface Monitored {
   readonly problems: HealthProblems;
   /** Absent when JetStream is disabled. */
   readonly jetstream?: JetStreamState | undefined;
+  /** Absent without an MQTT port. Reading `status` visits every session. */
+  readonly mqtt?: { readonly status: MqttStatus } | undefined;
   /** Returns the parsed `/connz` page, or `undefined` with an external NATS server. */
   readonly connections?: (query: URLSearchParams) => { total: number; connections: readonly object[] } | undefined;
   readonly startupProblems?: readonly StartupProblem[];

@@ -130,10 +130,19 @@ function overview(server: Monitored, summary: Summary, rateOf: RateOf): object {
     standing: summary.stalled.subscriptions + summary.stalled.consumers,
     stalled: summary.stalled,
     jetstream: server.jetstream !== undefined,
+    mqtt: server.leader === "here" ? mqttOf(server) : undefined,
     clients: streaming.clients.size,
     login: server.hasLogin || undefined,
     ...(cluster === undefined ? {} : { node_id: cluster.node_id, nodes: nodesOf(cluster) }),
   };
+}
+
+/** The totals of all accounts. */
+function mqttOf({ mqtt }: Monitored): object | undefined {
+  const accounts = mqtt?.status.accounts;
+  const total = (field: "sessions" | "connected" | "queuedMessages") =>
+    accounts?.reduce((sum, account) => sum + account[field], 0);
+  return accounts && { sessions: total("sessions"), connected: total("connected"), queued: total("queuedMessages") };
 }
 
 function fullest(places: Monitored["places"]): object {

@@ -3,7 +3,7 @@
  * tasks, one after the other.
  */
 import { sleep } from "../../ports/clock.ts";
-import type { AccountTap } from "../../ports/mqtt.ts";
+import type { AccountStatus, AccountTap } from "../../ports/mqtt.ts";
 import { SLICE_TIME, yieldToInput } from "../../ports/time_slices.ts";
 import { type ConnectionRequest, type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
@@ -27,15 +27,6 @@ import { required } from "../../protocol/assert.ts";
 const FULL_TIME: Millis = 3_000;
 /** The clock is read after this many tasks. */
 const TASKS_PER_CHECK = 256;
-
-export interface AccountStatus {
-  readonly account: string;
-  readonly sessions: number;
-  readonly connected: number;
-  readonly subscriptions: number;
-  readonly queuedMessages: number;
-  readonly retainedMessages: number;
-}
 
 /** How an account's broker begins. */
 export interface Beginning {

@@ -4,12 +4,12 @@ import type { JetStreamAccounts } from "../../ports/jetstream_accounts.ts";
 import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
-import type { NodeLink } from "../../ports/mqtt.ts";
+import type { Counters, MqttStatus, NodeLink } from "../../ports/mqtt.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { type Claim, type NodeRequest, Reason } from "../../protocol/mqtt/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { AccountBroker, type AccountStatus } from "./account_broker.ts";
-import type { AccountDependencies, Counters } from "./dependencies.ts";
+import { AccountBroker } from "./account_broker.ts";
+import type { AccountDependencies } from "./dependencies.ts";
 import { STREAM_NAME } from "./records.ts";
 import { Peer } from "./session.ts";
 
@@ -21,11 +21,6 @@ export interface BrokerDependencies extends Omit<AccountDependencies, "account" 
   readonly accounts: Pick<JetStreamAccounts, "streaming" | "limitsOf">;
   /** Resolves when the streams can be read. */
   readonly ready: Promise<void>;
-}
-
-export interface MqttStatus extends Readonly<Counters> {
-  /** Empty on a follower. */
-  readonly accounts: readonly AccountStatus[];
 }
 
 interface Served {
@@ -51,7 +46,9 @@ export class Broker {
   }
 
   get status(): MqttStatus {
-    return { ...this.#counters, accounts: [...this.#accounts.values()].map(({ broker }) => broker.status) };
+    const { connections, dropped } = this.#deps.host;
+    const accounts = [...this.#accounts.values()].map(({ broker }) => broker.status);
+    return { ...this.#counters, connections, dropped, accounts };
   }
 
   lead(): void {

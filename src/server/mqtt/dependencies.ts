@@ -2,20 +2,11 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
-import type { MqttHost } from "../../ports/mqtt.ts";
+import type { Counters, MqttHost } from "../../ports/mqtt.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
 import type { Publisher } from "../publish/mod.ts";
 import type { MessageReader, Recorder } from "../replica/mod.ts";
-
-/** What has happened since this server started, while it led. */
-export interface Counters {
-  /** Messages that were not queued for a session because its queue was full. */
-  overflowed: number;
-  /** Publishes that were refused for a limit, a full disk or by a stream. */
-  refused: number;
-  wills: number;
-}
 
 export interface AccountDependencies {
   /** The name in NATS. */

@@ -70,8 +70,7 @@ siteTest("monitoring shows connections, sessions and queues", {}, async (site) =
     [],
   ]);
   assert.equal((await node.page("/varz")).mqtt.port, 1883);
-  const counts = { sessions: 1, connected: 1, subscriptions: 1, queued_messages: 1, retained_messages: 1 };
-  assert.deepEqual((await node.page("/streaming/statusz")).mqtt.accounts, [{ account: "$G", ...counts }]);
+  assert.deepEqual((await node.page("/streaming/statusz")).mqtt, { sessions: 1, connected: 1, queued: 1 });
   const metrics = (await node.server!.page("/metrics", new URLSearchParams()))!.body;
   assert.match(metrics, /^nss_mqtt_queued_messages\{.*account="\$G".*\} 1$/m);
   assert.match(metrics, /^nss_mqtt_connections\b.* 1$/m);

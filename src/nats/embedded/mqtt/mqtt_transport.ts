@@ -20,6 +20,7 @@ import type { Refusal } from "./rights.ts";
 
 /** The time for CONNECT on a port without users, where the authentication timeout would be too short for slow links. */
 const CONNECT_TIMEOUT: Millis = 10_000;
+const LINGER_TIME: Millis = 1_000;
 
 /** The reason codes for the close reasons that all clients share. Any other is a matter of authorization. */
 const SHARED_REASONS: ReadonlyMap<string, number> = new Map([
@@ -183,6 +184,11 @@ export abstract class MqttTransport extends Client {
   /** A client whose packet is refused has often sent further ones. */
   protected override get isOverrun(): boolean {
     return this.#isParsing;
+  }
+
+  /** A client replies to the acks that precede DISCONNECT before it reads the reason. */
+  protected override get lingerTime(): Millis {
+    return this.isAccepted ? LINGER_TIME : super.lingerTime;
   }
 
   protected override stopTimers(): void {

@@ -215,9 +215,13 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     drain(this.outbox, this.server.clock, this.isOverrun ? () => this.#linger() : disconnect, disconnect);
   }
 
-  /** Discards the rest of an oversized message. */
+  protected get lingerTime(): Millis {
+    return LINGER_TIME;
+  }
+
+  /** Discards the input that follows an error. */
   #linger(): void {
-    this.server.clock.wakeAt(this.server.clock.now() + LINGER_TIME, () => this.#disconnect());
+    this.server.clock.wakeAt(this.server.clock.now() + this.lingerTime, () => this.#disconnect());
     const rest = new Uint8Array(64 * 1024);
     const drop = async () => {
       let allowance = LINGER_PAYLOADS * this.server.limits.maxPayload;

@@ -315,6 +315,10 @@ function render(status, query) {
   setText(byId("bytes"), size(status.bytes));
   showShare("free", status.free, status.disk);
   showShare("memory", status.memory, status.memory_limit);
+  const { mqtt } = status;
+  byId("mqtt").hidden = mqtt === undefined;
+  setText(byId("sessions"), mqtt ? count(mqtt.sessions) : "");
+  setText(byId("sessions-of"), mqtt ? `${count(mqtt.connected)} connected, ${count(mqtt.queued)} queued` : "");
   showNodes(status);
   showHint(status);
   byId("out").parentElement.hidden = status.leader === "elsewhere";

@@ -122,8 +122,11 @@ export const COLUMNS = {
       "cid",
       (row) =>
         noted(
-          row.name ?? `#${row.cid}`,
-          joined(row.name && `#${row.cid}`, ...isInternal(row) ? ["internal"] : [row.lang, row.version]),
+          row.name ?? row.mqtt_client ?? `#${row.cid}`,
+          joined(
+            (row.name ?? row.mqtt_client) && `#${row.cid}`,
+            ...isInternal(row) ? ["internal"] : [row.lang, row.version],
+          ),
         ),
       "name",
     ],
@@ -133,7 +136,7 @@ export const COLUMNS = {
       (row) =>
         noted(
           `${row.ip}:${row.port}`,
-          joined(row.type === "websocket" && "WebSocket", row.tls_version && `TLS ${row.tls_version}`),
+          joined({ websocket: "WebSocket", mqtt: "MQTT" }[row.type], row.tls_version && `TLS ${row.tls_version}`),
         ),
       "text",
     ],
