@@ -9,7 +9,7 @@ import type { NatsOptions, PortLogins } from "./nats_options.ts";
 import { clusterRows, fileStoreRows, getField, limitRows, type OptionField, type OptionRow } from "./rows/mod.ts";
 import type { Options, StreamingOptions } from "./options.ts";
 import { listedStores, type StoreType } from "./store_type.ts";
-import { MQTT_ACCOUNT } from "../protocol/mqtt_account.ts";
+import { MQTT_ACCOUNT } from "../protocol/mqtt_names.ts";
 
 /** Why the server must not start. */
 export interface StartRefusal {

@@ -10,6 +10,7 @@ import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { type Inventory, isSkipped, type StreamCopy } from "./inventory.ts";
 import { bestConsumers, bestReplica, divergentReplica, remainingCorruption, type Replica } from "./replicas.ts";
+import { NATS_RETAINED_STREAM, NATS_SESSION_STREAM } from "../../protocol/mqtt_names.ts";
 
 /** What this server's store holds. */
 export interface ExistingData {
@@ -122,6 +123,12 @@ class Planner {
     }
     const { config } = checked;
     this.#checkReplicas(label, config, best, replicas);
+    if (best.name === NATS_SESSION_STREAM && best.content.count > 0) {
+      this.#warnings.push(
+        `${label} has ${best.content.count} MQTT sessions, which this server's broker does not resume: their clients ` +
+          `must subscribe again, and do not get the queued messages. It does take over "${NATS_RETAINED_STREAM}"`,
+      );
+    }
     const consumers = bestConsumers(replicas).filter((consumer) => this.#isUsable(label, best, consumer));
     return { ...best, label, config, consumers, isImported: this.#isImported(label, best, replicas) };
   }

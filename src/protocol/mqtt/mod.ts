@@ -7,6 +7,7 @@ export * from "./encode.ts";
 export { BadPacket, isText, NOTHING, textOf } from "./fields.ts";
 export { Link, type LinkItem } from "./link.ts";
 export { fromNats, type NatsParts, REPLY_MAX, responseSubjectOf, toNats } from "./nats_messages.ts";
+export { retainedOfNatsServer } from "./nats_server_retained.ts";
 export * from "./packets.ts";
 export { Property, type PropertyList } from "./properties.ts";
 export * from "./requests.ts";

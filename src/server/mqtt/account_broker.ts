@@ -22,6 +22,7 @@ import { restrict, subscribe, unsubscribe } from "./subscribing.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { resumeWill } from "./wills.ts";
 import { required } from "../../protocol/assert.ts";
+import { adoptRetained, isAdoptionDue } from "./adoption.ts";
 
 /** After a commit that found the disk full, requests that need space are refused for this time. */
 const FULL_TIME: Millis = 3_000;
@@ -88,7 +89,9 @@ export class AccountBroker {
 
   /** Called about once a second. */
   maintain(): void {
-    this.#handlers?.parts.log.check();
+    const parts = this.#handlers?.parts;
+    parts?.log.check();
+    if (parts !== undefined && isAdoptionDue(parts)) this.#schedule(() => adoptRetained(parts));
     if (this.#dueWills.length > 0) this.#schedule(() => this.#resumeWills());
   }
 
@@ -128,6 +131,7 @@ export class AccountBroker {
     if (wasFull) log.refuseUntil(deps.clock.now() + FULL_TIME);
     for (const session of recovered.sessions) sessions.recovered(session);
     this.#dueWills = [...recovered.dueWills];
+    await adoptRetained(parts);
     await this.#resumeWills();
   }
 

@@ -16,7 +16,7 @@ import { Peer } from "./session.ts";
 /** An account is recovered at most once in this time. */
 const RECOVERY_INTERVAL: Millis = 1_000;
 
-export interface BrokerDependencies extends Omit<AccountDependencies, "account" | "problems" | "counters"> {
+export interface BrokerDependencies extends Omit<AccountDependencies, "account" | "problems" | "notice" | "counters"> {
   readonly log: Log;
   readonly accounts: Pick<JetStreamAccounts, "streaming" | "limitsOf">;
   /** Resolves when the streams can be read. */
@@ -101,8 +101,9 @@ export class Broker {
     const { machine, ready, clock } = this.#deps;
     const key = this.#keyOf(account);
     const own = { account, machine: machine.forAccount(key), problems: this.#problems, counters: this.#counters };
+    const notice = (text: string) => this.#deps.log.notice(text);
     const failed = (error: unknown) => this.#recoverFrom(error, account, served);
-    const broker = new AccountBroker({ ...this.#deps, ...own }, { ready, delay, wasFull, failed });
+    const broker = new AccountBroker({ ...this.#deps, ...own, notice }, { ready, delay, wasFull, failed });
     const served: Served = { broker, key, since: clock.now() + delay, peers: new Set() };
     this.#accounts.set(account, served);
     return served;

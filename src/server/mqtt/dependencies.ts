@@ -20,6 +20,7 @@ export interface AccountDependencies {
   readonly clock: Clock;
   readonly host: MqttHost;
   readonly problems: Pick<LimitedLog, "error">;
+  readonly notice: (text: string) => void;
   readonly counters: Counters;
 }
 

@@ -28,6 +28,8 @@ export const Kind = {
   will: "w",
   /** `x`: a {@link Tombstone}. */
   tombstone: "x",
+  /** `a.<creation time>`: the retained messages of that stream of nats-server have been copied. It is empty. */
+  adoption: "a",
 } as const;
 
 export interface SessionRecord {

@@ -4,7 +4,7 @@ import type { AccountTap, MqttHost, NodeListener } from "../../../ports/mqtt.ts"
 import type { Address, Connection, Listener } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import { required } from "../../../protocol/assert.ts";
-import { MQTT_ACCOUNT } from "../../../protocol/mqtt_account.ts";
+import { MQTT_ACCOUNT } from "../../../protocol/mqtt_names.ts";
 import type { MqttMessage } from "../../../protocol/mqtt/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { type AcceptingServer, ClientAcceptor } from "../client_acceptor.ts";

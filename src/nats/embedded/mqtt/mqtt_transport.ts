@@ -134,7 +134,7 @@ export abstract class MqttTransport extends Client {
     const check = () => {
       // The client is not to blame while the server does not read.
       if (this.isWaiting) this.#heardAt = clock.now();
-      if (clock.now() - this.#heardAt < limit) this.#cancelKeepAlive = clock.wakeAt(this.#heardAt + limit, soon);
+      if (clock.now() < this.#heardAt + limit) this.#cancelKeepAlive = clock.wakeAt(this.#heardAt + limit, soon);
       else this.disconnect({ reason: Reason.keepAliveTimeout, text: `no packet for ${limit / 1_000} s` });
     };
     // If this process was paused, the input that has arrived meanwhile counts.

@@ -1,0 +1,8 @@
+/** The names of MQTT that a server needs even if it has not loaded the protocol. */
+
+/** The account in which the nodes of a cluster exchange MQTT requests. It has no users. */
+export const MQTT_ACCOUNT = "$MQTT";
+
+/** The streams in which nats-server keeps its retained messages and its sessions. */
+export const NATS_RETAINED_STREAM = "$MQTT_rmsgs";
+export const NATS_SESSION_STREAM = "$MQTT_sess";
