@@ -8,7 +8,7 @@ const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
 const UNIT_FOLDERS = ["src", "scripts", "tests/support", "tests/differential"];
 const INTEGRATION_FOLDERS = ["tests/simulation", "tests/scenarios"];
 /** The integration tests that run their servers in virtual time. */
-const VIRTUAL_FOLDERS = ["tests/simulation", "tests/scenarios/jetstream_api"];
+const VIRTUAL_FOLDERS = ["tests/simulation", "tests/scenarios/jetstream_api", "tests/scenarios/mqtt"];
 
 /**
  * The files that only `test:long` and CI run. To keep `deno task test` under
@@ -16,6 +16,8 @@ const VIRTUAL_FOLDERS = ["tests/simulation", "tests/scenarios/jetstream_api"];
  */
 export const LONG_FILES: readonly string[] = [
   "scripts/bundle_test.ts",
+  "tests/interop/mqtt_import_test.ts",
+  "tests/interop/mqtt_mosquitto_test.ts",
   "tests/interop/nats_splits_test.ts",
   "tests/interop/status_page_browser_test.ts",
   "tests/scenarios/accounts/cluster_test.ts",
@@ -53,6 +55,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/mesh_test.ts",
   "tests/scenarios/monitoring_rules_test.ts",
   "tests/scenarios/monitoring_test.ts",
+  "tests/scenarios/mqtt/ports_test.ts",
   "tests/scenarios/nats_client_load_test.ts",
   "tests/scenarios/nats_import_cluster_test.ts",
   "tests/scenarios/nats_import_test.ts",

@@ -452,7 +452,7 @@ sd: true`,
     args: "-c server.conf",
     file: `mqtt { port: 1883 }
 streaming { cluster_id: x }`,
-    outcome: 'server.conf:1:0: "mqtt" is not supported by this server',
+    outcome: "mqtt requires JetStream",
   },
   "a database": {
     args: "-sc stan.conf",

@@ -33,6 +33,8 @@ export interface StreamingServer extends AsyncDisposable {
   readonly url: string;
   /** Where other NATS servers connect; empty when they cannot. */
   readonly routeUrl: string;
+  /** Where MQTT clients connect, such as `mqtt://127.0.0.1:1883`; empty without an MQTT port. */
+  readonly mqttUrl: string;
   /** Where the monitoring pages are; empty without `http_port` or `https_port`. */
   readonly monitorUrl: string;
   readonly serverId: string;
@@ -106,6 +108,10 @@ class InProgram implements StreamingServer {
 
   get routeUrl(): string {
     return this.#server.routeUrl;
+  }
+
+  get mqttUrl(): string {
+    return this.#server.mqttUrl;
   }
 
   get monitorUrl(): string {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { hashSync } from "bcryptjs";
 import { authority } from "../support/certificates.ts";
 import { createDatabase, hasDatabase, startDatabase } from "../support/database_servers.ts";
+import { connectDevice, mqttUrlOf } from "../support/mqtt_clients.ts";
 import { assertServes, OldDirectory } from "../support/nats_import.ts";
 import { STORE_KEY } from "../support/nats_server_stores.ts";
 import { freePort } from "../support/ports.ts";
@@ -93,3 +94,18 @@ for (const kind of ["postgres", "mysql"] as const) {
     });
   }
 }
+
+scenario("an MQTT session gets its queue over WebSocket after a kill", async (test) => {
+  const port = freePort();
+  Deno.writeTextFileSync(`${test.folder}/ws.conf`, `websocket { listen: "127.0.0.1:${port}", no_tls: true }`);
+  const args = ["-js", "-sd", "data", "-mqtt", "-1", "-c", "ws.conf"];
+  const session = { clientId: "device", protocolVersion: 4, clean: false } as const;
+  const { server } = await test.server(args, launch);
+  const before = await connectDevice(test, await mqttUrlOf(server), session);
+  await before.client.subscribeAsync("a", { qos: 1 });
+  await before.client.endAsync();
+  await (await connectDevice(test, await mqttUrlOf(server))).client.publishAsync("a", "kept", { qos: 1 });
+  await server.kill();
+  await test.server(args, launch);
+  assert.deepEqual(await (await connectDevice(test, `ws://127.0.0.1:${port}/mqtt`, session)).take(1), ["a kept"]);
+});

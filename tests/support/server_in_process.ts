@@ -11,7 +11,8 @@ import type { Scenario } from "./scenario.ts";
 export async function serverInProcess(fixture: Scenario, text: string, store = "data") {
   const optionsOf = (text: string): Options => {
     const args = ["-js", "-sd", `${fixture.folder}/${store}`, "-a", "127.0.0.1", "-p", "-1", "-c", "x.conf"];
-    const parsed = parseCommandLine(args, { read: () => text, env: () => undefined });
+    const read = (path: string) => path === "x.conf" ? text : Deno.readTextFileSync(path);
+    const parsed = parseCommandLine(args, { read, env: () => undefined });
     assert.ok(parsed.kind === "run", parsed.kind === "exit" ? parsed.stderr : "");
     return parsed.options;
   };

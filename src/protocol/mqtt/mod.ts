@@ -9,6 +9,6 @@ export { Link, type LinkItem } from "./link.ts";
 export { fromNats, type NatsParts, REPLY_MAX, responseSubjectOf, toNats } from "./nats_messages.ts";
 export { retainedOfNatsServer } from "./nats_server_retained.ts";
 export * from "./packets.ts";
-export { Property, type PropertyList } from "./properties.ts";
+export { checkProperties, Property, type PropertyList } from "./properties.ts";
 export * from "./requests.ts";
 export * from "./topics.ts";

@@ -105,6 +105,11 @@ export function* propertiesIn(bytes: Uint8Array): Iterable<readonly [id: number,
   }
 }
 
+/** Throws BadPacket unless the bytes are encoded properties. */
+export function checkProperties(bytes: Uint8Array): void {
+  if (bytes.length > 0) Array.from(propertiesIn(bytes));
+}
+
 function readValue(reader: FieldReader, id: number): PropertyValue {
   const format = FORMATS.get(id) ?? malformed(`property ${id} is unknown`);
   if (format === "pair") return [reader.text(), reader.text()];

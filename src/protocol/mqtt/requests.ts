@@ -90,6 +90,8 @@ export interface Reply {
   readonly reasons: readonly number[];
   /** For a refusal: the cause and the remedy. */
   readonly text?: string | undefined;
+  /** The refusal closes the connection. No later publish may take effect, or it would overtake the client's next attempt. */
+  readonly isFinal?: boolean | undefined;
   /** For `connect`: the subscriptions of the session, if it was present. */
   readonly filters?: readonly string[] | undefined;
 }

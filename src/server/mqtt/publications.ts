@@ -132,8 +132,10 @@ export class Publications {
 
   #refuse({ peer, session, number }: Publication, reason: number, text: string): void {
     this.#report(session, text);
-    peer.isRefused ||= reason === Reason.busy || !peer.takesRefusals;
-    this.#parts.log.after(() => peer.reply(number, [reason], text));
+    const isFinal = peer.isRefused ||= reason === Reason.busy || !peer.takesRefusals;
+    this.#parts.log.after(() =>
+      peer.send({ kind: "reply", connection: peer.id, number, reasons: [reason], text, isFinal })
+    );
   }
 
   #report({ record }: Session, text: string): void {

@@ -3,7 +3,13 @@
  *
  *     length of the JSON (4) | JSON | the properties and the payload of an MQTT message, if it has one
  */
-import { type MqttMessage, type Qos, responseSubjectOf, type SubscriptionRequest } from "../../protocol/mqtt/mod.ts";
+import {
+  checkProperties,
+  type MqttMessage,
+  NEVER_EXPIRES,
+  type Qos,
+  type SubscriptionRequest,
+} from "../../protocol/mqtt/mod.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 
 export const STREAM_NAME = "$MQTT_broker";
@@ -103,6 +109,7 @@ export interface Decoded<Fields> {
 type MessageFields = [subject: string, qos: Qos, retain: boolean, lifetime: number | null, properties: number];
 
 const HEAD = 4;
+const IDENTIFIER_MAX = 0xfff_ffff;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -120,19 +127,40 @@ export function encodeRecord(fields: object, message?: MqttMessage): Uint8Array 
   return record;
 }
 
+const isUpTo = (max: number) => (value: unknown) => value === (value as number) >>> 0 && value <= max;
+const isText = (value: unknown) => typeof value === "string";
+const isListOf = (isItem: (value: unknown) => boolean) => (list: unknown) => Array.isArray(list) && list.every(isItem);
+
+/** The fields that reach the nodes, which use them without expecting an error. */
+const FIELD_CHECKS: ReadonlyMap<string, (value: unknown) => boolean> = new Map([
+  ["qos", isUpTo(2)],
+  ["identifier", isUpTo(IDENTIFIER_MAX)],
+  ["identifiers", isListOf(isUpTo(IDENTIFIER_MAX))],
+  ["lifetime", isUpTo(NEVER_EXPIRES)],
+  ["denied", isListOf(isText)],
+  ["filter", isText],
+  ["subject", isText],
+]);
+
+function checkFields(fields: object): void {
+  for (const [name, value] of Object.entries(fields)) {
+    if (value === undefined || FIELD_CHECKS.get(name)?.(value) !== false) continue;
+    throw new TypeError(`a record has an invalid "${name}": restore the stream from a backup, or delete it`);
+  }
+}
+
 /** Throws if the record was not written by a broker, as can happen to a stream that a user has changed. */
 export function decodeRecord<Fields>(record: Uint8Array): Decoded<Fields> {
   const end = HEAD + new DataView(record.buffer, record.byteOffset, record.length).getUint32(0);
   const [fields, described] = JSON.parse(decoder.decode(record.subarray(HEAD, end))) as [Fields, MessageFields?];
+  checkFields(Object(fields));
   if (described === undefined) return { fields, message: undefined };
   const [subject, qos, retain, lifetime, length] = described;
   const [properties, payload] = [record.subarray(end, end + length), record.subarray(end + length)];
-  // The nodes parse the properties without expecting an error.
-  responseSubjectOf(properties);
-  return {
-    fields,
-    message: { subject: String(subject), qos, retain, lifetime: lifetime ?? undefined, properties, payload },
-  };
+  const message = { subject, qos, retain, lifetime: lifetime ?? undefined, properties, payload };
+  checkFields(message);
+  checkProperties(properties);
+  return { fields, message };
 }
 
 /** Returns the message with its remaining lifetime, which is 0 if it has expired. */

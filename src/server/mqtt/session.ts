@@ -11,7 +11,7 @@ export class Peer {
   session: Session | undefined;
   /** The connection has ended, or must attach again. */
   isGone = false;
-  /** A refusal is about to close the connection. Its later publishes must not overtake the one that it will repeat. */
+  /** See `Reply.isFinal`. */
   isRefused = false;
   readonly token: string;
   readonly window: number;

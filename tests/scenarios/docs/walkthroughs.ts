@@ -218,7 +218,12 @@ export const walkthroughs: readonly Walkthrough[] = [
     },
   },
   edgeHostWalkthrough(),
-  { page: "docs/edge.md", sections: ["Leaf nodes", "MQTT"] },
+  { page: "docs/edge.md", sections: ["Leaf nodes"] },
+  {
+    page: "docs/mqtt.md",
+    sections: ["Start"],
+    setUp: async () => requirePrograms("mosquitto_pub", "mosquitto_sub"),
+  },
   {
     page: "docs/security.md",
     sections: ["TLS", "STAN permissions"],

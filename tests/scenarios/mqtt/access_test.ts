@@ -54,6 +54,7 @@ siteTest("a push consumer's delivery is checked against its stored subject", use
     await site.connect("a", as("limited")),
   ];
   await limited.subscribe("out");
+  await nats.subscribe("out");
   await nats.api("STREAM.CREATE.S", { name: "S", subjects: ["secret.a", "open"] });
   await nats.api("CONSUMER.CREATE.S", { stream_name: "S", config: { deliver_subject: "out", ack_policy: "none" } });
   for (const subject of ["secret.a", "open"]) await nats.publish(subject, subject);

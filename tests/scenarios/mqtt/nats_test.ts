@@ -75,3 +75,15 @@ siteTest("monitoring shows connections, sessions and queues", {}, async (site) =
   assert.match(metrics, /^nss_mqtt_queued_messages\{.*account="\$G".*\} 1$/m);
   assert.match(metrics, /^nss_mqtt_connections\b.* 1$/m);
 });
+
+siteTest("a deposed leader does not deliver its successor's messages again", { nodes: 3 }, async (site) => {
+  const [deposed, [other]] = [site.leader!, site.followers];
+  const [reader, publisher] = [await deposed.connect("sub"), await other!.connect("pub")];
+  await reader.subscribe("a", 2);
+  await (await deposed.nats()).subscribe("a");
+  deposed.clock.freeze();
+  await publisher.publish("a", "once", 2);
+  deposed.clock.thaw();
+  await site.sleep(2_000);
+  assert.deepEqual(await reader.drain(), ["a once"]);
+});

@@ -47,6 +47,8 @@ export class BrokerRequests implements Attachment {
   /** Whether any broker may know of the connection. */
   #isKnown = false;
   #isClosing = false;
+  /** The number of the first request with a final refusal. */
+  #refusedAt = Infinity;
   #onSpace: (() => void) | undefined;
   #onEnd: (() => void) | undefined;
 
@@ -70,7 +72,7 @@ export class BrokerRequests implements Attachment {
     this.#bytes += size;
     this.#pending.set(number, { request: numbered, done, size, reply: undefined });
     this.#isClosing = request.kind === "close";
-    if (this.#uplink.send(numbered)) this.#isKnown = true;
+    if (this.#maySend(number, request) && this.#uplink.send(numbered)) this.#isKnown = true;
   }
 
   /** Sends a message with QoS 0, which is lost if there is no broker. */
@@ -104,7 +106,9 @@ export class BrokerRequests implements Attachment {
   attach(): void {
     this.#isKnown = true;
     if (!this.#isConnecting) this.#uplink.send({ kind: "attach", connection: this.#owner.id, ...this.#claim });
-    for (const { request, reply } of [...this.#pending.values()]) if (reply === undefined) this.#uplink.send(request);
+    for (const [number, { request, reply }] of [...this.#pending]) {
+      if (reply === undefined && this.#maySend(number, request)) this.#uplink.send(request);
+    }
   }
 
   received(event: BrokerEvent): void {
@@ -122,10 +126,15 @@ export class BrokerRequests implements Attachment {
     return this.#pending.get(this.#firstNumber)?.request.kind === "connect";
   }
 
+  #maySend(number: number, { kind }: NumberedRequest): boolean {
+    return kind !== "publish" || number < this.#refusedAt;
+  }
+
   #replied(reply: Reply): void {
     const pending = this.#pending.get(reply.number);
     if (pending === undefined) return;
     pending.reply = reply;
+    if (reply.isFinal === true) this.#refusedAt = Math.min(this.#refusedAt, reply.number);
     // The broker does not reply to the requests of a connection that has lost its session.
     if (pending.request.kind === "close") return this.#end();
     for (const first of this.#pending.values()) {

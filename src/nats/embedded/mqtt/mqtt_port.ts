@@ -133,15 +133,8 @@ export class MqttPort implements MqttHost, ClientPort {
   }
 
   tap(account: string, handler: (message: MqttMessage) => void): AccountTap {
-    const { names } = this;
-    const inbox = `_INBOX.${this.uniqueId()}.`;
-    return new Tap({
-      account: this.#deps.account(account),
-      delivery: this.#deps.server.delivery,
-      names,
-      inbox,
-      handler,
-    });
+    const { delivery } = this.#deps.server;
+    return new Tap({ account: this.#deps.account(account), delivery, names: this.names, id: this.uniqueId(), handler });
   }
 
   /** Closes the connections while the broker still runs, so that their wills and acks need not wait for a timeout. */

@@ -1,7 +1,7 @@
 /** Publishes in an account without a connection, and therefore without mappings and permissions. */
 import { joined } from "../../../protocol/bytes.ts";
 import type { NatsParts } from "../../../protocol/mqtt/mod.ts";
-import type { Account, Delivery } from "../delivery/mod.ts";
+import type { Account, Delivery, Interested } from "../delivery/mod.ts";
 import { Message } from "../message.ts";
 
 const encoder = new TextEncoder();
@@ -11,7 +11,13 @@ export interface Sender {
   readonly delivery: Delivery;
 }
 
-export function publishRaw(sender: Sender, subject: Uint8Array, body: Uint8Array, { reply, headers }: NatsParts): void {
+export function publishRaw(
+  sender: Sender,
+  subject: Uint8Array,
+  body: Uint8Array,
+  { reply, headers }: NatsParts,
+  recipients: Interested = sender.account.cache.find(subject, 0, subject.length),
+): void {
   const message = new Message();
   const payload = headers.length === 0 ? body : joined([headers, body]);
   const [size, headerSize] = [String(payload.length), headers.length === 0 ? "" : String(headers.length)];
@@ -24,6 +30,5 @@ export function publishRaw(sender: Sender, subject: Uint8Array, body: Uint8Array
   message.payload = payload;
   message.payloadEnd = payload.length;
   message.origin = sender;
-  const { account, delivery } = sender;
-  delivery.fromClient(account.name, account.cache.find(subject, 0, subject.length), message);
+  sender.delivery.fromClient(sender.account.name, recipients, message);
 }

@@ -1,9 +1,14 @@
-/** The broker's subscriptions in one account, and its way to publish there. */
+/**
+ * The broker's subscriptions in one account, and its way to publish there. They form a queue group of their own, for two
+ * reasons: a group gets a message once, however many of its patterns match, and a publisher can leave it out on other
+ * servers too. A deposed leader and its successor would otherwise deliver each other's messages again.
+ */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { AccountTap } from "../../../ports/mqtt.ts";
-import { byteTextOf } from "../../../protocol/byte_text.ts";
+import { bytesOf, byteTextOf } from "../../../protocol/byte_text.ts";
+import { base64Of } from "../../../protocol/bytes.ts";
 import { fromNats, isReservedSubject, type MqttMessage, type NatsParts, textOf } from "../../../protocol/mqtt/mod.ts";
-import type { Account, Delivery } from "../delivery/mod.ts";
+import type { Account, Delivery, Interested } from "../delivery/mod.ts";
 import { InProcessBus } from "../in_process_bus.ts";
 import type { Message } from "../message.ts";
 import { NatsSubscription, type Target } from "../subjects/mod.ts";
@@ -16,8 +21,8 @@ const SPACE = 32;
 
 export interface TapDependencies extends Sender {
   readonly names: Names;
-  /** Ends with a dot. */
-  readonly inbox: string;
+  /** Unique among all servers. */
+  readonly id: string;
   readonly handler: (message: MqttMessage) => void;
 }
 
@@ -26,16 +31,21 @@ export class Tap implements AccountTap, Target {
   readonly delivery: Delivery;
   readonly #deps: TapDependencies;
   readonly #subscriptions = new Set<NatsSubscription>();
+  readonly #inbox: string;
+  /** Begins the queue groups of all taps in this account. */
+  readonly #groupPrefix: string;
   #onReply: ((token: string, payload: Uint8Array) => void) | undefined;
 
   constructor(deps: TapDependencies) {
     this.account = deps.account;
     this.delivery = deps.delivery;
     this.#deps = deps;
+    this.#inbox = `_INBOX.${deps.id}.`;
+    this.#groupPrefix = `$MQTT/${base64Of(bytesOf(byteTextOf(deps.account.name)))}:`;
   }
 
   listen(pattern: string): Cancel {
-    const subscription = new NatsSubscription(this, byteTextOf(pattern), undefined);
+    const subscription = new NatsSubscription(this, byteTextOf(pattern), byteTextOf(this.#groupPrefix + this.#deps.id));
     this.#subscriptions.add(subscription);
     this.account.add(subscription);
     return () => this.#subscriptions.delete(subscription) && this.account.remove(subscription);
@@ -43,20 +53,23 @@ export class Tap implements AccountTap, Target {
 
   openInbox(handler: (token: string, payload: Uint8Array) => void): string {
     this.#onReply = handler;
-    this.listen(`${this.#deps.inbox}*`);
-    return this.#deps.inbox;
+    this.listen(`${this.#inbox}*`);
+    return this.#inbox;
   }
 
   publish(subject: string, payload: Uint8Array, parts: NatsParts): void {
     const name = this.#deps.names.ofSubject(subject);
-    if (name !== undefined) publishRaw(this, name.bytes, payload, parts);
+    // A user who may restore the broker's stream could have put any subject into a will.
+    if (name !== undefined && !isReservedSubject(subject)) {
+      publishRaw(this, name.bytes, payload, parts, this.#recipientsOf(name.bytes));
+    }
   }
 
   isHeard(subject: string): boolean {
     const bytes = this.#deps.names.ofSubject(subject)?.bytes;
     if (bytes === undefined) return false;
-    const { locals, remotes, groups } = this.account.cache.find(bytes, 0, bytes.length);
-    return remotes.length > 0 || groups.length > 0 || locals.some(({ target }) => target !== this);
+    const { locals, remotes, groups } = this.#recipientsOf(bytes);
+    return locals.length + remotes.length + groups.length > 0;
   }
 
   close(): void {
@@ -64,10 +77,10 @@ export class Tap implements AccountTap, Target {
     this.#subscriptions.clear();
   }
 
-  deliver(subscription: NatsSubscription, message: Message): boolean {
-    if (message.origin === this || !this.#isFirstMatch(subscription, message)) return false;
+  deliver(_subscription: NatsSubscription, message: Message): boolean {
     const { buffer, payload, payloadStart, payloadEnd, headerSize } = message;
-    const { names, inbox, handler } = this.#deps;
+    const { names, handler } = this.#deps;
+    const inbox = this.#inbox;
     const subject = names.ofSubjectBytes(buffer.subarray(message.subjectStart, message.subjectEnd))?.subject;
     const isStatus = headerSize > STATUS_AT && payload[payloadStart + STATUS_AT] === SPACE;
     if (subject === undefined || isStatus || isReservedSubject(subject)) return false;
@@ -86,9 +99,11 @@ export class Tap implements AccountTap, Target {
     return true;
   }
 
-  #isFirstMatch(subscription: NatsSubscription, { buffer, subjectStart, subjectEnd }: Message): boolean {
-    if (this.#subscriptions.size === 1) return true;
-    const { locals } = this.account.cache.find(buffer, subjectStart, subjectEnd);
-    return locals.find(({ target }) => target === this) === subscription;
+  /** A tap beyond a leaf connection belongs to another broker, and does get the messages. */
+  #recipientsOf(subject: Uint8Array): Interested {
+    const all = this.account.cache.find(subject, 0, subject.length);
+    if (all.groups.length === 0) return all;
+    const groups = all.groups.filter(({ name, far }) => far !== undefined || !name.startsWith(this.#groupPrefix));
+    return { locals: all.locals, remotes: all.remotes, groups };
   }
 }

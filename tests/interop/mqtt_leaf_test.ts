@@ -1,7 +1,4 @@
-/**
- * This server does not support MQTT. A nats-server next to it does, and the clients of both reach each other over a
- * leaf connection.
- */
+/** The MQTT clients of a nats-server and the NATS clients of this server reach each other over a leaf connection. */
 import assert from "node:assert/strict";
 import { versions } from "../support/go_mesh.ts";
 import { withEmbedded } from "../support/embedded_nats.ts";
