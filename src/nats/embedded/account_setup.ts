@@ -32,6 +32,10 @@ export class AccountSetup {
     this.change([...accounts, ...others], all);
   }
 
+  close(): void {
+    this.#imports.close();
+  }
+
   /** Applies the new or changed accounts. `all` is used to resolve their imports. */
   change(changed: readonly AccountOptions[], all: ReadonlyMap<string, AccountOptions>): void {
     const server = this.#options();

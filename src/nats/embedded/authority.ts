@@ -178,6 +178,7 @@ export class Authority {
   }
 
   close(): void {
+    this.#setup.close();
     this.#callouts.close();
     this.#claims?.close();
     this.#loader?.close();

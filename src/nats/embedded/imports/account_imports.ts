@@ -30,6 +30,11 @@ export class AccountImports {
     for (const { name, imports = [] } of changed) this.#set(name, imports, find);
   }
 
+  /** Ends the pending requests and their timers. */
+  close(): void {
+    for (const name of [...this.#inEffect.keys()]) this.#set(name, [], () => undefined);
+  }
+
   #set(name: string, imports: readonly AccountImport[], find: (name: string) => ImportingAccount | undefined): void {
     const relied = imports.map((one) => {
       const exporter = find(one.account);

@@ -11,6 +11,7 @@ import { readdressed } from "../readdressed.ts";
 import type { NatsSubscription, Target } from "../subjects/mod.ts";
 import { LatencyReports, type Measured } from "./latency_reports.ts";
 import { ImportSubscription } from "./import_subscription.ts";
+import { type ReturnPath, ReturnPaths } from "./return_paths.ts";
 import type { ServiceHost } from "./service_import.ts";
 
 /** The default response threshold. */
@@ -25,6 +26,17 @@ interface Waiting {
   readonly reply: ByteText;
   readonly until: Millis;
   readonly measured: Measured | undefined;
+  /** Set for a pull. All other requests share one subscription. */
+  readonly path: ReturnPath | undefined;
+}
+
+const PULL_SUBJECT = /^\$JS\.([^.]+\.)?API\.CONSUMER\.MSG\.NEXT\./;
+
+/** Whether a request asks a consumer for messages. An ack can do so too. */
+export function isPull(subject: ByteText, { payload, payloadStart, payloadEnd, headerSize }: Message): boolean {
+  if (!subject.startsWith("$JS.ACK.")) return PULL_SUBJECT.test(subject);
+  const data = payloadStart + headerSize;
+  return textOf(payload, data, Math.min(data + "+NXT".length, payloadEnd)) === "+NXT";
 }
 
 export class ReplyRouter implements Target {
@@ -36,6 +48,7 @@ export class ReplyRouter implements Target {
   /** The pending requests by their reply subject in the service's account, in the order of expiry. */
   readonly #waiting = new Map<string, Waiting>();
   readonly #prefix: string;
+  readonly #paths: ReturnPaths;
   #subscription: NatsSubscription | undefined;
   #nextLook: Cancel | undefined;
   /** For replies that have a reply subject themselves. */
@@ -54,12 +67,15 @@ export class ReplyRouter implements Target {
     this.#asker = asker;
     this.#rules = rules;
     this.#reports = rules.latency && new LatencyReports(host, asked, rules.latency);
-    this.#prefix = `_R_.${host.uniqueId()}.`;
+    const newPrefix = () => `_R_.${host.uniqueId()}.`;
+    this.#prefix = newPrefix();
+    this.#paths = new ReturnPaths(this, asked, asker, newPrefix);
   }
 
   /** Returns the reply subject to use in the service's account. */
-  open(request: Message, requester?: object): Uint8Array {
-    if (this.#subscription === undefined) {
+  open(request: Message, requester?: object, isPull = false): Uint8Array {
+    const path = isPull ? this.#paths.acquire(request.replyText) : undefined;
+    if (path === undefined && this.#subscription === undefined) {
       this.#subscription = new ImportSubscription(this, utf8(`${this.#prefix}>`), undefined);
       this.#asked.add(this.#subscription);
     }
@@ -67,13 +83,14 @@ export class ReplyRouter implements Target {
     this.#forgetExpired(now);
     // The subject must be unguessable, or another client could reply in the service's place.
     const { random } = this.#host;
-    const name = `${this.#prefix}${random.below(2 ** 32).toString(36)}${random.below(2 ** 32).toString(36)}`;
+    const prefix = path?.prefix ?? this.#prefix;
+    const name = `${prefix}${random.below(2 ** 32).toString(36)}${random.below(2 ** 32).toString(36)}`;
     const measured = this.#reports?.begin(request, requester);
     const suffix = fastBatchTokens(request.replyText) ?? (measured === undefined ? "" : this.#host.measures.mark);
     // The name and the mark are ASCII, and a batch's tokens are part of the reply subject.
     const subject = (name + suffix) as ByteText;
-    this.#waiting.set(subject, { reply: request.replyText, until: now + this.#threshold, measured });
-    if (measured !== undefined) this.#reportExpiredLater();
+    this.#waiting.set(subject, { reply: request.replyText, until: now + this.#threshold, measured, path });
+    if (measured !== undefined || path !== undefined) this.#forgetExpiredLater();
     return latin1Bytes(subject);
   }
 
@@ -85,9 +102,10 @@ export class ReplyRouter implements Target {
 
   /** Removes a request that had no responders. */
   forget(subject: string): void {
-    const measured = this.#waiting.get(subject)?.measured;
-    if (measured !== undefined) this.#reports!.failed(measured, "nobody there");
-    this.#waiting.delete(subject);
+    const waiting = this.#waiting.get(subject);
+    if (waiting === undefined) return;
+    this.#end(subject, waiting);
+    if (waiting.measured !== undefined) this.#reports!.failed(waiting.measured, "nobody there");
   }
 
   /** A consumer must not take its messages for sent when the requester has gone, or its reply subject has expired. */
@@ -126,34 +144,41 @@ export class ReplyRouter implements Target {
     }
     // A consumer's delivery has an ack subject, and may be empty without being the last.
     if (delivered && this.#rules.manyReplies === true && (message.size > 0 || isDelivery)) {
-      this.#waiting.set(subject, { reply: waiting.reply, until: now + this.#threshold, measured: undefined });
-    }
+      this.#waiting.set(subject, { ...waiting, until: now + this.#threshold, measured: undefined });
+    } else this.#end(subject, waiting);
     return delivered;
   }
 
   close(): void {
     if (this.#subscription !== undefined) this.#asked.remove(this.#subscription);
+    for (const [subject, waiting] of this.#waiting) this.#end(subject, waiting);
     this.#back?.close();
     this.#nextLook?.();
   }
 
+  #end(subject: string, { path }: Waiting): void {
+    this.#waiting.delete(subject);
+    if (path !== undefined) this.#paths.release(path);
+  }
+
   #forgetExpired(now: Millis): void {
-    for (const [subject, { until, measured }] of this.#waiting) {
+    for (const [subject, waiting] of this.#waiting) {
+      const { until, measured } = waiting;
       if (until > now && this.#waiting.size < MAX_WAITING) break;
-      this.#waiting.delete(subject);
+      this.#end(subject, waiting);
       if (measured !== undefined) this.#reports!.failed(measured, "no reply in time");
     }
   }
 
-  /** With latency tracking, a missing reply is reported too. */
-  #reportExpiredLater(): void {
+  /** An expiry cannot wait for the next request if it is reported, or ends the interest in a pull. */
+  #forgetExpiredLater(): void {
     const [first] = this.#waiting.values();
     if (this.#nextLook !== undefined || first === undefined) return;
     const { clock } = this.#host;
     this.#nextLook = clock.wakeAt(first.until, () => {
       this.#nextLook = undefined;
       this.#forgetExpired(clock.now());
-      this.#reportExpiredLater();
+      this.#forgetExpiredLater();
     });
   }
 

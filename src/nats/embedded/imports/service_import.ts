@@ -9,7 +9,7 @@ import type { Account, Delivery, Interested, Trace } from "../delivery/mod.ts";
 import { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
 import { CALLOUT_SUBJECT, JETSTREAM_API, type NatsSubscription, type Target } from "../subjects/mod.ts";
-import { ReplyRouter } from "./reply_router.ts";
+import { isPull, ReplyRouter } from "./reply_router.ts";
 import type { RemoteLatency } from "./remote_latency.ts";
 import { setRequestInfo } from "./request_info.ts";
 import { ImportSubscription } from "./import_subscription.ts";
@@ -87,7 +87,7 @@ export class ServiceImport implements Target {
       : { ...message.requester, svc: this.#importer.name };
     const isSent = trace?.isOnly !== true;
     const reply = isSent && message.hasReply && !message.replyText.startsWith(ACK_PREFIX)
-      ? this.#replies.open(message, requester)
+      ? this.#replies.open(message, requester, isPull(subject, message))
       : undefined;
     if (isSent && !message.hasReply) this.#replies.notWanted(message, requester);
     const request = readdressed(message, latin1Bytes(subject), reply);
