@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { optionsFrom, withConfigured } from "../../../tests/support/configured_nats.ts";
 import { eventually } from "../../../tests/support/deadline.ts";
 import { startEmbedded, withEmbedded, withStillTime } from "../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafPort } from "../../../tests/support/leaves.ts";
+import { hubOptions, leafed, leafOptions, leafPort } from "../../../tests/support/leaves.ts";
 import { bytes, closeAll, meshed, routePort, startMember } from "../../../tests/support/mesh.ts";
 import { quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
 import type { NatsServer } from "./mod.ts";
@@ -104,6 +104,46 @@ for (const direction of ["import", "export"]) {
     for (const subject of ["pay.secret", "pay.open"]) bus.publish(bytes(subject), bytes(""));
     assert.deepEqual(subjectsIn(await reader.until((text) => text.includes("pay.open"))), ["pay.open"]);
     await closeAll(from, to);
+  });
+}
+
+/** Returns the stored subjects that a client of `to` sees of deliveries to `destination`, which enter at `from`. */
+async function deliveredAcross(from: NatsServer, to: NatsServer, destination: string): Promise<string[]> {
+  const reader = await open(to, "", `SUB ${destination} 1\r\n`);
+  const bus = from.openBus("probe");
+  await eventually(() => bus.isHeard?.(bytes(destination)) || undefined, "the interest");
+  const consumer = await openLeaf(from, "");
+  for (const subject of ["pay.secret", "pay.open"]) {
+    await consumer.ask(`LMSG ${destination} $JS.ACK.S.c.1.1.1.1.0@${subject} 0\r\n\r\n`);
+  }
+  return subjectsIn(await reader.until((text) => text.includes("pay.open")));
+}
+
+const DESTINATIONS = ["feed", "_INBOX.pull", "$JS.M.mirror", "$JS.S.source"];
+
+for (const direction of ["import", "export"]) {
+  Deno.test(`a route's ${direction} deny list holds for the stored subject of a delivery`, async () => {
+    const permissions = { [direction]: { deny: ["pay.secret"] } };
+    const from = await startMember("from", [], direction === "export" ? { permissions } : {}, hubOptions());
+    const to = await startMember("to", [routePort(from)], direction === "import" ? { permissions } : {});
+    await meshed(from, to);
+    for (const each of DESTINATIONS) assert.deepEqual(await deliveredAcross(from, to, each), ["pay.open"], each);
+    await closeAll(from, to);
+  });
+}
+
+for (const list of ["denyImports", "denyExports"]) {
+  Deno.test(`a remote's ${list} holds for the stored subject of a delivery`, async () => {
+    const hub = await startEmbedded(hubOptions());
+    const { leafNodes } = leafOptions(leafPort(hub), { [list]: ["pay.secret"] });
+    const edge = await startEmbedded({ leafNodes: { ...leafNodes, ...hubOptions().leafNodes } });
+    await leafed(edge);
+    const [from, to] = list === "denyImports" ? [hub, edge] : [edge, hub];
+    for (const each of DESTINATIONS) {
+      const isOwnCopy = list === "denyImports" && each.startsWith("$JS.");
+      assert.deepEqual(await deliveredAcross(from, to, each), [...isOwnCopy ? ["pay.secret"] : [], "pay.open"], each);
+    }
+    await closeAll(edge, hub);
   });
 }
 

@@ -191,7 +191,7 @@ export class AcceptedLeaf extends Leaf {
       maxPayload: Infinity,
       userLimits: limits,
       isIsolated: this.#port.isolates || connect.wantsIsolation,
-      rights: new LeafRights(rules),
+      rights: LeafRights.ofUser(rules),
       incoming: new SubjectFilter(rules?.publish ?? {}, {
         deny: [...own, ...deniedInDomain(rules?.publish, account.domainPrefix)],
       }),

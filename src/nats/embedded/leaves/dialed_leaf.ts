@@ -8,6 +8,7 @@ import { Leaf, type LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { type HubInfo, readHubInfo } from "./leaf_info.ts";
 import type { LeafLink } from "./leaf_link.ts";
+import { LeafRights } from "./leaf_rights.ts";
 import { ownSubjects, SubjectFilter } from "./subject_filter.ts";
 
 /** How long the hub may take to accept the login. */
@@ -90,6 +91,7 @@ export class DialedLeaf extends Leaf {
       traces,
       maxPayload,
       isIsolated: this.#dial.isIsolated,
+      rights: LeafRights.ofRemote(denyImports, denyExports),
       incoming: new SubjectFilter(subscribe, denyImports, { deny: own }),
       outgoing: new SubjectFilter(publish, denyExports, { deny: own }),
     });

@@ -42,7 +42,7 @@ const QUICK_WRITE: Millis = 50;
 const LINE_SIZE = 64;
 const VERBS: MessageVerbs = { plain: latin1Bytes(byteText`LMSG `), withHeader: latin1Bytes(byteText`HMSG `) };
 const NO_FILTER = new SubjectFilter();
-const ALL_RIGHTS = new LeafRights();
+const ALL_RIGHTS = LeafRights.ofUser();
 
 /** What a leaf connection needs from the collection of all. */
 export interface LeafRegistry {
@@ -67,7 +67,7 @@ export interface LeafSettings {
   readonly maxPayload: number;
   /** The limits of the user that the other side has logged in as. */
   readonly userLimits?: Admission["limits"];
-  readonly rights?: LeafRights;
+  readonly rights: LeafRights;
   readonly isIsolated: boolean;
   readonly incoming: SubjectFilter;
   readonly outgoing: SubjectFilter;
@@ -183,7 +183,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.#settings = settings;
     this.#incoming = incoming;
     this.#outgoing = outgoing;
-    this.#rights = settings.rights ?? ALL_RIGHTS;
+    this.#rights = settings.rights;
     this.relation = relation;
     this.leafCluster = this.#message.leafCluster = relation === "leaf" ? cluster : NO_BYTES;
     // A leaf node accepts every message that its hub has accepted.

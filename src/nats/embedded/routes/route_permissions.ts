@@ -31,13 +31,13 @@ export class RoutePermissions {
     return (allow.length === 0 || allow.some((rule) => covers(rule, subject))) && !this.#exportDeny.covers(subject);
   }
 
-  /** Interest with wildcards may include denied subjects, so each message is checked too. */
+  /** Wildcards and consumers' deliveries may include denied subjects, so each message is checked too. */
   mayImport(message: Message): boolean {
-    return this.#importDeny.isEmpty || !this.#importDeny.denies(message.subjectText);
+    return !this.#importDeny.withholds(message);
   }
 
   /** See {@link mayImport}. */
   mayExport(message: Message): boolean {
-    return this.#exportDeny.isEmpty || !this.#exportDeny.denies(message.subjectText);
+    return !this.#exportDeny.withholds(message);
   }
 }
