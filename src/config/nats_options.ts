@@ -47,6 +47,10 @@ export interface NatsOptions {
   noAuthUser: string;
   defaultSentinel: string;
   authCallout?: NatsAuthCallout;
+  /** The public keys of the trusted proxies. */
+  trustedProxies?: string[];
+  /** Whether every login must come through a trusted proxy. */
+  proxyRequired?: boolean;
   operators: NatsOperatorOptions;
   systemAccount: string;
   noSystemAccount: boolean;
@@ -125,7 +129,9 @@ export interface NatsLeafOptions {
   nkey: string;
   /** Empty: the global account. */
   account: string;
-  users: { user: string; password: string; account: string }[];
+  users: { user: string; password: string; account: string; proxyRequired?: boolean }[];
+  /** Whether every leaf node must come through a trusted proxy. */
+  proxyRequired?: boolean;
   /** Seconds; 0: the default. */
   authTimeout: number;
   /** Empty: any. */

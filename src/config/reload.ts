@@ -204,6 +204,7 @@ const RELOADABLE: readonly Reloadable[] = [
   { field: "token", group: "users", line: () => "authorization token" },
   { field: "authTimeout", group: "users", line: (nats) => `authorization timeout = ${nats.authTimeout}` },
   { field: "nkeys", group: "users", line: () => "authorization nkey users" },
+  { field: "trustedProxies", group: "users", line: () => "proxies" },
   { field: "serverTags", group: "other", line: () => "tags" },
   { field: "serverMetadata", group: "other", line: () => "metadata" },
   { field: "jetstreamLimits", group: "limits", line: () => "max_file_store and max_memory_store" },

@@ -1,6 +1,7 @@
 /** The embedded NATS server, built from a configuration file, without the streaming server. */
 import assert from "node:assert/strict";
 import { embeddedOptions } from "../../src/compose/plugins/embedded_options.ts";
+import { leafNodesOf } from "../../src/compose/plugins/leaf_nodes.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
 import { effectiveOptions, type Options, parseCommandLine } from "../../src/config/mod.ts";
 import type { System } from "../../src/compose/registry.ts";
@@ -13,11 +14,21 @@ const system = { network: systemNetwork(), files: systemFiles(), clock: systemCl
 
 /** Returns the server options for a configuration file with this text. */
 export function optionsFrom(text: string): ReturnType<typeof embeddedOptions> {
+  return embeddedOptions(parsedFrom(text), system);
+}
+
+/** As {@link optionsFrom}, with the `leafnodes` block. */
+export async function leafOptionsFrom(text: string): Promise<ReturnType<typeof embeddedOptions>> {
+  const leafNodes = await leafNodesOf(parsedFrom(text).nats, system);
+  return { ...optionsFrom(text), ...leafNodes && { leafNodes } };
+}
+
+function parsedFrom(text: string): Options {
   const io = { read: (path: string) => path === "x.conf" ? text : Deno.readTextFileSync(path), env: () => undefined };
   const parsed = parseCommandLine(["-c", "x.conf"], io);
   assert.equal(parsed.kind, "run", `the file is refused: ${text}`);
   const { options } = parsed as { options: Options };
-  return embeddedOptions(effectiveOptions(options, () => undefined), system);
+  return effectiveOptions(options, () => undefined);
 }
 
 /** Runs `test` against a server on free ports, which is closed afterwards. */

@@ -97,6 +97,7 @@ export function authorizationOf(nats: NatsOptions, type = "STANDARD"): Authoriza
     ...(user === "" ? {} : { user, password }),
     ...given({ token: token || undefined, noAuthUser: noAuthUser || undefined, callout: nats.authCallout }),
     ...given({ defaultSentinel: nats.defaultSentinel || undefined }),
+    ...proxiesOf(nats, nats.proxyRequired),
     users: [...users, ...guests],
     nkeys: nats.nkeys.map(({ nkey, ...rest }) => ({ nkey, ...rightsOf(rest, type) })),
     reserved: ADMIN_SUBJECTS,
@@ -104,11 +105,18 @@ export function authorizationOf(nats: NatsOptions, type = "STANDARD"): Authoriza
   };
 }
 
+export function proxiesOf(
+  { trustedProxies: trusted = [] }: NatsOptions,
+  isRequired = false,
+): Pick<AuthorizationOptions, "proxies"> {
+  return trusted.length > 0 || isRequired ? { proxies: { trusted, isRequired } } : {};
+}
+
 type Rights = Omit<NatsOptions["nkeys"][number], "nkey">;
 
 function rightsOf({ account, permissions, allowedConnectionTypes: types, proxyRequired }: Rights, type: string) {
   return {
-    barred: proxyRequired === true || (types !== undefined && types.length > 0 && !types.includes(type)),
+    barred: types !== undefined && types.length > 0 && !types.includes(type),
     ...given({ account, proxyRequired, permissions: permissions && permissionsOf(permissions) }),
   };
 }

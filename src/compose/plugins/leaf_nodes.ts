@@ -3,7 +3,7 @@ import type { NatsOptions } from "../../config/mod.ts";
 import type { LeafNodeOptions, LeafPortOptions, LeafRemoteOptions } from "../../nats/embedded/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { System } from "../registry.ts";
-import { authorizationOf, clientTlsOf, portOf, reportsOf, routeTlsOf } from "./embedded_options.ts";
+import { authorizationOf, clientTlsOf, portOf, proxiesOf, reportsOf, routeTlsOf } from "./embedded_options.ts";
 import { given } from "./given.ts";
 import { optionalTextFile } from "./texts.ts";
 
@@ -27,10 +27,11 @@ export async function leafNodesOf(nats: NatsOptions, system: System): Promise<Le
 function leafPortOf(nats: NatsOptions, system: System): LeafPortOptions {
   const { host, port, advertise, noAdvertise, tls, account, minVersion, authTimeout, compression } = nats.leafNodes;
   const own = ownUsersOf(nats);
+  const proxies = proxiesOf(nats, nats.leafNodes.proxyRequired === true || (own === undefined && nats.proxyRequired));
   return {
     ...{ host, port: portOf(port), noAdvertise, usesClientCredentials: own === undefined },
-    authorization: { ...own ?? authorizationOf(nats, "LEAFNODE"), timeout: authTimeout * SECOND },
-    webSocketAuthorization: own ?? authorizationOf(withWebSocketLogins(nats), "LEAFNODE_WS"),
+    authorization: { ...own ?? authorizationOf(nats, "LEAFNODE"), ...proxies, timeout: authTimeout * SECOND },
+    webSocketAuthorization: { ...own ?? authorizationOf(withWebSocketLogins(nats), "LEAFNODE_WS"), ...proxies },
     ...given({
       compression,
       isolates: nats.leafNodes.isolate,

@@ -33,6 +33,11 @@ export function ineffectiveNats(nats: NatsOptions): string[] {
       `"max_connections: 0" refuses clients only when a reload sets it; the limit is ${nats.maxConnections}`,
     );
   }
+  const requiresProxy = [nats, leafNodes, ...nats.users, ...nats.nkeys, ...leafNodes.users]
+    .some(({ proxyRequired }) => proxyRequired === true);
+  if (requiresProxy && (nats.trustedProxies ?? []).length === 0) {
+    warnings.push('"proxy_required" refuses every login that it applies to, because "proxies" has no trusted key');
+  }
   if (profPort !== 0) warnings.push('"prof_port" has no effect: this server has no profiling port');
   warnings.push(...jetstreamUnused.map((key) => `"${key}" of "jetstream" has no effect`));
   for (const { name, jetstreamUnused: keys = [] } of nats.accounts) {

@@ -66,7 +66,7 @@ function readPart(part: Entry, draft: Draft, nats: NatsOptions, problems: NatsPr
       draft.permissions = readPermissions(part, problems);
       break;
     case "proxy_required":
-      problems.refuseProxies(part);
+      nats.proxyRequired = problems.boolean(part) === true;
       break;
     default:
       problems.unknownField(part);

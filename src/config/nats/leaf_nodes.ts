@@ -97,7 +97,7 @@ function readAuthorization(entry: Entry, to: NatsLeafOptions, problems: NatsProb
         to.users = readUsers(part, problems);
         break;
       case "proxy_required":
-        problems.refuseProxies(part);
+        to.proxyRequired = problems.boolean(part) === true;
         break;
       default:
         problems.unknownField(part);
@@ -127,11 +127,11 @@ function readUsers(entry: Entry, problems: NatsProblems): NatsLeafOptions["users
       problems.error(node, `Expected user entry to be a map/struct, got ${natsKind(node.value)}`);
       return [];
     }
-    const user = { user: "", password: "", account: "" };
+    const user: NatsLeafOptions["users"][number] = { user: "", password: "", account: "" };
     for (const part of node.value.entries.values()) {
       const key = canonicalKey("nats.leafnodes.authorization", part.key);
       if (key === "user" || key === "password" || key === "account") user[key] = problems.string(part) ?? "";
-      else if (key === "proxy_required") problems.refuseProxies(part);
+      else if (key === "proxy_required") user.proxyRequired = problems.boolean(part) === true;
       else problems.unknownField(part);
     }
     return [user];

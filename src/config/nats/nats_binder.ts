@@ -16,6 +16,7 @@ import {
   readTrustedKeys,
 } from "./operators.ts";
 import { NatsProblems } from "./problems.ts";
+import { readProxies } from "./proxies.ts";
 import { readTls } from "./tls.ts";
 import { readWebSocket } from "./web_socket.ts";
 import { type OptionRow, rowOfKey, setField, UNSUPPORTED_NATS_KEYS } from "../rows/mod.ts";
@@ -88,6 +89,7 @@ const SPECIAL_READERS = new Map<string, (reading: Reading) => void>([
   ["lame_duck_duration", readLameDuckDuration],
   ["lame_duck_grace_period", readLameDuckGracePeriod],
   ["authorization", ({ entry, options, problems }) => readAuthorization(entry, options.nats, problems)],
+  ["proxies", ({ entry, options, problems }) => void (options.nats.trustedProxies = readProxies(entry, problems))],
   ["accounts", ({ entry, options, problems }) => readAccountsChecked(entry, options, problems)],
   ["operator", ({ entry, options, problems, io }) => readOperators(entry, options.nats, problems, io)],
   ["trusted_keys", ({ entry, options, problems }) => readTrustedKeys(entry, options.nats, problems)],

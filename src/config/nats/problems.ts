@@ -24,11 +24,6 @@ export class NatsProblems {
     if (!entry.used) this.error(entry, `unknown field "${entry.key}"`);
   }
 
-  /** With `proxy_required: true` nobody could log in. */
-  refuseProxies(entry: Entry): void {
-    if (this.boolean(entry) === true) this.error(entry, `"${entry.key}" is not supported by this server`);
-  }
-
   wrongType(at: Node, want: string, value: Node = at): undefined {
     this.error(at, `interface conversion: interface {} is ${natsKind(value.value)}, not ${want}`);
     const isQuoted = typeof value.value === "string" && QUOTED.get(want)?.test(value.value) === true;

@@ -86,7 +86,7 @@ const portRows: readonly OptionRow[] = [
   {
     ...AUTHORIZATION,
     keys: ["proxy_required"],
-    help: "Must be false: trusted proxies are not supported",
+    help: "Every leaf node must log in through a trusted proxy; also a key of each user",
     defaultText: "false",
   },
 ];

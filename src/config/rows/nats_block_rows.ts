@@ -14,7 +14,7 @@ const authorizationRows: readonly OptionRow[] = [
   {
     ...AUTHORIZATION,
     keys: ["proxy_required"],
-    help: "Must be false: trusted proxies are not supported",
+    help: "Every login must come through a trusted proxy",
     defaultText: "false",
   },
   {
@@ -68,7 +68,7 @@ const authorizationRows: readonly OptionRow[] = [
   {
     ...USERS,
     keys: ["proxy_required"],
-    help: "Refuses every login of the user, because this server has no trusted proxies",
+    help: "The user must log in through a trusted proxy",
     type: "bool",
     defaultText: "false",
   },

@@ -166,6 +166,15 @@ const securityRows: readonly OptionRow[] = [
   },
   {
     ...KEY,
+    kind: "special",
+    keys: ["proxies"],
+    help:
+      "`{ trusted: [{ key: PUBLIC_NKEY }] }`: the [proxies](security.md#trusted-proxies) that may vouch for a login",
+    type: "map",
+    defaultText: "none",
+  },
+  {
+    ...KEY,
     field: "nats.operators.keys",
     kind: "special",
     keys: ["operator", "operators", "root", "roots", "root_operator", "root_operators"],

@@ -15,7 +15,13 @@ import {
   type ClaimedAccounts,
   type OperatorMode,
 } from "./operators/mod.ts";
-import { type Authenticator, Authorization, type ConnectionType, type ServerKey } from "./security/mod.ts";
+import {
+  type Authenticator,
+  Authorization,
+  type ConnectionType,
+  ProxyAuthorization,
+  type ServerKey,
+} from "./security/mod.ts";
 import type { ServerComponent } from "./server_component.ts";
 import { SystemAccount, type SystemHost } from "./system_account/mod.ts";
 import { required } from "../../protocol/assert.ts";
@@ -92,6 +98,17 @@ export class Authority {
     options: Pick<EmbeddedNatsOptions, "authorization" | "tls">,
     connectionType: ConnectionType = "STANDARD",
     account?: string,
+  ): Authenticator {
+    const users = this.#usersOf(options, connectionType, account);
+    const proxies = options.authorization?.proxies;
+    const isTrustedNow = (key: string) => this.#server.options.authorization?.proxies?.trusted.includes(key) === true;
+    return proxies === undefined ? users : new ProxyAuthorization(users, proxies, isTrustedNow);
+  }
+
+  #usersOf(
+    options: Pick<EmbeddedNatsOptions, "authorization" | "tls">,
+    connectionType: ConnectionType,
+    account: string | undefined,
   ): Authenticator {
     const { clock, options: { authorization } } = this.#server;
     const { accounts, buses, passwords } = this.#deps;

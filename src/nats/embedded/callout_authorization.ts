@@ -103,7 +103,7 @@ export class CalloutAuthorization implements Authenticator {
     const { clock, connectionType } = this.#deps;
     const { accounts = [], systemAccount, authorization } = this.#deps.options();
     const { audience: name } = claims;
-    if (this.#local.requiresProxy(attempt)) return PROXY_REQUIRED;
+    if (this.#local.lacksProxy(attempt)) return PROXY_REQUIRED;
     if (new Fields(claims.nats).text("issuer_account") !== "") {
       return `Error non operator mode account "${own}": attempted to use issuer_account`;
     }

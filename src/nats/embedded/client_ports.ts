@@ -104,7 +104,8 @@ export class ClientPorts implements ClientLogin {
   }
 
   hasUsers(client: Client): boolean {
-    return this.#authenticatorFor(client).configured;
+    const { configured, required } = this.#authenticatorFor(client);
+    return configured || required;
   }
 
   anonymous(client: Client): Admission | undefined {

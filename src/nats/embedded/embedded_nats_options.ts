@@ -44,7 +44,7 @@ export interface UserOptions {
   readonly account?: string;
   /** Whether the user cannot log in on the port that these options are for. */
   readonly barred?: boolean;
-  /** Set with `barred`. An auth callout cannot admit such a user either. */
+  /** Whether the user must connect through a trusted proxy, also if an auth callout admits it. */
   readonly proxyRequired?: boolean;
 }
 
@@ -72,9 +72,17 @@ export interface CalloutOptions {
   readonly xkey: string;
 }
 
+export interface ProxyOptions {
+  /** The public keys of the trusted proxies; the same on all ports. */
+  readonly trusted: readonly string[];
+  /** Whether every connection to the port must pass one of them. */
+  readonly isRequired: boolean;
+}
+
 /** The credentials that are accepted. If it is empty, every client may connect. */
 export interface AuthorizationOptions {
   readonly callout?: CalloutOptions;
+  readonly proxies?: ProxyOptions;
   /** In operator mode, the bearer JWT for connections that present none. */
   readonly defaultSentinel?: string;
   /** The single user. */

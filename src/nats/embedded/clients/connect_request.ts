@@ -15,6 +15,7 @@ export class ConnectRequest {
   nkey = "";
   signature = "";
   jwt = "";
+  proxySignature = "";
   name = "";
   lang = "";
   version = "";
@@ -39,6 +40,7 @@ const keys = new Map<string, { readonly kind: Kind; readonly field: keyof Connec
   ["nkey", { kind: "string", field: "nkey" }],
   ["sig", { kind: "string", field: "signature" }],
   ["jwt", { kind: "string", field: "jwt" }],
+  ["proxy_sig", { kind: "string", field: "proxySignature" }],
   ["name", { kind: "string", field: "name" }],
   ["lang", { kind: "string", field: "lang" }],
   ["version", { kind: "string", field: "version" }],

@@ -39,6 +39,7 @@ export interface LeafConnect {
   readonly token: string;
   readonly nkey: string;
   readonly signature: string;
+  readonly proxySignature: string;
   readonly jwt: string;
   readonly serverName: string;
   readonly version: string;
@@ -199,6 +200,7 @@ export function readLeafConnect(json: Uint8Array): LeafConnect | undefined {
     token: text(raw["auth_token"]),
     nkey: text(raw["nkey"]),
     signature: text(raw["sig"]),
+    proxySignature: text(raw["proxy_sig"]),
     jwt: text(raw["jwt"]),
     serverName: text(raw["name"]) || text(raw["server_id"]),
     version: text(raw["version"]),

@@ -100,10 +100,10 @@ export function calloutRights(
 /** Returns why a user's claims do not allow this connection, if they do not. */
 export function connectionFault(
   rights: Fields,
-  { address = "" }: LoginAttempt,
+  { address = "", isProxied }: LoginAttempt,
   type: ConnectionType,
 ): string | undefined {
-  if (rights.isSet("proxy_required")) return PROXY_REQUIRED;
+  if (rights.isSet("proxy_required") && isProxied !== true) return PROXY_REQUIRED;
   const [types, ranges] = [rights.texts("allowed_connection_types"), rights.texts("src")];
   if (types.length > 0 && !types.some((each) => each.toUpperCase() === type)) {
     return `the user's "allowed_connection_types" lacks ${type}`;

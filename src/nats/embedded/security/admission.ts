@@ -12,8 +12,7 @@ export const USER_REVOKED = ["User Authentication Revoked", "Credentials Revoked
 /** The explanation of a refusal that a connected client is told of with {@link USER_REVOKED}. */
 export const REVOCATION = "the user is revoked";
 
-export const PROXY_REQUIRED =
-  'Proxy connection required: the user has "proxy_required", and this server does not support trusted proxies';
+export const PROXY_REQUIRED = 'Proxy connection required: "proxy_required" is set, and no trusted proxy has signed';
 
 /** How a peer connects, in the terms of `allowed_connection_types`. */
 export type ConnectionType = "STANDARD" | "WEBSOCKET" | "LEAFNODE" | "LEAFNODE_WS";
@@ -28,6 +27,8 @@ export interface Credentials {
   readonly signature: string;
   /** The user's JWT, in operator mode. */
   readonly jwt?: string;
+  /** A proxy's signature of the nonce. */
+  readonly proxySignature?: string;
 }
 
 /** A connection, as an auth callout request describes it. */
@@ -53,6 +54,8 @@ export interface LoginAttempt {
   readonly peer?: LoginPeer;
   /** Its IP address. */
   readonly address?: string;
+  /** Whether a trusted proxy has signed the nonce. */
+  readonly isProxied?: boolean;
   /** Called before a refusal whose cause the log should name. The peer is never told. */
   readonly explain?: (reason: string) => void;
 }

@@ -53,7 +53,7 @@ export class Authorization implements Authenticator {
   }
 
   get required(): boolean {
-    return this.configured && this.#guest === undefined;
+    return this.configured && (this.#guest === undefined || this.#guest.proxyRequired === true);
   }
 
   get challenges(): boolean {
@@ -72,15 +72,18 @@ export class Authorization implements Authenticator {
 
   anonymous(): Admission | undefined {
     if (!this.configured) return { account: this.#deps.account(undefined), permissions: undefined, user: "" };
-    return this.#guest === undefined ? undefined : this.#admit(this.#guest, this.#guest.user);
+    const guest = this.#guest;
+    return guest === undefined || guest.proxyRequired === true ? undefined : this.#admit(guest, guest.user);
   }
 
   /** Returns a promise if a hash or a signature must be computed. */
   check(attempt: LoginAttempt): Awaitable<Admission | undefined> {
     if (!this.configured) return this.anonymous();
     const { request } = attempt;
-    if (this.requiresProxy(attempt)) attempt.explain?.(PROXY_REQUIRED);
-    if (this.#guest !== undefined && !this.#deps.mapCertificates && hasNoCredentials(request)) return this.anonymous();
+    const guest = this.#guest;
+    if (guest !== undefined && !this.#deps.mapCertificates && hasNoCredentials(request)) {
+      return mayLogIn(guest, attempt) ? this.#admit(guest, guest.user) : undefined;
+    }
     if (request.nkey !== "" && this.#nkeys.size > 0) return this.#checkNkey(attempt);
     if (this.#users.size > 0) return this.#checkUser(attempt);
     const { token, user, password } = this.#options;
@@ -89,11 +92,11 @@ export class Authorization implements Authenticator {
     return this.#checkPassword(password ?? "", request.password, { user });
   }
 
-  /** Whether the attempt names a user with `proxy_required`, whatever its password or signature. */
-  requiresProxy({ request, certificate }: LoginAttempt): boolean {
-    const name = hasNoCredentials(request) ? this.#options.noAuthUser ?? "" : request.user;
-    const user = this.#deps.mapCertificates ? this.#userOf(certificate) : this.#users.get(name);
-    return (this.#nkeys.get(request.nkey) ?? user)?.proxyRequired === true;
+  /** Whether a direct connection names a user with `proxy_required`, whatever its password or signature. */
+  lacksProxy({ request, certificate, isProxied }: LoginAttempt): boolean {
+    const named = hasNoCredentials(request) ? this.#guest : this.#users.get(request.user);
+    const user = this.#deps.mapCertificates ? this.#userOf(certificate) : named;
+    return isProxied !== true && (this.#nkeys.get(request.nkey) ?? user)?.proxyRequired === true;
   }
 
   get accountsWithUsers(): readonly Account[] {
@@ -118,16 +121,17 @@ export class Authorization implements Authenticator {
     return name === undefined || user === undefined || user.barred === true ? undefined : { ...user, user: name };
   }
 
-  async #checkNkey({ request, nonce }: LoginAttempt): Promise<Admission | undefined> {
+  async #checkNkey(attempt: LoginAttempt): Promise<Admission | undefined> {
+    const { request, nonce } = attempt;
     const user = this.#nkeys.get(request.nkey);
-    if (user === undefined || user.barred === true) return undefined;
+    if (user === undefined || !mayLogIn(user, attempt)) return undefined;
     return await signed(user.nkey, nonce, request.signature) ? this.#admit(user, user.nkey) : undefined;
   }
 
   #checkUser(attempt: LoginAttempt): Awaitable<Admission | undefined> {
     const { request, certificate } = attempt;
     const user = this.#deps.mapCertificates ? this.#userOf(certificate) : this.#users.get(request.user);
-    if (user === undefined || user.barred === true) return undefined;
+    if (user === undefined || !mayLogIn(user, attempt)) return undefined;
     return this.#checkPassword(user.password ?? "", request.password, user);
   }
 
@@ -158,6 +162,13 @@ export class Authorization implements Authenticator {
       user: name,
     };
   }
+}
+
+/** Whether the user may log in on this connection, if its credentials are right. */
+function mayLogIn({ barred, proxyRequired }: UserOptions | NkeyUserOptions, attempt: LoginAttempt): boolean {
+  const lacksProxy = proxyRequired === true && attempt.isProxied !== true;
+  if (lacksProxy) attempt.explain?.(PROXY_REQUIRED);
+  return barred !== true && !lacksProxy;
 }
 
 /** Denies the reserved subjects, unless the rules name some of them or allow everything. */

@@ -21,5 +21,6 @@ export { isHash, samePassword } from "./passwords.ts";
 export { originFault } from "./origins.ts";
 export { tlsFault } from "./tls_rules.ts";
 export { Permissions, REPLY_EXPIRY } from "./permissions.ts";
+export { ProxyAuthorization } from "./proxy_authorization.ts";
 export { loadVerifier, type Verifier } from "./nkeys.ts";
 export { newServerKey, type ServerKey } from "./server_key.ts";
