@@ -125,7 +125,8 @@ export class ImportHost {
     this.#lifecycle.importing = "verifying the directory";
     log.notice(`JetStream import: verifying ${root}, which a nats-server wrote. Clients wait until the import is done`);
     const { LocalSource } = await import("../interop/nats_import/mod.ts");
-    this.#source = await LocalSource.open({ root, key, skip, isPartial: mode === "partial" }, {
+    const { jetstreamPreviousKey: previousKey } = this.#options.nats;
+    this.#source = await LocalSource.open({ root, key, previousKey, skip, isPartial: mode === "partial" }, {
       ...{ files, clock, progress: await this.#progress() },
       destination: streaming.store === "FILE" ? streaming.dir : "",
       checkRunning: () => {

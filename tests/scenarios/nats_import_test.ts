@@ -97,6 +97,14 @@ scenario("a missing key stops the start, even that of a partial import", async (
   await assertServes(await (await old.start([], ENCRYPTED)).connect(), old.store);
 });
 
+scenario("prev_key opens the old directory, and key alone the new store", async (fixture) => {
+  const old = new OldDirectory(fixture, "2.15-chacha");
+  await assert.rejects(old.start([], "jetstream { key: new, prev_key: wrong }"), /encrypted with another key/);
+  await (await old.start([], `jetstream { key: new, prev_key: "${STORE_KEY}" }`)).server.stop();
+  await assert.rejects(old.start([], "jetstream { key: newer, prev_key: new }"), /key is not the one/);
+  await assertServes(await (await old.start([], "jetstream { key: new }")).connect(), old.store);
+});
+
 scenario("corruption and unsupported settings are all named, and only the operator accepts them", async (fixture) => {
   const old = new OldDirectory(fixture, "2.9");
   old.change("EVENTS/msgs/1.blk", (bytes) => bytes.with(-10, 0));

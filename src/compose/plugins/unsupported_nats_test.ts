@@ -27,8 +27,12 @@ Deno.test("jetstream is a switch or a map, in which some keys have no effect and
   assert.deepEqual(of("jetstream: disabled\n"), [false, "", []]);
   assert.deepEqual(of("jetstream { enabled: false }\n"), [false, "", []]);
   assert.deepEqual(of("jetstream { domain: d, store_dir: x, unique_tag: t }\n"), [true, "d", ["unique_tag"]]);
-  const refused = parseCommandLine(["-c", "x"], { read: () => "jetstream { prev_key: secret }", env: () => undefined });
-  assert.match(JSON.stringify(refused), /\\"prev_key\\" of \\"jetstream\\" is not supported by this server/);
+  assert.deepEqual(of("jetstream { tpm { pcr: 22 } }\n"), [true, "", ["tpm"]]);
+  const refused = parseCommandLine(["-c", "x"], {
+    read: () => "jetstream { tpm { KEYS_FILE: k } }",
+    env: () => undefined,
+  });
+  assert.match(JSON.stringify(refused), /\\"tpm\\" of \\"jetstream\\" is not supported by this server/);
 });
 
 Deno.test("settings without effect are named in a warning", () => {

@@ -35,9 +35,9 @@ export function readJetStream(entry: Entry, nats: NatsOptions, problems: NatsPro
     else if (key === "limits" && part.value instanceof ConfigMap) readServerLimits(part.value, nats, problems);
     else if (key === "encryption_key") encryption.key = problems.string(part) ?? "";
     else if (key === "cipher") encryption.cipher = readCipher(part, problems);
-    else if (key === "prev_encryption_key" || key === "tpm") {
-      problems.error(part, `"${part.key}" of "jetstream" is not supported by this server: ${KEY_CHANGE}`);
-    } else nats.jetstreamUnused.push(part.key);
+    else if (key === "prev_encryption_key") nats.jetstreamPreviousKey = problems.string(part) ?? "";
+    else if (key === "tpm" && namesKeysFile(part)) problems.error(part, NO_TPM);
+    else nats.jetstreamUnused.push(part.key);
   }
   if (sections.size > 0) nats.declaredStreams = readDeclaredStreams(sections, problems);
   if (encryption.key !== "") nats.jetstreamEncryption = encryption;
@@ -80,7 +80,12 @@ function readStorageSize(entry: Entry, problems: NatsProblems): number {
   return -1;
 }
 
-const KEY_CHANGE = 'set "key" alone; to change the key, back up the store and restore it into a new one';
+const NO_TPM = '"tpm" of "jetstream" is not supported by this server: set "key" instead';
+
+/** Without a keys file, a `tpm` block enables no encryption on nats-server either. */
+function namesKeysFile({ value }: Entry): boolean {
+  return !(value instanceof ConfigMap) || (value.find("keys_file")?.value ?? "") !== "";
+}
 
 function readCipher(entry: Entry, problems: NatsProblems): string {
   const name = problems.string(entry);

@@ -231,9 +231,15 @@ const jetstreamRows: readonly OptionRow[] = [
   {
     ...JETSTREAM,
     keys: ["prev_encryption_key", "prev_key", "prev_ek"],
-    help: "Refused: keys cannot be rotated in place",
+    help:
+      "Opens the files of a nats-server's directory that `key` does not, for the import. It does not change the key of a store",
   },
-  { ...JETSTREAM, keys: ["tpm"], help: "Refused", type: "any" },
+  {
+    ...JETSTREAM,
+    keys: ["tpm"],
+    help: "Refused with a `keys_file`, which nats-server supports only on Windows",
+    type: "any",
+  },
 ];
 
 const tlsRows: readonly OptionRow[] = [

@@ -13,6 +13,8 @@ export interface ImportSettings {
   readonly root: string;
   /** The key of an encrypted directory. */
   readonly key: string | undefined;
+  /** The key that `key` replaces. */
+  readonly previousKey?: string | undefined;
   /** The streams to leave out, as `<stream>` or `<account>/<stream>`. */
   readonly skip: readonly string[];
   /** Whether unreadable messages, unusable consumers and absent servers are acceptable. */
@@ -104,7 +106,7 @@ export class LocalSource implements Source {
     return fingerprintOf(this.#deps.files, this.#settings.root) !== this.fingerprint;
   }
 
-  async #verify({ root, skip, key }: ImportSettings): Promise<void> {
+  async #verify({ root, skip, key, previousKey }: ImportSettings): Promise<void> {
     const { files, clock, progress, checkRunning } = this.#deps;
     const places = listStreams(files, root);
     const wanted = places.filter((place) => !isSkipped(skip, place));
@@ -117,7 +119,7 @@ export class LocalSource implements Source {
         continue;
       }
       try {
-        const secret = key === undefined ? undefined : { key, account };
+        const secret = key === undefined ? undefined : { key, previousKey, account };
         const steps = openStream(directoryFolder(files, path), name, { secret });
         let step = steps.next();
         for (; !step.done; step = steps.next()) {

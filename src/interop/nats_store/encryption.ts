@@ -11,6 +11,8 @@ import { CorruptFile } from "./fields.ts";
 export interface Secret {
   /** The `key` of the `jetstream` block. */
   readonly key: string;
+  /** Its `prev_key`. During a key change, each key file is sealed with either key. */
+  readonly previousKey?: string | undefined;
   readonly account: string;
 }
 
@@ -34,9 +36,17 @@ export class FileKey {
       throw new CorruptFile(`its key file has ${keyFile.length} bytes`);
     }
     this.#nonce = keyFile.slice(0, nonceSize);
-    const wrappingKey = createHmac("sha256", secret.key).update(secret.account + context, "utf8").digest();
-    const failure = "it is encrypted with another key, or its key file is corrupt";
-    this.#seed = unseal(new Uint8Array(wrappingKey), this.#nonce, keyFile.slice(nonceSize), failure);
+    const seedBy = (key: string) => {
+      const wrappingKey = createHmac("sha256", key).update(secret.account + context, "utf8").digest();
+      const failure = "it is encrypted with another key, or its key file is corrupt";
+      return unseal(new Uint8Array(wrappingKey), this.#nonce, keyFile.slice(nonceSize), failure);
+    };
+    try {
+      this.#seed = seedBy(secret.key);
+    } catch (error) {
+      if (secret.previousKey === undefined) throw error;
+      this.#seed = seedBy(secret.previousKey);
+    }
   }
 
   /** Opens `meta.inf`, `o.dat` or `index.db`, which begin with a nonce of their own. Throws CorruptFile. */
