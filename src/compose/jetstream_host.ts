@@ -29,7 +29,9 @@ export class JetStreamHost {
     this.applyStoreLimits(options);
   }
 
-  applyStoreLimits({ jetstreamLimits }: NatsOptions): void {
+  applyStoreLimits({ jetstream, jetstreamLimits }: NatsOptions): void {
+    // The streaming account's streams keep storing while JetStream is disabled, so they keep their limits.
+    if (!jetstream) return;
     Object.assign(this.#storeLimits, { file: -1, memory: -1, ...jetstreamLimits });
   }
 

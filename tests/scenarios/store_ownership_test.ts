@@ -59,6 +59,24 @@ scenario("streams stay with their account across restarts and reloads until it i
   assert.deepEqual(await (await start(fixture, accounts("A", "B"))).whoSees("A", "B"), ["B"]);
 });
 
+scenario("a reload disables JetStream, and its streams return to their accounts with it", async (fixture) => {
+  const started = await start(fixture, accounts("A", "B", "C"));
+  for (const user of ["A", "B"]) await started.addStream(user);
+  await started.reloadWithoutJetStream(accounts("A", "B", "C"));
+  assert.deepEqual(await started.whoSees("A", "B"), []);
+  const connection = await connect({ servers: started.server.url, user: "B", pass: "p" });
+  fixture.finally(() => connection.close());
+  assert.equal(connection.info?.jetstream, undefined);
+  await assert.rejects(connection.request("pay.in"), /no responders/i);
+  // Without JetStream, the store would follow the streaming login to the first account.
+  await started.reloadWithoutJetStream(accounts("C", "B"));
+  await started.reload(accounts("C", "B"));
+  assert.deepEqual(await started.whoSees("B", "C"), ["B"]);
+  await started.reload(accounts("C", "B", "A"));
+  assert.deepEqual(await started.whoSees("A", "B", "C"), ["A", "B"]);
+  assert.deepEqual((await connection.request("pay.in")).json(), { stream: "PAY", seq: 1 });
+});
+
 scenario("a server that gets its first accounts takes its streams along, if their owner is clear", async (fixture) => {
   const open = await start(fixture, "port: -1");
   await open.addStream("anyone");

@@ -9,8 +9,8 @@ import type { Scenario } from "./scenario.ts";
 
 /** Starts a JetStream server on a free port, with the directory `store` of the scenario. It stops with the scenario. */
 export async function serverInProcess(fixture: Scenario, text: string, store = "data") {
-  const optionsOf = (text: string): Options => {
-    const args = ["-js", "-sd", `${fixture.folder}/${store}`, "-a", "127.0.0.1", "-p", "-1", "-c", "x.conf"];
+  const optionsOf = (text: string, flags = ["-js", "-sd", `${fixture.folder}/${store}`]): Options => {
+    const args = [...flags, "-a", "127.0.0.1", "-p", "-1", "-c", "x.conf"];
     const parsed = parseCommandLine(args, { read: () => text, env: () => undefined });
     assert.ok(parsed.kind === "run", parsed.kind === "exit" ? parsed.stderr : "");
     return parsed.options;
@@ -30,6 +30,7 @@ export async function serverInProcess(fixture: Scenario, text: string, store = "
     server,
     log,
     reload: (text: string) => server.reload(optionsOf(text)),
+    reloadWithoutJetStream: (text: string) => server.reload(optionsOf(text, [])),
     /** Returns the start-up problems of the status page, as JSON. */
     async problems(): Promise<string> {
       const page = await server.page("/streaming/statusz", new URLSearchParams());

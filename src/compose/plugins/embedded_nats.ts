@@ -89,19 +89,32 @@ export const embeddedNats: BusPlugin = {
       answerWith: (page) => void (server.pages = page),
       page: (path, query) => monitoringPage(server, options.nats, path, query),
       pagePieces: (path, query) => server.monitoringPieces(belowBase(options.nats, path) ?? "", query),
-      reload: async (changed) => {
-        for (const warning of warningsOf(changed.nats, system)) log.warn(warning);
-        for (const name of server.reload(await optionsOf(changed, system))) {
-          log.warn(`Reload: the change of ${name} takes effect with the next start`);
-        }
-        if (hasPlainLinks(options) && !hasPlainLinks({ ...options, nats: changed.nats })) log.warn(PLAIN_LINKS);
-        await streaming.reload(changed);
-      },
+      reload: async (changed) => await streaming.reload(await reload(server, options, changed, system)),
       lameDuck: () => server.lameDuck(),
       close: () => server.close(),
     };
   },
 };
+
+/**
+ * Applies `changed` to a server that was started with `started`, and returns the options in effect. JetStream stays
+ * loaded when it is disabled, so that its streams keep their owner and return when it is enabled again.
+ */
+async function reload(server: NatsServer, started: Options, changed: Options, system: System): Promise<Options> {
+  const { natsLog: log } = system;
+  const warnOfRestart = (name: string) => log.warn(`Reload: the change of ${name} takes effect with the next start`);
+  const { jetstream, jetstreamDomain } = started.nats;
+  const isDisabled = jetstream && !changed.nats.jetstream;
+  const options = isDisabled ? { ...changed, nats: { ...changed.nats, jetstream, jetstreamDomain } } : changed;
+  // A cluster's leader serves JetStream for all nodes.
+  const isJetStreamOff = isDisabled && !started.streaming.cluster.clustered;
+  if (isJetStreamOff) log.notice("Reload: JetStream is disabled");
+  else if (isDisabled) warnOfRestart("jetstream");
+  for (const warning of warningsOf(changed.nats, system)) log.warn(warning);
+  server.reload({ ...await optionsOf(options, system), isJetStreamOff }).forEach(warnOfRestart);
+  if (hasPlainLinks(started) && !hasPlainLinks({ ...started, nats: changed.nats })) log.warn(PLAIN_LINKS);
+  return options;
+}
 
 /** The login of the streaming part, after the first one at start-up. */
 class StreamingLogin {

@@ -296,6 +296,8 @@ export interface EmbeddedNatsOptions {
   readonly noHeaderSupport?: boolean;
   /** Announces JetStream in INFO. */
   readonly jetstream?: boolean;
+  /** With `jetstream`: a reload has withdrawn JetStream from every account. */
+  readonly isJetStreamOff?: boolean;
   readonly tls?: ClientTlsOptions;
   readonly cluster?: ClusterOptions;
   readonly leafNodes?: LeafNodeOptions;

@@ -133,7 +133,7 @@ export class LocalBuses extends ServerComponent implements BusHost {
     this.jetStream.changed();
     const { name, said } = this.own.account;
     const isWithheld = said?.options.jwt !== undefined && name !== this.options.systemAccount &&
-      this.lacksJetStream(this.own.account);
+      this.options.isJetStreamOff !== true && this.lacksJetStream(this.own.account);
     const warning = isWithheld
       ? `JetStream is off for account "${name}", because its JWT grants no storage: ` +
         'run "nsc edit account --js-disk-storage -1" and push the account'

@@ -44,7 +44,7 @@ export function clientInfo(source: InfoSource, client: InfoClient): object {
     ...(source.authRequired ? { auth_required: true } : {}),
     ...(tls === undefined ? {} : tls.allowNonTls === true ? { tls_available: true } : { tls_required: true }),
     ...(tls?.verify === true || tls?.verifyAndMap === true ? { tls_verify: true } : {}),
-    ...(options.jetstream === true ? { jetstream: true, api_lvl: API_LEVEL } : {}),
+    ...(options.jetstream === true && options.isJetStreamOff !== true ? { jetstream: true, api_lvl: API_LEVEL } : {}),
     max_payload: source.maxPayload,
     client_id: client.id,
     client_ip: client.address,
