@@ -74,7 +74,7 @@ export class WebSocketPort {
       jwt: request.jwt || (shown.jwt ?? ""),
       nkey: request.nkey,
       signature: request.signature,
-      proxySignature: request.proxySignature,
+      proxySignature: request.proxySignature ?? "",
     };
   }
 
