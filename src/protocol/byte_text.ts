@@ -18,11 +18,11 @@ export const NO_BYTES = "" as ByteText;
 
 /** Returns the UTF-8 encoding of `text`. */
 export function byteTextOf(text: PlainText): ByteText {
-  return byteTextIn(encoder.encode(text));
+  return /[^ -~]/.test(text) ? byteTextIn(encoder.encode(text)) : text as string as ByteText;
 }
 
-export function byteTextIn(bytes: Uint8Array): ByteText {
-  return latin1(bytes) as ByteText;
+export function byteTextIn(bytes: Uint8Array, start = 0, end = bytes.length): ByteText {
+  return latin1(bytes, start, end) as ByteText;
 }
 
 export function bytesOf(text: ByteText): Uint8Array<ArrayBuffer> {

@@ -1,5 +1,6 @@
 /** Maps subject filters to values, and finds the values whose filters match a subject without visiting the others. */
-import { type ByteRun, latin1 } from "../../protocol/bytes.ts";
+import { type ByteText, byteTextIn, byteTextOf, type PlainText, splitBytes } from "../../protocol/byte_text.ts";
+import type { ByteRun } from "../../protocol/bytes.ts";
 import { findInSteps, type Steps } from "../../protocol/steps.ts";
 import { TokenNode } from "../../protocol/token_node.ts";
 import { someOverlap } from "../../protocol/trie_overlap.ts";
@@ -45,24 +46,22 @@ class Node<T> extends TokenNode<Node<T>> {
   }
 }
 
-const encoder = new TextEncoder();
-
 export class FilterTree<T> {
   readonly #root = new Node<T>();
 
-  static *of(filters: readonly string[]): Steps<FilterTree<true>> {
+  static *of(filters: readonly PlainText[]): Steps<FilterTree<true>> {
     const tree = new FilterTree<true>();
     yield* findInSteps(filters, (filter) => void tree.add(filter, true));
     return tree;
   }
 
-  add(filter: string, value: T): void {
+  add(filter: PlainText, value: T): void {
     let node = this.#root;
     for (const token of tokensOf(filter)) node = node.child(token) ?? node.addChild(token, new Node());
     node.add(value);
   }
 
-  remove(filter: string, value: T): void {
+  remove(filter: PlainText, value: T): void {
     const tokens = tokensOf(filter);
     const path = [this.#root];
     for (const token of tokens) {
@@ -77,7 +76,7 @@ export class FilterTree<T> {
   /** Returns the values of the matching filters, one list per filter. */
   match({ bytes, start, end }: ByteRun): (readonly T[])[] {
     const found: (readonly T[])[] = [];
-    const tokens = latin1(bytes, start, end).split(".");
+    const tokens = splitBytes(byteTextIn(bytes, start, end), ".");
     let level = [this.#root];
     for (let i = 0; i < tokens.length; i++) {
       const token = tokens[i]!;
@@ -101,6 +100,6 @@ export class FilterTree<T> {
   }
 }
 
-function tokensOf(filter: string): string[] {
-  return (/[^ -~]/.test(filter) ? latin1(encoder.encode(filter)) : filter).split(".");
+function tokensOf(filter: PlainText): ByteText[] {
+  return splitBytes(byteTextOf(filter), ".");
 }

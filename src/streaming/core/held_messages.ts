@@ -2,6 +2,7 @@
  * Finds the messages that wait for an earlier message of their key. A key that is the whole subject needs no memory,
  * because the index chains the messages of each subject. A key of some tokens has a queue, and beyond a limit a scan.
  */
+import { bytesOf, type ByteText, byteText, joinBytes } from "../../protocol/byte_text.ts";
 import type { ByteRun } from "../../protocol/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Subject, SubjectIndex } from "../contents/mod.ts";
@@ -20,7 +21,7 @@ export class HeldOfKey {
   overflow: Sequence = 0;
 
   /** `last`: the newest message of the key that has been pending. */
-  constructor(readonly key: string, public last: Sequence) {}
+  constructor(readonly key: ByteText, public last: Sequence) {}
 }
 
 export interface HeldSource {
@@ -44,7 +45,7 @@ export class HeldMessages {
     this.#source = source;
   }
 
-  keyOf(subject: ByteRun): string {
+  keyOf(subject: ByteRun): ByteText {
     return keyOf(subject, this.#source.positions);
   }
 
@@ -69,7 +70,7 @@ export class HeldMessages {
   }
 
   /** Finds the held messages of `keys` in the index, at the cost of one scan up to the cursor. */
-  rebuild(keys: ReadonlyMap<string, HeldOfKey>): void {
+  rebuild(keys: ReadonlyMap<ByteText, HeldOfKey>): void {
     this.count = this.queued = 0;
     let from = Infinity;
     for (const held of keys.values()) {
@@ -84,7 +85,7 @@ export class HeldMessages {
   }
 
   /** Visits the consumer's messages from `from` up to the cursor, until `visitor` returns `false`. */
-  scan(from: Sequence, visitor: (sequence: Sequence, key: string) => boolean): void {
+  scan(from: Sequence, visitor: (sequence: Sequence, key: ByteText) => boolean): void {
     const { index, wants } = this.#source;
     const cursor = this.#source.cursor();
     if (from > cursor) return;
@@ -95,7 +96,7 @@ export class HeldMessages {
 
   #nextInChain({ key, last }: HeldOfKey): Sequence {
     const { index, cursor } = this.#source;
-    const next = index.has(last) ? index.nextTo(last) : index.subject(bytesOf(key))?.firstFrom(last + 1) ?? 0;
+    const next = index.has(last) ? index.nextTo(last) : index.subject(runOf(key))?.firstFrom(last + 1) ?? 0;
     return next <= cursor() ? next : 0;
   }
 
@@ -131,23 +132,23 @@ export class HeldMessages {
   }
 }
 
-function charactersOf(bytes: Uint8Array, start: number, end: number): string {
+function charactersOf(bytes: Uint8Array, start: number, end: number): ByteText {
   return Reflect.apply(String.fromCharCode, undefined, bytes.subarray(start, end));
 }
 
-function bytesOf(key: string): ByteRun {
-  return { bytes: Uint8Array.from(key, (character) => character.charCodeAt(0)), start: 0, end: key.length };
+function runOf(key: ByteText): ByteRun {
+  return { bytes: bytesOf(key), start: 0, end: key.length };
 }
 
-/** Returns a subject's key, with one character per byte. A subject that lacks a position contributes nothing for it. */
-export function keyOf({ bytes, start, end }: ByteRun, positions: readonly number[]): string {
+/** Returns a subject's key. A subject that lacks a position contributes nothing for it. */
+export function keyOf({ bytes, start, end }: ByteRun, positions: readonly number[]): ByteText {
   if (positions.length === 0) return charactersOf(bytes, start, end);
-  const tokens: string[] = [];
+  const tokens: ByteText[] = [];
   for (let from = start, position = 1; from < end && tokens.length < positions.length; position++) {
     let to = from;
     while (to < end && bytes[to] !== DOT) to++;
     if (position === positions[tokens.length]) tokens.push(charactersOf(bytes, from, to));
     from = to + 1;
   }
-  return tokens.join(".");
+  return joinBytes(tokens, byteText`.`);
 }

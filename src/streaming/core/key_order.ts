@@ -16,6 +16,7 @@
  * This class is the leader's index of that state. Its size and its cost per message do not depend on the held messages,
  * apart from the bounded queues in `held_messages.ts`.
  */
+import type { ByteText } from "../../protocol/byte_text.ts";
 import type { ByteRun } from "../../protocol/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { HeldMessages, HeldOfKey, type HeldSource } from "./held_messages.ts";
@@ -33,7 +34,7 @@ export class KeyOrder {
   readonly unsent = new Set<Sequence>();
   readonly #source: HeldSource;
   readonly #held: HeldMessages;
-  readonly #keys = new Map<string, ActiveKey>();
+  readonly #keys = new Map<ByteText, ActiveKey>();
   /** Invariant: has the sequences of the pending messages, except those whose key is unknown. */
   readonly #byPending = new Map<Sequence, ActiveKey>();
   /** The keys whose last release is not committed, each with the number of the commit that will cover it. */
@@ -179,7 +180,7 @@ export class KeyOrder {
     return this.#held;
   }
 
-  #activate(key: string): ActiveKey {
+  #activate(key: ByteText): ActiveKey {
     const active = new ActiveKey(key, 0);
     this.#keys.set(key, active);
     return active;

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { byteTextOf } from "../../protocol/byte_text.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { rounds } from "../../../tests/support/series.ts";
 import { SubjectIndex } from "../contents/mod.ts";
@@ -131,7 +132,7 @@ Deno.test("the memory for the held messages of a stuck key is bounded", () => {
   for (const [positions, most] of [[[], 0], [[1], 100]] as const) {
     const index = new SubjectIndex();
     const held = new HeldMessages({ index, positions, wants: () => true, cursor: () => index.last, queuedMax: 100 });
-    const key = new HeldOfKey("a", 0);
+    const key = new HeldOfKey(byteTextOf("a"), 0);
     for (let sequence = 1; sequence <= 1_000; sequence++) {
       index.add(sequence, "a", 1);
       held.add(key, sequence);
