@@ -47,6 +47,10 @@ export interface NatsOptions {
   noAuthUser: string;
   defaultSentinel: string;
   authCallout?: NatsAuthCallout;
+  /** The public keys of the trusted proxies. */
+  trustedProxies?: string[];
+  /** Whether every login must come through a trusted proxy. */
+  proxyRequired?: boolean;
   operators: NatsOperatorOptions;
   systemAccount: string;
   noSystemAccount: boolean;
@@ -96,6 +100,8 @@ export interface NatsOptions {
   jetstreamServerLimits?: ServerLimits;
   /** `key` and `cipher` of the jetstream block while files are read. They then move to the streaming options. */
   jetstreamEncryption?: { key: string; cipher: string };
+  /** `prev_key` of the jetstream block. Only the import of a nats-server's directory uses it. */
+  jetstreamPreviousKey?: string;
   /** Whether JetStream clients are served. */
   jetstream: boolean;
   /** The JetStream domain; empty: none. */
@@ -126,7 +132,9 @@ export interface NatsLeafOptions {
   nkey: string;
   /** Empty: the global account. */
   account: string;
-  users: { user: string; password: string; account: string }[];
+  users: { user: string; password: string; account: string; proxyRequired?: boolean }[];
+  /** Whether every leaf node must come through a trusted proxy. */
+  proxyRequired?: boolean;
   /** Seconds; 0: the default. */
   authTimeout: number;
   /** Empty: any. */

@@ -14,7 +14,7 @@ const authorizationRows: readonly OptionRow[] = [
   {
     ...AUTHORIZATION,
     keys: ["proxy_required"],
-    help: "Must be false: trusted proxies are not supported",
+    help: "Every login must come through a trusted proxy",
     defaultText: "false",
   },
   {
@@ -68,7 +68,7 @@ const authorizationRows: readonly OptionRow[] = [
   {
     ...USERS,
     keys: ["proxy_required"],
-    help: "Refuses every login of the user, because this server has no trusted proxies",
+    help: "The user must log in through a trusted proxy",
     type: "bool",
     defaultText: "false",
   },
@@ -231,9 +231,15 @@ const jetstreamRows: readonly OptionRow[] = [
   {
     ...JETSTREAM,
     keys: ["prev_encryption_key", "prev_key", "prev_ek"],
-    help: "Refused: keys cannot be rotated in place",
+    help:
+      "Opens the files of a nats-server's directory that `key` does not, for the import. It does not change the key of a store",
   },
-  { ...JETSTREAM, keys: ["tpm"], help: "Refused", type: "any" },
+  {
+    ...JETSTREAM,
+    keys: ["tpm"],
+    help: "Refused with a `keys_file`, which nats-server supports only on Windows",
+    type: "any",
+  },
 ];
 
 const tlsRows: readonly OptionRow[] = [

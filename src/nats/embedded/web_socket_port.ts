@@ -77,6 +77,7 @@ export class WebSocketPort {
       jwt: request.jwt || (shown.jwt ?? ""),
       nkey: request.nkey,
       signature: request.signature,
+      proxySignature: request.proxySignature ?? "",
     };
   }
 
