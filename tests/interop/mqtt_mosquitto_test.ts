@@ -114,7 +114,7 @@ class History {
     const key = ({ topic, qos }: Device["inbox"][number]) => `${topic} ${qos}`;
     for (const packet of device.inbox.splice(0).sort((a, b) => key(a).localeCompare(key(b)))) {
       const { topic, payload, qos, retain, properties = {} } = packet;
-      const shown = JSON.stringify(Object.entries(properties).sort());
+      const shown = JSON.stringify(Object.entries(properties).sort(([a], [b]) => a.localeCompare(b)));
       this.events.push(`${i} gets ${topic} "${payload}" qos ${qos} retain ${retain} ${shown}`);
     }
   }

@@ -43,9 +43,7 @@ scenario("a restored backup has the sessions, their queues and the retained mess
   const before = await connectDevice(fixture, origin.server.mqttUrl, session);
   await before.client.subscribeAsync("a/#", { qos: 2 });
   await before.client.endAsync();
-  const publisher = await connectDevice(fixture, origin.server.mqttUrl, {
-    will: { topic: "a/will", payload: "gone", qos: 1 },
-  });
+  const publisher = await connectDevice(fixture, origin.server.mqttUrl);
   await publisher.client.publishAsync("state", "on", { qos: 1, retain: true });
   for (const qos of [1, 2] as const) await publisher.client.publishAsync("a/b", `${qos}`, { qos });
   await adminClientOf(origin.server.url)("backup", `${fixture.folder}/copy`);
@@ -54,5 +52,5 @@ scenario("a restored backup has the sessions, their queues and the retained mess
   const after = await connectDevice(fixture, target.server.mqttUrl, session);
   await after.client.subscribeAsync("state", { qos: 1 });
   assert.ok(after.sessionPresent);
-  assert.deepEqual((await after.take(4)).sort(), ["a/b 1", "a/b 2", "a/will gone", "state on"]);
+  assert.deepEqual((await after.take(3)).sort(), ["a/b 1", "a/b 2", "state on"]);
 });

@@ -1,0 +1,3 @@
+module mqttbench
+
+go 1.22
