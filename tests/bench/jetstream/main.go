@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"flag"
 	"fmt"
@@ -38,6 +39,7 @@ type cluster struct {
 	dir      string
 	replicas int
 	serial   int
+	filled   bool // the bucket has its keys
 }
 
 func freePorts(count int) (ports []int) {
@@ -152,9 +154,25 @@ func closedLoop(n int, prepare func(c *cluster, j js.JetStream) func(client, i i
 	}
 }
 
+// noise is a payload that no server can compress.
+func noise(size int) []byte {
+	data := make([]byte, size)
+	rand.Read(data)
+	return data
+}
+
+// atLeader connects to the node that leads the stream, so that a lone client's rate does not depend on an election's outcome.
+func (c *cluster) atLeader(stream js.Stream) js.JetStream {
+	node := 0
+	if c.replicas > 1 {
+		node = must(strconv.Atoi(strings.TrimPrefix(must(stream.Info(ctx)).Cluster.Leader, "n")))
+	}
+	return c.client(node)
+}
+
 // flood publishes in windows for d, or until limit messages are stored. A latency is that of a whole window.
 func flood(j js.JetStream, subject string, size, window, limit int, d time.Duration) (n int, times []time.Duration) {
-	data := make([]byte, size)
+	data := noise(size)
 	for end := time.Now().Add(d); time.Now().Before(end) && n < limit; n += window {
 		begun := time.Now()
 		var last js.PubAckFuture
@@ -175,18 +193,18 @@ func flood(j js.JetStream, subject string, size, window, limit int, d time.Durat
 
 func publishing(size, window int) workload {
 	return func(c *cluster, d time.Duration) func() (int, []time.Duration) {
-		j := c.client(0)
-		_, subject := c.stream(j, js.LimitsPolicy)
+		stream, subject := c.stream(c.client(0), js.LimitsPolicy)
+		j := c.atLeader(stream)
 		return func() (int, []time.Duration) { return flood(j, subject, size, window, 1<<30, d) }
 	}
 }
 
 func draining(retention js.RetentionPolicy) workload {
 	return func(c *cluster, d time.Duration) func() (int, []time.Duration) {
-		j := c.client(0)
-		stream, subject := c.stream(j, retention)
+		stream, subject := c.stream(c.client(0), retention)
+		j := c.atLeader(stream)
 		n, _ := flood(j, subject, 128, 500, 100_000, 2*d)
-		consumer := must(stream.CreateConsumer(ctx, js.ConsumerConfig{Durable: "c", AckPolicy: js.AckExplicitPolicy}))
+		consumer := must(j.CreateConsumer(ctx, stream.CachedInfo().Config.Name, js.ConsumerConfig{Durable: "c", AckPolicy: js.AckExplicitPolicy}))
 		return func() (int, []time.Duration) {
 			messages := must(consumer.Messages())
 			defer messages.Stop()
@@ -229,16 +247,23 @@ func endToEnd(rate int) workload {
 	}
 }
 
-var small = make([]byte, 128)
+var small = noise(128)
 
 func ownStream(c *cluster, j js.JetStream) func(int, int) {
 	_, subject := c.stream(j, js.LimitsPolicy)
 	return func(int, int) { must(j.Publish(ctx, subject, small)) }
 }
 
+const keys = 1000
+
 func bucket(c *cluster, j js.JetStream) js.KeyValue {
 	kv := must(j.CreateOrUpdateKeyValue(ctx, js.KeyValueConfig{Bucket: "b", Replicas: c.replicas}))
-	must(kv.Put(ctx, "k", small))
+	if !c.filled {
+		for i := range keys {
+			must(kv.Put(ctx, fmt.Sprint("k", i), small))
+		}
+		c.filled = true
+	}
 	return kv
 }
 
@@ -249,7 +274,11 @@ var rows = []struct {
 	{"publish 128 B, 500 in flight", publishing(128, 500)},
 	{"publish 16 kB, 100 in flight", publishing(16384, 100)},
 	{"publish 1 MB, 8 in flight", publishing(1_000_000, 8)},
-	{"publish one at a time", closedLoop(1, ownStream)},
+	{"publish one at a time", closedLoop(1, func(c *cluster, j js.JetStream) func(int, int) {
+		stream, subject := c.stream(j, js.LimitsPolicy)
+		j = c.atLeader(stream)
+		return func(int, int) { must(j.Publish(ctx, subject, small)) }
+	})},
 	{"publish, 30 clients, 30 streams", closedLoop(30, ownStream)},
 	{"consume and ack", draining(js.LimitsPolicy)},
 	{"drain a work queue", draining(js.WorkQueuePolicy)},
@@ -260,14 +289,21 @@ var rows = []struct {
 	})},
 	{"kv get, 15 clients", closedLoop(15, func(c *cluster, j js.JetStream) func(int, int) {
 		kv := bucket(c, j)
-		return func(int, int) { must(kv.Get(ctx, "k")) }
+		return func(client, i int) { must(kv.Get(ctx, fmt.Sprint("k", (client*67+i*31)%keys))) }
 	})},
 }
 
 type result struct{ rate, cpu, p50, p99 float64 }
 
+// warmUp repeats the workload. For about ten seconds V8 still compiles, and both followers get a copy of each publish.
+func (c *cluster) warmUp(work workload, warm time.Duration) {
+	for end := time.Now().Add(warm); time.Now().Before(end); {
+		work(c, warm)()
+	}
+}
+
 // measure returns zeros for a run that fails, and says why.
-func measure(command string, nodes int, options string, work workload, d time.Duration) result {
+func measure(command string, nodes int, options string, work workload, warm, d time.Duration) result {
 	c := start(command, nodes, options)
 	defer c.stop()
 	defer func() {
@@ -275,7 +311,7 @@ func measure(command string, nodes int, options string, work workload, d time.Du
 			fmt.Println("failed:", failure, "with", strings.Split(command, "\n")[0], options)
 		}
 	}()
-	work(c, d)() // warms the servers up
+	c.warmUp(work, warm)
 	run := work(c, d)
 	cpu, begun := c.cpu(), time.Now()
 	n, times := run()
@@ -289,22 +325,32 @@ func measure(command string, nodes int, options string, work workload, d time.Du
 func main() {
 	ours, peer := flag.String("ours", "", "this server's command, one word per line"), flag.String("peer", "nats-server", "nats-server's command")
 	nodes, rounds := flag.Int("nodes", 3, "1 or 3"), flag.Int("rounds", 1, "the round with the median rate is shown")
-	d, only := flag.Duration("time", 2*time.Second, "of each run"), flag.String("rows", "", "parts of names, with semicolons between")
+	d, only := flag.Duration("time", 3*time.Second, "of each run"), flag.String("rows", "", "parts of names, with semicolons between")
+	warm := flag.Duration("warm", 12*time.Second, "the same workload runs at least this long first, on every side")
+	calls := flag.Int("calls", -1, "count this server's JavaScript calls instead, and list this many functions")
 	synced := flag.Bool("synced", true, "also nats-server with sync_interval: always")
 	flag.Parse()
 	sides := [][2]string{{*ours, ""}, {*peer, ""}}
 	if *synced {
 		sides = append(sides, [2]string{*peer, "sync_interval: always"})
 	}
-	fmt.Printf("%d node(s); per second, CPU µs each, p50 and p99 ms: ours | nats-server | nats-server syncing | ratios of rates\n", *nodes)
+	if *calls >= 0 {
+		fmt.Printf("%d node(s); JavaScript calls per operation: all nodes [each node]\n", *nodes)
+	} else {
+		fmt.Printf("%d node(s); per second, CPU µs each, p50 and p99 ms: ours | nats-server | nats-server syncing | ratios of rates\n", *nodes)
+	}
 	for _, row := range rows {
 		if !slices.ContainsFunc(strings.Split(*only, ";"), func(part string) bool { return strings.Contains(row.name, part) }) {
+			continue
+		}
+		if *calls >= 0 {
+			countCalls(row.name, *ours, *nodes, row.work, *warm, *d, *calls)
 			continue
 		}
 		results := make([][]result, len(sides))
 		for range *rounds {
 			for i, side := range sides {
-				results[i] = append(results[i], measure(side[0], *nodes, side[1], row.work, *d))
+				results[i] = append(results[i], measure(side[0], *nodes, side[1], row.work, *warm, *d))
 			}
 		}
 		line, ratios, first := fmt.Sprintf("%-32s", row.name), "", 0.0
