@@ -2,7 +2,7 @@
 import type { Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
 import type { RequestKey } from "../protocol/request_keys.ts";
-import type { Millis, Sequence } from "../protocol/units.ts";
+import type { Awaitable, Millis, Sequence } from "../protocol/units.ts";
 import type { MessageVisitor } from "./store.ts";
 
 export interface ClusterControl {
@@ -63,7 +63,7 @@ export interface FollowerReads {
   /** Resolves to whether this follower has applied everything that was committed before the call. */
   catchUp(): Promise<boolean>;
   /** Sets what a leader commits before it tells a follower how far to catch up. */
-  beforeRead(prepare: () => Promise<void>): void;
+  beforeRead(prepare: () => Awaitable<void>): void;
 }
 
 export type Role = "Leader" | "Follower" | "Candidate" | "Shutdown";

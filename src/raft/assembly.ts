@@ -1,6 +1,7 @@
 /** Wires the components of one node. A component knows the others only through the dependencies passed here. */
 import type { DecisionObserver, FetchResult, Replica } from "../ports/journal.ts";
 import type { MessageVisitor } from "../ports/store.ts";
+import type { Awaitable } from "../protocol/units.ts";
 import {
   type Entry,
   foundersMembership,
@@ -51,7 +52,7 @@ export interface AssemblyContext {
   readonly inheritance: Inheritance;
   /** Distinguishes this process from other processes with the same node id. */
   readonly boot: string;
-  readonly beforeRead: () => Promise<void>;
+  readonly beforeRead: () => Awaitable<void>;
   readonly end: NodeEnd;
   readonly events: NodeEvents;
 }
@@ -173,7 +174,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
   const alarms = new Alarms({ clock, nodeId, node, replica, divergence, membershipWatch, clocks, losses });
   const readIndex = new ReadIndex({
     ...{ bus: context.links.control, clock, clusterId, nodeId, incarnation: member.incarnation, boot: context.boot },
-    ...{ node, applier, prepare: context.beforeRead },
+    ...{ node, applier, transport, stopped, prepare: context.beforeRead },
   });
   return {
     ...{ node, transport, applier, readIndex, snapshotter, digests },

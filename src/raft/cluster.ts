@@ -14,7 +14,7 @@ import type {
 } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { StartFailed, Text } from "../protocol/errors.ts";
-import type { Millis } from "../protocol/units.ts";
+import type { Awaitable, Millis } from "../protocol/units.ts";
 import type { DataKind, ProposalResult, RoleChange } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
 import type { Presence } from "./members/mod.ts";
@@ -58,7 +58,7 @@ export class Cluster {
   readonly #startup: Startup;
   readonly leadership: Leadership;
   observer: DecisionObserver | undefined;
-  #beforeRead: () => Promise<void> = () => Promise.resolve();
+  #beforeRead: () => Awaitable<void> = () => {};
   #replica: Replica | undefined;
   #running: Assembly | undefined;
   readonly #roster: Roster;
@@ -114,6 +114,7 @@ export class Cluster {
         if (this.#announcements.needsSurvey(message.from, ports.clock)) void this.#network.survey();
         if (this.#inheritance.mayHear(message)) this.#running?.node.receive(message);
       },
+      readFrame: (frame, from) => this.#running?.readIndex.receive(frame, from),
       batchEnded: () => this.#running?.node.endReplies(),
       dropped: (reason) => this.#notices.dropped(reason),
       identity: () => directory.member.identity,
@@ -170,13 +171,8 @@ export class Cluster {
     this.#running?.node.endBatch();
   }
 
-  async confirm(): Promise<boolean> {
-    const running = this.#running;
-    if (running === undefined) return false;
-    const index = await running.node.read();
-    if (index === undefined) return false;
-    await running.applier.reached(index);
-    return !this.#stopped;
+  confirm(): Promise<boolean> {
+    return this.#running?.readIndex.confirm() ?? Promise.resolve(false);
   }
 
   get followerReads(): FollowerReads {

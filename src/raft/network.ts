@@ -5,7 +5,7 @@ import type { Millis } from "../protocol/units.ts";
 import type { Message } from "./core/mod.ts";
 import { DirectLinks } from "./links/mod.ts";
 import { Discovery, type Presence } from "./members/mod.ts";
-import { SignedBus, Transport } from "./wire/mod.ts";
+import { type LinkedProcess, type ReadFrame, SignedBus, Transport } from "./wire/mod.ts";
 import type { CheckedOptions } from "./raft_options.ts";
 import type { RaftPorts } from "./ports.ts";
 
@@ -30,6 +30,7 @@ export interface NetworkDependencies {
   /** Receives another process's presence. `isResponse` is true if it replies to a current survey. */
   heard(other: Presence, isResponse: boolean): void;
   message(message: Message): void;
+  readFrame(frame: ReadFrame, from: LinkedProcess): void;
   /** All messages of one read have been delivered. */
   batchEnded(): void;
   /** A message was dropped because it is malformed or not for this node. */
@@ -67,7 +68,7 @@ export class Network {
     const { options: { clusterId, heartbeatTimeout }, ports: { clock }, nodeId, boot, ...events } = this.#deps;
     const control = await this.#connect("raft");
     const bulk = await this.#connect("raft_snap");
-    const direct = this.#openDirectLinks((bytes) => transport.receive(bytes));
+    const direct = this.#openDirectLinks((bytes, from) => transport.receive(bytes, from));
     const silence = heartbeatTimeout * MISSED_HEARTBEATS;
     const transport = new Transport({
       ...{ clusterId, nodeId, boot, control, bulk, events, clock, silence, directPath: direct },
@@ -114,7 +115,7 @@ export class Network {
     await Promise.allSettled(this.#buses.map((bus) => bus.close()));
   }
 
-  #openDirectLinks(message: (bytes: Uint8Array) => void): DirectLinks | undefined {
+  #openDirectLinks(message: (bytes: Uint8Array, from: LinkedProcess) => void): DirectLinks | undefined {
     const { options, ports, nodeId, boot, identity, isMember, batchEnded, linkBroken: broken } = this.#deps;
     const { clusterId, secret, links, linksListen: { host, port } } = options;
     const { network, clock, random, log } = ports;

@@ -207,6 +207,12 @@ export class Leader implements Role {
     return majorityOf(state, this.peers, 1, (each) => each === peer ? 1 : 0) === 1 ? state.log.commit : "needs round";
   }
 
+  /** See {@link Raft.confirmRound}. */
+  confirmRound(id: NodeId, incarnation: string, term: number, round: number): void {
+    const peer = this.peers.get(id);
+    if (peer?.incarnation === incarnation && term === this.#state.term) this.lease.confirmed(peer, round);
+  }
+
   /** See {@link Raft.catchUp}. */
   catchUp(id: NodeId): boolean {
     const state = this.#state;

@@ -1,6 +1,11 @@
-/** Tracks heartbeat rounds, which extend the leader's lease and confirm linearizable reads. */
+/**
+ * Tracks the leader's rounds. Every round confirms linearizable reads, and a heartbeat round also extends the lease. Read
+ * rounds and heartbeat rounds share their numbers, so the next heartbeats make up for a read round that was lost.
+ */
+import { type NodeId, quorumOf, voterCount } from "./membership.ts";
 import type { NodeState } from "./node_state.ts";
 import { majorityOf, type Progress } from "./progress.ts";
+import type { ReadRound } from "./ready.ts";
 import { type Grant, quietUntil } from "./role.ts";
 
 /** Reads beyond this many pending ones fail as if the leadership were lost. */
@@ -25,6 +30,9 @@ export class Lease {
   /** Reads that wait for the next round. */
   #waiting: number[] = [];
   #pending: PendingRead[] = [];
+  /** The followers in the order of their replies to the newest heartbeat round that has one. */
+  #quickest: Progress[] = [];
+  #quickestIn = 0;
 
   constructor(state: NodeState, peers: ReadonlyMap<string, Progress>, grants: readonly Grant[]) {
     this.#state = state;
@@ -77,9 +85,31 @@ export class Lease {
     return this.#round;
   }
 
-  /** Records a follower's reply to a round. */
+  /** See {@link Raft.startReadRound}. Precondition: the leader has committed in its term. */
+  startReadRound(isLinked: (id: NodeId) => boolean): ReadRound | undefined {
+    if (!this.wantsRound) return undefined;
+    const needed = quorumOf(voterCount(this.#state.membership)) - 1;
+    const voters: NodeId[] = [];
+    for (const peer of this.#quickest) {
+      // A follower with appends in flight replies only after it has read and fsynced them.
+      const isIdle = peer.voter && peer.messagesInFlight === 0 && this.#peers.get(peer.id) === peer;
+      if (isIdle && isLinked(peer.id) && voters.push(peer.id) === needed) return { round: this.startRound(true), voters };
+    }
+    return undefined;
+  }
+
+  /** Records a follower's reply to a read round. */
+  confirmed(progress: Progress, round: number): void {
+    if (round > this.#round) return;
+    progress.round = Math.max(progress.round, round);
+    this.#confirmReads();
+  }
+
+  /** Records a follower's reply to a heartbeat round. */
   replied(progress: Progress, round: number, sentAt: number): void {
     if (round > this.#round || sentAt > this.#state.now) return;
+    if (round > this.#quickestIn) [this.#quickestIn, this.#quickest] = [round, []];
+    if (round === this.#quickestIn && !this.#quickest.includes(progress)) this.#quickest.push(progress);
     progress.round = Math.max(progress.round, round);
     if (sentAt >= this.#floor) progress.repliedSentAt = Math.max(progress.repliedSentAt, sentAt);
   }
@@ -91,6 +121,10 @@ export class Lease {
     if (since !== undefined && since >= this.#floor) {
       this.#until = Math.max(this.#until, since + Math.floor(leaseTimeout * 0.9));
     }
+    this.#confirmReads();
+  }
+
+  #confirmReads(): void {
     if (this.#pending.length === 0) return;
     const round = majorityOf(this.#state, this.#peers, this.#round, (peer) => peer.round) ?? 0;
     while (this.#pending.length > 0 && this.#pending[0]!.round <= round) {

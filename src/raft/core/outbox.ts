@@ -142,6 +142,12 @@ export class Outbox {
     return messages;
   }
 
+  takeReads(): readonly ReadResult[] {
+    const reads = this.#reads;
+    this.#reads = [];
+    return reads;
+  }
+
   #clear(commit: number): void {
     this.#hardState = undefined;
     this.#restartLogAt = undefined;

@@ -57,7 +57,7 @@ export class Progress {
   contact: number;
   /** Whether the member has responded to this leader. */
   heard = false;
-  /** The newest heartbeat round that the member acknowledged. */
+  /** The newest heartbeat round or read round that the member acknowledged. */
   round = 0;
   repliedSentAt = NEVER;
   disk: DiskState = "ok";

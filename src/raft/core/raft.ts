@@ -12,7 +12,7 @@ import type { DataKind, DiskState, Entry, Goodbye, Message, Removed, SnapshotMar
 import { isFromLeader } from "./messages.ts";
 import { NodeState } from "./node_state.ts";
 import type { CoreOptions } from "./core_options.ts";
-import type { CoreRole, Fetch, Outgoing, Ready, Ticket } from "./ready.ts";
+import type { CoreRole, Fetch, Outgoing, ReadResult, ReadRound, Ready, Ticket } from "./ready.ts";
 import { sendFetched } from "./replication.ts";
 import type { CampaignKind, Grant } from "./role.ts";
 import { isOfSameCluster } from "./cluster_identity.ts";
@@ -112,6 +112,29 @@ export class Raft {
     if (leader === undefined) this.#state.outbox.resolveRead({ read, index: undefined });
     else leader.lease.read(read);
     return read;
+  }
+
+  /**
+   * Starts a round for the waiting reads that needs no heartbeats, with as few followers as a quorum needs. Returns
+   * `undefined` if too few are linked and idle; the next `Ready` then has heartbeats.
+   */
+  startReadRound(isLinked: (id: NodeId) => boolean): ReadRound | undefined {
+    const leader = this.#leader;
+    return leader?.termCommitted ? leader.lease.startReadRound(isLinked) : undefined;
+  }
+
+  /** Whether this node may confirm a read round of the leader of `term`: it has voted in no later term. */
+  mayConfirm(term: number): boolean {
+    return term === this.#state.term;
+  }
+
+  /** A member has confirmed the read round `round` of `term`. Returns the results of reads ahead of the next `Ready`. */
+  confirmRound(id: NodeId, incarnation: string, term: number, round: number): readonly ReadResult[] {
+    const leader = this.#leader;
+    // The reads that failed with the leadership stay in the `Ready` that reports the new role.
+    if (leader === undefined) return [];
+    leader.confirmRound(id, incarnation, term, round);
+    return this.#state.outbox.takeReads();
   }
 
   /**

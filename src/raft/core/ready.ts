@@ -113,3 +113,9 @@ export interface Ready {
   readonly identity: string | undefined;
   readonly notices: readonly Notice[];
 }
+
+/** The caller asks these followers whether they are still in the leader's term. */
+export interface ReadRound {
+  readonly round: number;
+  readonly voters: readonly NodeId[];
+}

@@ -37,7 +37,7 @@ export interface DirectLinksDependencies extends LinkPorts {
   /** The offer has changed and should be announced again. */
   offerChanged(): void;
   /** A message has arrived. The receiver owns `bytes`. */
-  message(bytes: Uint8Array): void;
+  message(bytes: Uint8Array, from: Offering): void;
   batchEnded(): void;
   /** A link to that node broke, so its process may be gone. */
   broken(nodeId: string): void;
@@ -132,6 +132,12 @@ export class DirectLinks {
     return this.#peers.get(to)?.outgoing?.send(message) ?? false;
   }
 
+  /** Returns the process that {@link send} reaches, if it takes read frames. */
+  readerAt(nodeId: string): Offering | undefined {
+    const peer = this.#peers.get(nodeId);
+    return peer?.outgoing !== undefined && peer.offer.reads ? peer : undefined;
+  }
+
   push(): void {
     for (const peer of this.#peers.values()) peer.outgoing?.push();
   }
@@ -165,7 +171,7 @@ export class DirectLinks {
     const { encrypted, secret } = this.#deps;
     const sealed = encrypted || secret !== "";
     return LinkOffer.encode({
-      ...{ version: LINK_VERSION, key: this.#key.offered, port, hosts: hosts.join(","), sealed },
+      ...{ version: LINK_VERSION, key: this.#key.offered, port, hosts: hosts.join(","), sealed, reads: true },
     });
   }
 
@@ -231,7 +237,8 @@ export class DirectLinks {
     peer.incoming?.close();
     const seal = this.#sealOf(peer, proved!.sealingKey);
     const link = peer.incoming = new IncomingLink({
-      ...{ connection, clock, seal, message, batchEnded },
+      ...{ connection, clock, seal, batchEnded },
+      message: (bytes) => message(bytes, peer),
       broken: (fault) => {
         if (peer.incoming === link) peer.incoming = undefined;
         if (fault !== undefined) {

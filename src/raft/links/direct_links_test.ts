@@ -45,6 +45,49 @@ Deno.test("entries and their acknowledgements go directly where nodes reach each
   assert.ok(direct >= 4, `${direct} writes for two appends and two answers`);
 });
 
+/** Reads on every node, and returns how long that took. */
+async function readEverywhere(cluster: LinkedCluster): Promise<number> {
+  const begun = cluster.clock.now();
+  const reads = cluster.alive.map(({ journal, replica }) =>
+    replica.leading ? journal.confirm() : journal.followerReads.catchUp()
+  );
+  assert.deepEqual(await cluster.done(Promise.all(reads)), reads.map(() => true));
+  return cluster.clock.now() - begun;
+}
+
+Deno.test("reads need no NATS message where nodes reach each other", async () => {
+  const cluster = new LinkedCluster();
+  cluster.trio();
+  await cluster.settled();
+  cluster.net.loses = () => true;
+  assert.ok(await readEverywhere(cluster) < 5);
+});
+
+Deno.test("reads wait for no heartbeat where only one link of each pair exists", async () => {
+  for (const isFromLeader of [true, false]) {
+    const cluster = new LinkedCluster();
+    cluster.trio();
+    const leader = await cluster.settled();
+    for (const [address, listener] of [...cluster.sockets!.listeners]) {
+      if ((listener.owner.name === leader.name) === isFromLeader) cluster.sockets!.listeners.delete(address);
+    }
+    cluster.sockets!.break();
+    await cluster.clock.advance(2000);
+    for (let i = 0; i < 5; i++) assert.ok(await readEverywhere(cluster) < 5);
+  }
+});
+
+Deno.test("a read whose follower is paused is confirmed by the next heartbeats, and later reads ask another", async () => {
+  for (const place of [0, 1]) {
+    const cluster = new LinkedCluster();
+    cluster.trio();
+    const leader = await cluster.settled();
+    cluster.alive.filter((node) => node !== leader)[place]!.clock.freeze();
+    assert.equal(await cluster.done(leader.journal.confirm(), 120), true);
+    assert.equal(await cluster.done(leader.journal.confirm(), 5), true);
+  }
+});
+
 Deno.test("followers have links to each other for the next leader to use", async () => {
   const cluster = new LinkedCluster(9);
   cluster.trio();

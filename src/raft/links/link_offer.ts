@@ -17,6 +17,8 @@ export const LinkOffer = message({
   hosts: string(4),
   /** Whether the node requires encryption. */
   sealed: bool(5),
+  /** Whether the node takes read frames. Releases up to 1.4.0 do not. */
+  reads: bool(6),
 });
 export type LinkOffer = Message<typeof LinkOffer>;
 

@@ -1,6 +1,6 @@
 /**
- * Direct links are TCP connections between nodes that carry entries and their acknowledgements. This folder handles
- * addresses, keys and peer authentication. It does not interpret messages or know the leader.
+ * Direct links are TCP connections between nodes that carry entries, their acknowledgements and read frames. This folder
+ * handles addresses, keys and peer authentication. It does not interpret messages or know the leader.
  *
  * - Each node dials every other member and sends only on the links it dialled. Either link of a pair may be missing.
  * - A node offers its addresses and public key in its presence, over NATS. The proof uses the two processes' shared

@@ -26,7 +26,7 @@ import {
 import type { RaftDirectory } from "../disk/mod.ts";
 import { LogWriter } from "../log/mod.ts";
 import type { CheckedOptions } from "../raft_options.ts";
-import { entryFrom, type Transport } from "../wire/mod.ts";
+import { entryFrom, ReadKind, type Transport } from "../wire/mod.ts";
 import type { EntryApplier } from "./entry_applier.ts";
 import { type Activity, Ticker } from "./ticker.ts";
 import { LowSpace } from "./low_space.ts";
@@ -215,13 +215,24 @@ export class RaftNode {
     return this.raft.leading && this.#deps.clock.now() / TICK_INTERVAL < this.raft.leaseUntil;
   }
 
-  /** Confirms the leadership with a quorum. Resolves with the read index, or `undefined` on failure. */
-  read(): Promise<number | undefined> {
-    if (this.#stopped) return Promise.resolve(undefined);
-    return new Promise((resolve) => {
-      this.#reads.set(this.raft.read(), resolve);
-      this.schedule();
-    });
+  /**
+   * Confirms the leadership with a quorum, and calls `done` with the read index, or with `undefined` on failure. The
+   * caller pushes the transport.
+   */
+  read(done: (index: number | undefined) => void): void {
+    if (this.#stopped) return done(undefined);
+    const { transport } = this.#deps;
+    this.#reads.set(this.raft.read(), done);
+    const started = this.raft.startReadRound((id) => transport.takesReadFrames(id));
+    if (started === undefined) return this.schedule();
+    const request = { kind: ReadKind.roundRequest, number: started.round, value: this.raft.term };
+    for (const id of started.voters) transport.sendReadFrame(id, request);
+  }
+
+  /** A follower has replied to a read round. */
+  confirmRound(id: NodeId, incarnation: string, term: number, round: number): void {
+    const results = this.raft.confirmRound(id, incarnation, term, round);
+    for (const { read, index } of results) this.#resolveRead(read, index);
   }
 
   /** Whether the disk of the log or of the store is full. */

@@ -18,7 +18,14 @@ function setUp() {
     const raft = { role, leader: "a", term: 1, leading: role === "leader", readIndexFor: () => state.index };
     const deps: ReadIndexDependencies = {
       ...{ bus: net.connect(nodeId, clock), clock, clusterId: "c", nodeId, incarnation: "1", boot: nodeId, applier },
-      node: { raft: { ...raft, catchUp: () => false }, read: () => Promise.resolve(state.confirmed), schedule() {} },
+      node: {
+        raft: { ...raft, catchUp: () => false, mayConfirm: () => true },
+        read: (done) => done(state.confirmed),
+        confirmRound() {},
+        schedule() {},
+      },
+      transport: { sendReadFrame: () => false, push() {} },
+      stopped: () => false,
       prepare: () => new Promise((resolve) => state.requests.push(resolve)),
     };
     return new ReadIndex(deps);

@@ -5,6 +5,7 @@
 export { ByteReader, ByteWriter } from "./bytes.ts";
 export { checksumOf, crc32c, payloadChecksum } from "./checksums.ts";
 export { MAX_ENTRY_BYTES } from "./chunks.ts";
+export { type ReadFrame, ReadKind } from "./read_frames.ts";
 export { SignedBus } from "./signed_bus.ts";
 export {
   addSubject,
@@ -15,5 +16,5 @@ export {
   nodeToken,
   removeSubject,
 } from "./subjects.ts";
-export { type DirectPath, Transport } from "./transport.ts";
+export { type DirectPath, type LinkedProcess, Transport } from "./transport.ts";
 export { entryFrom, entryKind, entryPayload, kindNumber, readMark, writeMark } from "./wire_format.ts";

@@ -6,24 +6,37 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { BusReply, BusSubscription, Inbound, MessageBus, SubjectBytes } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
+import { Malformed } from "../../protocol/varint.ts";
 import type { Message } from "../core/mod.ts";
 import { cutIntoChunks, isChunk, Reassembly } from "./chunks.ts";
+import { decodeReadFrame, encodeReadFrame, READ_FRAME_BYTES, type ReadFrame } from "./read_frames.ts";
 import { type Lane, nodeSubject } from "./subjects.ts";
 import { decodeMessage, encodeMessage, encodeParts, NO_BOOT } from "./wire_format.ts";
 
 export interface TransportEvents {
   /** A valid message for this node has arrived. */
   message(message: Message): void;
+  /** A read frame has arrived on a direct link. */
+  readFrame(frame: ReadFrame, from: LinkedProcess): void;
   /** All messages of one read have been delivered. */
   batchEnded(): void;
   /** A message was dropped. */
   dropped(reason: string): void;
 }
 
+/** The process at the other end of a direct link. */
+export interface LinkedProcess {
+  readonly nodeId: string;
+  readonly incarnation: string;
+  readonly boot: string;
+}
+
 /** An optional direct path to other nodes. */
 export interface DirectPath {
   /** Queues a message, given in parts, for the next {@link push}. Returns false if there is no path. */
   send(to: string, message: readonly Uint8Array[]): boolean;
+  /** Returns the process that messages for this node reach, if there is a path and the process takes read frames. */
+  readerAt(nodeId: string): LinkedProcess | undefined;
   push(): void;
 }
 
@@ -121,6 +134,22 @@ export class Transport {
     }
   }
 
+  /** Whether {@link sendReadFrame} can reach this node. */
+  takesReadFrames(id: string): boolean {
+    return this.#options.directPath?.readerAt(id) !== undefined;
+  }
+
+  /**
+   * Queues a frame for the next {@link push}. Returns false if no direct link takes it. A reply names the `boot` of the
+   * process that asked, because a later process numbers its requests anew.
+   */
+  sendReadFrame(to: string, frame: ReadFrame, boot?: string): boolean {
+    const { directPath } = this.#options;
+    const reader = directPath?.readerAt(to);
+    if (this.#closed || reader === undefined || (boot !== undefined && boot !== reader.boot)) return false;
+    return directPath?.send(to, [encodeReadFrame(frame)]) === true;
+  }
+
   /** Flushes the sent messages. */
   push(): void {
     this.#options.directPath?.push();
@@ -129,8 +158,17 @@ export class Transport {
   }
 
   /** Handles a message from a direct link, and takes ownership of `bytes`. */
-  receive(bytes: Uint8Array): void {
-    if (!this.#closed) this.#take(bytes);
+  receive(bytes: Uint8Array, from: LinkedProcess): void {
+    if (this.#closed) return;
+    if (bytes.length !== READ_FRAME_BYTES) return this.#take(bytes);
+    let frame: ReadFrame;
+    try {
+      frame = decodeReadFrame(bytes);
+    } catch (error) {
+      if (error instanceof Malformed) return this.#options.events.dropped(error.message);
+      throw error;
+    }
+    this.#options.events.readFrame(frame, from);
   }
 
   /** Sends a request to a node's bulk service. */

@@ -4,6 +4,7 @@
  */
 import type { Message } from "../../../src/raft/core/mod.ts";
 import { framesIn } from "../../../src/raft/links/frames.ts";
+import { READ_FRAME_BYTES } from "../../../src/raft/wire/read_frames.ts";
 import { decodeMessage } from "../../../src/raft/wire/wire_format.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { SocketNet } from "../../support/socket_net.ts";
@@ -32,7 +33,8 @@ export class LinkFaults {
     this.sockets.onWrite = (from, bytes, count) => {
       if (count <= HANDSHAKE_WRITES) return;
       for (const frame of framesIn(bytes)) {
-        if (frame.length > 0) sent(from, decodeMessage(frame.slice(), "sim").message);
+        const isMessage = frame.length > 0 && frame.length !== READ_FRAME_BYTES;
+        if (isMessage) sent(from, decodeMessage(frame.slice(), "sim").message);
       }
     };
   }

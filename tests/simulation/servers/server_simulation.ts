@@ -312,9 +312,11 @@ export class ServerSimulation implements Cluster {
   read(host: Host): void {
     const { acknowledged } = this.service;
     const { node, boot } = host;
-    node?.journal?.confirm().then((confirmed) => {
+    const journal = node?.journal;
+    if (journal === undefined) return;
+    void (journal.followerReads.isAvailable ? journal.followerReads.catchUp() : journal.confirm()).then((confirmed) => {
       if (!confirmed || host.boot !== boot || !host.up) return;
-      this.#guarded(() => this.service.read(host, node.journal!.status().applied, acknowledged));
+      this.#guarded(() => this.service.read(host, journal.status().applied, acknowledged));
     });
   }
 
