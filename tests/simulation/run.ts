@@ -29,6 +29,7 @@ const CI_SEEDS: Readonly<Record<string, number>> = {
   jetstream: 50,
   streams: 300,
   storage: 300,
+  reads: 100,
 };
 const CI_MINUTES = 4;
 

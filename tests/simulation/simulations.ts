@@ -2,6 +2,7 @@
 import { hostSimulation } from "./hosts/host_simulation.ts";
 import { jetStreamSimulation } from "./servers/jetstream_simulation.ts";
 import { raftSimulation } from "./raft_simulation.ts";
+import { readSimulation } from "./read_simulation.ts";
 import { serverSimulation } from "./servers/server_simulation.ts";
 import type { Simulation } from "./simulation.ts";
 import { streamSimulation } from "./streams/stream_simulation.ts";
@@ -14,4 +15,5 @@ export const SIMULATIONS: readonly Simulation[] = [
   jetStreamSimulation,
   streamSimulation,
   storageSimulation,
+  readSimulation,
 ];

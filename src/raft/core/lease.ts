@@ -93,7 +93,9 @@ export class Lease {
     for (const peer of this.#quickest) {
       // A follower with appends in flight replies only after it has read and fsynced them.
       const isIdle = peer.voter && peer.messagesInFlight === 0 && this.#peers.get(peer.id) === peer;
-      if (isIdle && isLinked(peer.id) && voters.push(peer.id) === needed) return { round: this.startRound(true), voters };
+      if (isIdle && isLinked(peer.id) && voters.push(peer.id) === needed) {
+        return { round: this.startRound(true), voters };
+      }
     }
     return undefined;
   }

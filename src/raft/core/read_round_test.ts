@@ -21,7 +21,9 @@ Deno.test("a reply of another term, incarnation or round confirms no read", () =
   const [a] = form(["a", "b", "c"]) as [Node];
   const { confirmed, started, reply } = startRead(a);
   const [term, round] = [a.raft.term, started!.round];
-  const wrong = [{ term: term - 1 }, { term: term + 1 }, { incarnation: "wiped" }, { round: round - 1 }, { round: round + 1 }];
+  const wrong = [{ term: term - 1 }, { term: term + 1 }, { incarnation: "wiped" }, { round: round - 1 }, {
+    round: round + 1,
+  }];
   assert.deepEqual([...wrong.flatMap((each) => reply("b", each)), ...reply("x")], []);
   assert.deepEqual(reply("b"), confirmed);
 });

@@ -93,7 +93,8 @@ export class ReadIndex {
   get isAvailable(): boolean {
     const { node: { raft }, applier, clock } = this.#deps;
     if (this.#notBefore > 0 && clock.now() >= this.#notBefore) this.#notBefore = 0;
-    return !this.#isClosed && this.#notBefore === 0 && raft.role === "follower" && raft.leader !== "" && !applier.isHeld;
+    return !this.#isClosed && this.#notBefore === 0 && raft.role === "follower" && raft.leader !== "" &&
+      !applier.isHeld;
   }
 
   /** Resolves to whether this follower has applied every entry that was committed before the call. */
