@@ -118,11 +118,11 @@ export class ByteReader {
   }
 
   byte(): number {
-    return this.#bytes[this.#skip(1)]!;
+    return this.#bytes[this.skip(1)]!;
   }
 
   u32(): number {
-    const at = this.#skip(4);
+    const at = this.skip(4);
     const b = this.#bytes;
     return (b[at]! | (b[at + 1]! << 8) | (b[at + 2]! << 16) | (b[at + 3]! << 24)) >>> 0;
   }
@@ -133,19 +133,19 @@ export class ByteReader {
 
   text(): string {
     const length = this.number();
-    const at = this.#skip(length);
+    const at = this.skip(length);
     return decodeText(this.#bytes, at, at + length);
   }
 
   /** Returns a view of length-prefixed bytes. */
   block(): Uint8Array {
     const length = this.number();
-    const at = this.#skip(length);
+    const at = this.skip(length);
     return this.#bytes.subarray(at, at + length);
   }
 
   hex(count: number): string {
-    const at = this.#skip(count);
+    const at = this.skip(count);
     let digits = "";
     for (let i = at; i < at + count; i++) digits += DIGITS[this.#bytes[i]!]!;
     return digits;
@@ -153,10 +153,11 @@ export class ByteReader {
 
   /** Returns a view of the remaining bytes. */
   rest(): Uint8Array {
-    return this.#bytes.subarray(this.#skip(0));
+    return this.#bytes.subarray(this.skip(0));
   }
 
-  #skip(count: number): number {
+  /** Returns the offset of the skipped bytes. */
+  skip(count: number): number {
     const at = this.#varint.at;
     if (count < 0 || at + count > this.#bytes.length) throw new Malformed("bytes end early", at);
     this.#varint.at = at + count;

@@ -11,16 +11,14 @@
  */
 import { Malformed } from "../../protocol/varint.ts";
 import type { Append, Entry, Header, HeartbeatReply, Member, Membership, Message, SnapshotMark } from "../core/mod.ts";
+import { encodeAddressing, type Processes, readAddressing } from "./addressing.ts";
 import { ByteReader, ByteWriter } from "./bytes.ts";
 import { checksumOf, crc32c, payloadChecksum, rememberChecksum } from "./checksums.ts";
 
 const WIRE_FORMAT = 2;
 
-/** What the transport adds to a message. Boot ids are 16 hexadecimal digits; zeros when unknown. */
-export interface Envelope {
-  readonly clusterId: string;
-  readonly fromBoot: string;
-  readonly toBoot: string;
+/** What the transport adds to a message. */
+export interface Envelope extends Processes {
   readonly maxPayload: number;
 }
 
@@ -163,15 +161,7 @@ function writeHead(message: Message, envelope: Envelope): readonly Uint8Array[] 
   writer.u32(0);
   writer.byte(WIRE_FORMAT);
   writer.byte(KINDS.indexOf(message.kind));
-  writer.text(envelope.clusterId);
-  writer.hex(envelope.fromBoot);
-  writer.hex(envelope.toBoot);
-  writer.text(message.from);
-  writer.text(message.incarnation);
-  writer.text(message.to);
-  writer.text(message.expected);
-  writer.text(message.identity);
-  writer.text(message.founders);
+  writer.bytes(encodeAddressing(envelope, message));
   writer.number(message.term);
   writer.number(envelope.maxPayload);
   const payloads = writeBody(writer, message);
@@ -278,19 +268,9 @@ export function decodeMessage(bytes: Uint8Array, clusterId: string): Decoded {
   if (format !== WIRE_FORMAT) throw new Malformed(`message format ${format}, this server speaks ${WIRE_FORMAT}`, 8);
   const kind = KINDS[reader.byte()];
   if (kind === undefined) throw new Malformed("unknown kind of message", 9);
-  const theirs = reader.text();
-  if (theirs !== clusterId) throw new Malformed(`message of cluster ${theirs}`, 10);
-  const fromBoot = reader.hex(8);
-  const toBoot = reader.hex(8);
-  const header: Header = {
-    from: reader.text(),
-    incarnation: reader.text(),
-    to: reader.text(),
-    expected: reader.text(),
-    identity: reader.text(),
-    founders: reader.text(),
-    term: reader.number(),
-  };
+  const addressing = readAddressing(reader, bytes, clusterId);
+  const { fromBoot, toBoot, from, incarnation, to, expected, identity, founders } = addressing;
+  const header: Header = { from, incarnation, to, expected, identity, founders, term: reader.number() };
   const envelope = { clusterId, fromBoot, toBoot, maxPayload: reader.number() };
   return { envelope, message: readBody(reader, kind, header, bytes, end) };
 }

@@ -153,6 +153,21 @@ Deno.test("a message survives encoding and decoding", () => {
   );
 });
 
+Deno.test("consecutive messages that differ in one name keep their own names", () => {
+  const names = { from: "a", incarnation: "a", to: "a", expected: "a", identity: "a", founders: "a" };
+  const usual = { message: { kind: "removed", index: 1, term: 1, ...names } as const, envelope };
+  const others = [
+    ...Object.keys(names).map((name) => ({ message: { ...usual.message, [name]: "ab" }, envelope })),
+    ...["clusterId", "fromBoot", "toBoot"].map((name) => ({
+      ...usual,
+      envelope: { ...envelope, [name]: "f".repeat(16) },
+    })),
+  ];
+  for (const sent of others.flatMap((other) => [usual, other])) {
+    assert.deepEqual(decodeMessage(encodeMessage(sent.message, sent.envelope).slice(), sent.envelope.clusterId), sent);
+  }
+});
+
 Deno.test("an entry survives encoding and decoding", () => {
   fc.assert(
     fc.property(body, (one) => {
