@@ -27,6 +27,19 @@ Deno.test("a message that a receiver refuses stays at the cursor, and is not pen
   assert.deepEqual(pendingOf(consumer), [3, 4, 5]);
 });
 
+Deno.test("consecutive acks share one record and one pass, and later acks ask for another pass", () => {
+  const driver = streamOf(9);
+  const consumer = driver.consumer("c");
+  driver.pull(consumer, 6);
+  for (const sequences of [[1, 2, 3], [4, 5]]) {
+    for (const sequence of sequences) driver.machine.acknowledge(consumer.sub, sequence);
+    const effects = driver.machine.takeEffects().map((effect) =>
+      effect.kind === "acked" ? effect.sequences : effect.kind
+    );
+    assert.deepEqual(effects, [sequences, "dispatch"]);
+  }
+});
+
 Deno.test("a refused redelivery keeps its count and its place in the queue", () => {
   const driver = streamOf(3);
   const consumer = driver.consumer("c", { max_deliver: 2 });

@@ -75,7 +75,9 @@ export class Context {
   /** Why these operations cannot add their consumer to a work queue, or `undefined`, as determined in advance. */
   readonly queueConflicts = new WeakMap<Operation, ApiError | undefined>();
   #effects: Effect[] = [];
-  /** The last effect, if it is one whose list of sequences may still grow. */
+  /** The consumer for which a pass was asked since the last {@link emit}. */
+  #dispatched: Consumer | undefined;
+  /** The newest effect whose list of sequences may still grow. */
   #run:
     | { readonly kind: "sent" | "acked"; readonly subscription: Subscription; readonly sequences: Sequence[] }
     | undefined;
@@ -87,7 +89,12 @@ export class Context {
   }
 
   emit(effect: Effect): void {
-    this.#run = undefined;
+    this.#run = this.#dispatched = undefined;
+    this.#effects.push(effect);
+  }
+
+  /** Emits an effect that only schedules work for the end of the turn, so that later acks may join an earlier effect. */
+  emitForTurnEnd(effect: Extract<Effect, { kind: "dispatch" | "propose ack" }>): void {
     this.#effects.push(effect);
   }
 
@@ -124,12 +131,14 @@ export class Context {
 
   /** Asks for a dispatch pass of `consumer`. */
   askDispatch(consumer: Consumer): void {
-    if (this.leading) this.emit({ kind: "dispatch", consumer });
+    if (!this.leading || this.#dispatched === consumer) return;
+    this.#dispatched = consumer;
+    this.emitForTurnEnd({ kind: "dispatch", consumer });
   }
 
   take(): Effect[] {
     const effects = this.#effects;
-    this.#run = undefined;
+    this.#run = this.#dispatched = undefined;
     if (effects.length > 0) this.#effects = [];
     return effects;
   }

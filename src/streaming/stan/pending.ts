@@ -47,7 +47,7 @@ export function proposesAcks({ sub, config }: Consumer): boolean {
 /** Tells work-queue and interest retention that a message was acknowledged. */
 export function proposeAck(context: Context, { consumer }: Subscription, sequence: Sequence): void {
   if (consumer === undefined || !proposesAcks(consumer)) return;
-  context.emit({ kind: "propose ack", consumer, sequence, isExhausted: false });
+  context.emitForTurnEnd({ kind: "propose ack", consumer, sequence, isExhausted: false });
 }
 
 /** Asks for a delivery round if the subscription has capacity and its channel has messages after its position. */
