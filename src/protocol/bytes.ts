@@ -12,7 +12,7 @@ export interface ByteRun {
 /** Copies `from[start, end)` to `into[at…]`. Short ranges use a loop, which is faster than creating a view. */
 export function copyBytes(from: Uint8Array, start: Offset, end: Offset, into: Uint8Array, at: Offset): Offset {
   const length = end - start;
-  if (length < 24) {
+  if (length < 48) {
     for (let i = 0; i < length; i++) into[at + i] = from[start + i]!;
   } else if (start === 0 && end === from.length) into.set(from, at);
   else into.set(from.subarray(start, end), at);

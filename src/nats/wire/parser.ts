@@ -173,12 +173,14 @@ export class FrameParser {
    */
   #ruleAt(at: number, end: number): VerbRule | undefined {
     const buffer = this.buffer;
+    const first = lower(buffer[at]!);
     let possible = false;
     for (let r = 0; r < this.#rules.length; r++) {
       const rule = this.#rules[r]!;
       const name = rule.name;
+      if (name[0] !== first) continue;
       const length = Math.min(name.length, end - at);
-      let i = 0;
+      let i = 1;
       while (i < length && lower(buffer[at + i]!) === name[i]) i++;
       if (i < length) continue;
       if (length === name.length) return rule;
