@@ -45,6 +45,11 @@ export function isLater<T>(value: Awaitable<T>): value is Promise<T> {
   return value instanceof Promise;
 }
 
+/** Passes the value to `next`, synchronously unless it is a promise. */
+export function andThen<T, U>(value: Awaitable<T>, next: (value: T) => Awaitable<U>): Awaitable<U> {
+  return isLater(value) ? value.then(next) : next(value);
+}
+
 /**
  * Returns the promise, for a caller that awaits it only after further steps. If one of those throws, the caller reports that
  * error, and the promise's rejection must not end the process as an unhandled one.

@@ -115,7 +115,10 @@ export class Cluster {
         if (this.#inheritance.mayHear(message)) this.#running?.node.receive(message);
       },
       readFrame: (frame, from) => this.#running?.readIndex.receive(frame, from),
-      batchEnded: () => this.#running?.node.endReplies(),
+      batchEnded: () => {
+        this.#running?.node.endReplies();
+        this.#running?.readIndex.endBatch();
+      },
       dropped: (reason) => this.#notices.dropped(reason),
       identity: () => directory.member.identity,
       isMember: (id, incarnation) => this.#roster.has(id, incarnation),

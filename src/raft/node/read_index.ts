@@ -78,6 +78,8 @@ export class ReadIndex {
   /** On the leader, the reads that wait for the next round. */
   #unconfirmed: Reads | undefined;
   #isConfirming = false;
+  /** Whether a reply waits on a link for its push. */
+  #hasReplied = false;
   #isClosed = false;
 
   constructor(deps: ReadIndexDependencies) {
@@ -130,6 +132,11 @@ export class ReadIndex {
     }
   }
 
+  /** All frames of one read are handled, so the replies to them need not wait for the end of the turn. */
+  endBatch(): void {
+    if (this.#hasReplied) this.#endTurn();
+  }
+
   /** Fails the request in flight, because the role, the term or the leader has changed. */
   abort(): void {
     this.#end()?.resolve(false);
@@ -145,6 +152,8 @@ export class ReadIndex {
   }
 
   #endTurn(): void {
+    this.#turnEnd.cancel();
+    this.#hasReplied = false;
     this.#request();
     this.#startRound();
     this.#deps.transport.push();
@@ -246,6 +255,7 @@ export class ReadIndex {
   }
 
   #sendFrame({ nodeId, boot }: LinkedProcess, frame: ReadFrame): boolean {
+    this.#hasReplied = true;
     this.#turnEnd.schedule();
     return this.#deps.transport.sendReadFrame(nodeId, frame, boot);
   }

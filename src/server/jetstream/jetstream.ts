@@ -8,7 +8,7 @@ import type { Nuid } from "../../protocol/nuid.ts";
 import type { Publish } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { StepBudget, type Steps } from "../../protocol/steps.ts";
-import type { Nanos } from "../../protocol/units.ts";
+import type { Awaitable, Nanos } from "../../protocol/units.ts";
 import { type Channel, type Consumer, selectionOf, type Stream, type StreamEffect } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
@@ -150,7 +150,7 @@ export class AccountJetStream {
   }
 
   /** Commits the acks that retention has not seen yet. */
-  flushAcks(): Promise<void> {
+  flushAcks(): Awaitable<void> {
     return this.#ackProposer.flush();
   }
 

@@ -12,7 +12,7 @@ import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
 import { accountOfChannel, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import type { Steps } from "../../protocol/steps.ts";
-import type { Millis, Nanos } from "../../protocol/units.ts";
+import { andThen, type Awaitable, isLater, type Millis, type Nanos } from "../../protocol/units.ts";
 import type { StreamEffect } from "../../streaming/mod.ts";
 import { Timers } from "../replica/mod.ts";
 import type { PlainReplies, PublishBatch } from "../publish/mod.ts";
@@ -74,10 +74,7 @@ export class JetStream {
         this.#services.get(channel.stream.account)?.republish(channel, publish, outcome);
       },
     };
-    deps.journal.followerReads?.beforeRead(async () => {
-      await deps.publisher.flush();
-      await this.flushAcks();
-    });
+    deps.journal.followerReads?.beforeRead(() => andThen(deps.publisher.flush(), () => this.flushAcks()));
     deps.publisher.setPlainReplies({
       committed: (batch, outcomes) => this.#repliersTo(batch).forEach((each) => each.committed(batch, outcomes)),
       failed: (batch, text) => this.#repliersTo(batch).forEach((each) => each.failed(batch, text)),
@@ -87,8 +84,9 @@ export class JetStream {
   }
 
   /** Commits the acks that retention has not seen yet. */
-  async flushAcks(): Promise<void> {
-    await Promise.all(this.#services.values().map((service) => service.flushAcks()));
+  flushAcks(): Awaitable<void> {
+    const flushes = [...this.#services.values()].map((service) => service.flushAcks());
+    if (flushes.some(isLater)) return Promise.all(flushes).then(() => {});
   }
 
   /** Resolves once this server receives client requests, as leader or as follower. */

@@ -26,7 +26,7 @@ import {
 import { exceedsApiLevel } from "../../../protocol/jetstream_level.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import { decodeText } from "../../../protocol/text.ts";
-import type { Awaitable, Sequence } from "../../../protocol/units.ts";
+import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
 import type { Outbound } from "../../replica/mod.ts";
 import { type Publisher, replyTo } from "../../publish/mod.ts";
 import { Advisories } from "../advisories.ts";
@@ -117,7 +117,7 @@ export interface ApiDependencies {
   readonly nuid: Nuid;
   readonly clustered: boolean;
   /** Commits the acks that retention has not seen yet. */
-  readonly flushAcks: () => Promise<void>;
+  readonly flushAcks: () => Awaitable<void>;
 }
 
 /** A refusal in both of its forms: JSON, and the status for operations that reply with messages. */
@@ -272,13 +272,15 @@ export class Api {
       // A client that publishes and then sends a request finds its message stored. Pulls and direct gets do not wait
       // for publishes in flight, which would add a commit to their latency under load.
       await (operation.replyType === "" ? publisher.flush() : publisher.drain());
-      await flushAcks();
+      const acks = flushAcks();
+      if (isLater(acks)) await acks;
       // The lease is not enough: a new leader acknowledges writes while its predecessor's lease may still run. If a quorum
       // does not confirm this leader, the request is left to the next one.
       if (operation.lasting === undefined && journal.confirm !== undefined && !await journal.confirm()) {
         return deposed?.();
       }
-      const result = await this.#startInTurn(operation, request, deposed);
+      const started = this.#startInTurn(operation, request, deposed);
+      const result = isLater(started) ? await started : started;
       if (result === undefined) return;
       this.#held.reply(operation, request, isApiError(result), () => this.#send(operation.replyType, request, result));
     } catch (error) {

@@ -56,7 +56,7 @@ export interface StreamDependencies extends CommitDependencies, MessageStores, C
   readonly mirrors: Mirrors;
   readonly mutations: KeyedQueue;
   /** Commits the acks that retention has not seen yet. */
-  flushAcks(): Promise<void>;
+  flushAcks(): Awaitable<void>;
   /** Resolves when this server receives the publishes to all subjects of the channel's stream. */
   whenSubscribed(channel: string): Awaitable<void>;
 }

@@ -4,7 +4,7 @@
  */
 import { AtTurnEnd, type Cancel, sleep } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
-import type { Millis, Sequence } from "../../../protocol/units.ts";
+import type { Awaitable, Millis, Sequence } from "../../../protocol/units.ts";
 import { type Channel, type Consumer, type Machine, rebuildProblem, removesAcked } from "../../../streaming/mod.ts";
 import type { Outbound } from "../../replica/mod.ts";
 import { commit, commitBarrier, type CommitDependencies } from "../../publish/mod.ts";
@@ -63,7 +63,11 @@ export class AckProposer {
   }
 
   /** Resolves when everything collected so far is applied, or has to wait for a retry. */
-  async flush(): Promise<void> {
+  flush(): Awaitable<void> {
+    if (this.#inFlight !== undefined || this.#batches.size > 0) return this.#flush();
+  }
+
+  async #flush(): Promise<void> {
     if (this.#inFlight !== undefined) await this.#inFlight;
     // Another caller may have begun the next round, which has everything that this one waits for.
     if (this.#inFlight === undefined && this.#batches.size > 0) {

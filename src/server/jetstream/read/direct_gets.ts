@@ -1,7 +1,7 @@
 /** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import { JsonFields, SUBJECTS_MAX } from "../../../protocol/jetstream/mod.ts";
-import type { Sequence } from "../../../protocol/units.ts";
+import { andThen, type Awaitable, type Sequence } from "../../../protocol/units.ts";
 import { type Machine, type StreamChannel, SubjectPatterns } from "../../../streaming/mod.ts";
 import { sendWithAddedHeaders } from "./added_headers.ts";
 import { type ApiRequest, fieldsOf } from "../api/api.ts";
@@ -44,7 +44,7 @@ interface Batch {
 }
 
 /** Throws WrongField and SyntaxError. */
-export async function getDirectly(deps: StreamDependencies, request: ApiRequest): Promise<undefined> {
+export function getDirectly(deps: StreamDependencies, request: ApiRequest): Awaitable<undefined> {
   const { bus, machine } = deps;
   const { reply } = request;
   const channel = responderOf(machine, request);
@@ -52,12 +52,14 @@ export async function getDirectly(deps: StreamDependencies, request: ApiRequest)
   const wanted = wantedBy(request);
   if (typeof wanted === "string") return sendStatus(bus, reply, wanted);
   if (wanted.multiLast.length > 0 || wanted.batch > 0) {
-    const batch = await (wanted.multiLast.length > 0 ? lastMessages : nextMessages)(deps, channel, wanted);
-    return typeof batch === "string" ? sendStatus(bus, reply, batch) : sendBatch(deps, channel, reply, wanted, batch);
+    return (wanted.multiLast.length > 0 ? lastMessages : nextMessages)(deps, channel, wanted).then((batch) =>
+      typeof batch === "string" ? sendStatus(bus, reply, batch) : sendBatch(deps, channel, reply, wanted, batch)
+    );
   }
-  const message = await findMessage(deps, channel, wanted);
-  if (message === undefined) return sendStatus(bus, reply, "404 Message Not Found");
-  sendMessage(bus, reply, channel, message, wanted.omitsHeaders ? undefined : "");
+  return andThen(findMessage(deps, channel, wanted), (message) => {
+    if (message === undefined) return sendStatus(bus, reply, "404 Message Not Found");
+    sendMessage(bus, reply, channel, message, wanted.omitsHeaders ? undefined : "");
+  });
 }
 
 /** A mirror with `mirror_direct` replies for its origin, but only if the origin is not here to give a current reply. */

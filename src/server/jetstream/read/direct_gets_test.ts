@@ -49,9 +49,22 @@ function bucket() {
   };
   const deps = { machine: driver.machine, clock, recorder, reader: { read }, bus: { publishAs, maxPayload: 1e6 } };
   const request = { names: ["B"], text: `{"multi_last":["k.*"]}`, reply: new TextEncoder().encode("inbox") };
-  const getAll = () => getDirectly(deps as never, request as never).then(() => sequences);
-  return { clock, hooks, beginOverwrite, getAll };
+  const getAll = async () => (await getDirectly(deps as never, request as never), sequences);
+  const getOne = () => getDirectly(deps as never, { ...request, names: ["B", "k", "a"], text: "" });
+  return { clock, hooks, sequences, beginOverwrite, getAll, getOne };
 }
+
+Deno.test("a get is synchronous, unless the overwrite of its key is in flight", async () => {
+  const { clock, sequences, beginOverwrite, getOne } = bucket();
+  assert.deepEqual([getOne(), sequences], [undefined, [1]]);
+  const { finish } = beginOverwrite();
+  const replied = getOne();
+  await clock.advance(20);
+  finish();
+  await clock.advance(20);
+  await replied;
+  assert.deepEqual(sequences, [1, 3]);
+});
 
 Deno.test("multi_last waits for keys whose overwrite is in flight", async () => {
   const { clock, beginOverwrite, getAll } = bucket();

@@ -4,7 +4,7 @@
  */
 import { StoreFailed } from "../../../ports/store.ts";
 import { WrongField } from "../../../protocol/jetstream/mod.ts";
-import type { Sequence } from "../../../protocol/units.ts";
+import { andThen, type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
 import type { StreamChannel, StreamContents } from "../../../streaming/mod.ts";
 import { type ApiRequest, type FollowerRead, GETS_PER_TURN } from "../api/api.ts";
 import { sendMessage, wantedBy } from "./direct_gets.ts";
@@ -38,9 +38,10 @@ export class FollowerGets {
     this.#inFlight++;
     try {
       if (!await this.#deps.journal.followerReads!.catchUp()) return false;
-      return await (this.#inFlight === 1
+      const isServed = this.#inFlight === 1
         ? this.#reply(request, wanted)
-        : this.#turns.run(() => this.#reply(request, wanted)));
+        : this.#turns.run(() => this.#reply(request, wanted));
+      return isLater(isServed) ? await isServed : isServed;
     } catch (error) {
       if (error instanceof StoreFailed) return false;
       throw error;
@@ -49,18 +50,21 @@ export class FollowerGets {
     }
   }
 
-  async #reply(request: ApiRequest, wanted: GetRequest): Promise<boolean> {
+  #reply(request: ApiRequest, wanted: GetRequest): Awaitable<boolean> {
     const { journal, bus } = this.#deps;
     const channel = journal.followerReads!.isAvailable ? this.#streamOf(request) : undefined;
     if (channel === undefined) return false;
     const sequence = lookUp(channel.stream.contents, wanted);
-    if (sequence === 0) sendStatus(bus, request.reply, "404 Message Not Found");
-    else {
-      const message = await readStored(this.#deps, channel, sequence);
-      if (message === undefined) return false;
-      sendMessage(bus, request.reply, channel, message, wanted.omitsHeaders ? undefined : "");
+    if (sequence === 0) {
+      sendStatus(bus, request.reply, "404 Message Not Found");
+      return true;
     }
-    return true;
+    return andThen(readStored(this.#deps, channel, sequence), (message) => {
+      if (message !== undefined) {
+        sendMessage(bus, request.reply, channel, message, wanted.omitsHeaders ? undefined : "");
+      }
+      return message !== undefined;
+    });
   }
 
   /** Each node's store evicts from a channel-backed stream by itself, so only the leader's counts. */

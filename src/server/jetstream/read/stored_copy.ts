@@ -1,12 +1,14 @@
 /** Reads single messages from the store. */
 import { MessageParts } from "../../../protocol/message_headers.ts";
 import { decodeText } from "../../../protocol/text.ts";
-import { millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
+import { type Awaitable, isLater, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import { VarintReader } from "../../../protocol/varint.ts";
 import { type Channel, isRetained } from "../../../streaming/mod.ts";
 import type { MessageReader, Recorder } from "../../replica/mod.ts";
 
 const NONE = new Uint8Array(0);
+const parts = new MessageParts();
+const varints = new VarintReader();
 
 /** Access to the channels' message logs. */
 export interface MessageStores {
@@ -23,35 +25,36 @@ export interface StoredCopy {
 }
 
 /** Returns the first remaining message from `from` to `to`. Unreadable messages are skipped. */
-export async function readStored(
-  { reader, recorder }: MessageStores,
-  { name, stream }: Channel,
+export function readStored(
+  stores: MessageStores,
+  channel: Channel,
   from: Sequence,
   to: Sequence = from,
-): Promise<StoredCopy | undefined> {
-  let found: StoredCopy | undefined;
-  const messages = recorder.channels.get(name)?.messages;
+): Awaitable<StoredCopy | undefined> {
+  const { name, stream } = channel;
+  const messages = stores.recorder.channels.get(name)?.messages;
   if (messages === undefined) return undefined;
   const last = Math.min(to, messages.last);
+  let found: StoredCopy | undefined;
   for (let at = Math.max(from, messages.first, 1); at <= last && found === undefined;) {
-    at = await reader.read(name, at, last, 1, (sequence, buffer, start, end) => {
+    const next = stores.reader.read(name, at, last, 1, (sequence, buffer, start, end) => {
       if (stream !== undefined && !isRetained(stream, sequence)) return true;
       found = copyOf(sequence, buffer, start, end);
       return false;
     });
+    if (isLater(next)) return next.then((at) => found ?? readStored(stores, channel, at, last));
+    at = next;
   }
   return found;
 }
 
 function copyOf(sequence: Sequence, buffer: Uint8Array, start: number, end: number): StoredCopy {
-  const parts = new MessageParts();
   parts.find(buffer, start, end);
-  const reader = new VarintReader();
-  reader.reset(buffer, parts.timeStart, end);
+  varints.reset(buffer, parts.timeStart, end);
   return {
     sequence,
     subject: decodeText(buffer, parts.subjectStart, parts.subjectEnd),
-    time: parts.timeStart === 0 ? 0n : reader.readInt64(),
+    time: parts.timeStart === 0 ? 0n : varints.readInt64(),
     headers: parts.headersEnd > parts.headersStart ? buffer.slice(parts.headersStart, parts.headersEnd) : NONE,
     data: buffer.slice(parts.dataStart, parts.dataEnd),
   };

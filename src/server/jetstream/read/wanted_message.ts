@@ -1,7 +1,8 @@
 /** Reads the request of `STREAM.MSG.GET` and `DIRECT.GET`, and finds the single message that it selects. */
+import { sleep } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
 import { type JsonFields, parseApiTime } from "../../../protocol/jetstream/mod.ts";
-import type { Nanos, Sequence } from "../../../protocol/units.ts";
+import { andThen, type Awaitable, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import { readStored, type StoredCopy } from "./stored_copy.ts";
 import { messagesOf, type StreamDependencies } from "../api/streams.ts";
 import type { StreamChannel } from "../../../streaming/mod.ts";
@@ -60,14 +61,26 @@ export async function sequenceAt(deps: StreamDependencies, channel: StreamChanne
   return Math.max(1, await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall()));
 }
 
-export async function findMessage(
+export function findMessage(
   deps: StreamDependencies,
   channel: StreamChannel,
-  { sequence, startTime, lastBySubject, nextBySubject }: GetRequest,
-): Promise<StoredCopy | undefined> {
+  wanted: GetRequest,
+): Awaitable<StoredCopy | undefined> {
+  const { sequence, startTime, lastBySubject, nextBySubject } = wanted;
+  if (startTime !== undefined) {
+    return sequenceAt(deps, channel, startTime).then((from) => findFrom(deps, channel, wanted, from));
+  }
+  if (lastBySubject === "" && nextBySubject === "") return readStored(deps, channel, sequence);
+  return findFrom(deps, channel, wanted, Math.max(1, sequence));
+}
+
+function findFrom(
+  deps: StreamDependencies,
+  channel: StreamChannel,
+  { lastBySubject, nextBySubject }: GetRequest,
+  from: Sequence,
+): Awaitable<StoredCopy | undefined> {
   const isLast = lastBySubject !== "";
-  if (!isLast && nextBySubject === "" && startTime === undefined) return readStored(deps, channel, sequence);
-  const from = startTime === undefined ? Math.max(1, sequence) : await sequenceAt(deps, channel, startTime);
   const pattern = lastBySubject || nextBySubject || ">";
   const { contents, index } = channel.stream;
   // Only a channel's store knows which of its messages are lost, and it skips them.
@@ -82,18 +95,19 @@ export async function findMessage(
  * With an asynchronous store, a write can replace the message between the lookup and the read, and the index can name a
  * message that the store does not have yet. "Not found" would then be wrong for a key that always had a value.
  */
-export async function readCurrent(
+export function readCurrent(
   deps: StreamDependencies,
   channel: StreamChannel,
   lookUp: () => Sequence,
-): Promise<StoredCopy | undefined> {
-  for (let attempt = 0; attempt < LOOKUP_ATTEMPTS; attempt++) {
-    const sequence = lookUp();
-    if (sequence === 0) return undefined;
-    const isApplied = sequence <= channel.last;
-    const message = await readStored(deps, channel, sequence);
+  attempts: number = LOOKUP_ATTEMPTS,
+): Awaitable<StoredCopy | undefined> {
+  if (attempts === 0) throw new NotCommitted("busy", "the subject changes faster than the store can read it");
+  const sequence = lookUp();
+  if (sequence === 0) return undefined;
+  const isApplied = sequence <= channel.last;
+  return andThen(readStored(deps, channel, sequence), (message) => {
     if (message !== undefined || (isApplied && lookUp() === sequence)) return message;
-    if (!isApplied) await new Promise<void>((resolve) => void deps.clock.wakeAt(deps.clock.now() + 5, resolve));
-  }
-  throw new NotCommitted("busy", "the subject changes faster than the store can read it");
+    const again = () => readCurrent(deps, channel, lookUp, attempts - 1);
+    return isApplied ? again() : sleep(deps.clock, 5).then(again);
+  });
 }
