@@ -141,7 +141,7 @@ export class Transport {
 
   /**
    * Queues a frame for the next {@link push}. Returns false if no direct link takes it. A reply names the `boot` of the
-   * process that asked, because a later process numbers its requests anew.
+   * process that asked, because a later process numbers its requests from 1 again.
    */
   sendReadFrame(to: string, frame: ReadFrame, boot?: string): boolean {
     const { directPath } = this.#options;
