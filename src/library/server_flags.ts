@@ -289,6 +289,8 @@ export interface ServerFlags {
   readonly no_advertise?: boolean | undefined;
   /** Number of reconnect attempts for a discovered route, one per second; at least 4. */
   readonly connect_retries?: number | undefined;
+  /** Port for MQTT clients, usually 1883; -1 picks a free one. Needs JetStream. */
+  readonly mqtt?: number | undefined;
   /** Configuration file; also holds the streaming options unless `-sc` is given. */
   readonly config?: string | undefined;
   /** The same as `config`. */

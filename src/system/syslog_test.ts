@@ -61,7 +61,7 @@ async function streamDaemon(
   received: Received,
 ): Promise<net.Server> {
   const daemon = net.createServer((connection) => {
-    connection.on("data", (bytes) => received.add(bytes)).on("error", () => {});
+    connection.on("data", (bytes: Uint8Array) => received.add(bytes)).on("error", () => {});
   });
   daemon.listen(where);
   await once(daemon, "listening");
@@ -87,7 +87,7 @@ Deno.test("lines go over a stream in their order, the last before closing too", 
 Deno.test("a daemon that returns gets the queued lines", async () => {
   const first = new Received();
   const daemon = net.createServer((connection) => {
-    connection.once("data", (bytes) => {
+    connection.once("data", (bytes: Uint8Array) => {
       first.add(bytes);
       connection.resetAndDestroy();
     });

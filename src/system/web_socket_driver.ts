@@ -1,2 +1,2 @@
 /** The package that reads and writes WebSocket frames. */
-export { createWebSocketStream, extension, PerMessageDeflate, Receiver, Sender, WebSocketServer } from "npm:ws@8.23.4";
+export * from "npm:ws@8.23.4";

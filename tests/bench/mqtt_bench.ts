@@ -47,7 +47,9 @@ async function start(fixture: Scenario, broker: Broker, nodes: number): Promise<
     Deno.writeTextFileSync(
       `${fixture.folder}/${i}.conf`,
       `server_name: n${i}, listen: "127.0.0.1:-1", mqtt { listen: "127.0.0.1:${port}" }
-      jetstream { store_dir: "data${i}"${isOurs ? "" : ", sync_interval: always"} }${cluster}`,
+      jetstream { store_dir: "data${i}"${
+        isOurs ? "" : ", sync_interval: always, limits { default_max_consumers: -1 }"
+      } }${cluster}`,
     );
     fixture.launch(["-c", `${i}.conf`], isOurs ? {} : { command: [natsServer!] });
   });

@@ -87,7 +87,9 @@ class History {
     const filter = this.#filters[i] = random.chance(0.3) ? earlier ?? fresh : fresh;
     if (earlier !== undefined && earlier !== filter) await client.unsubscribeAsync(earlier);
     const options = {
-      ...{ qos: random.pick([0, 1, 2] as const), nl: random.chance(0.2), rap: random.chance(0.5), rh: random.below(3) },
+      ...{ qos: random.pick([0, 1, 2] as const), rh: random.below(3) },
+      // Mosquitto keeps these two when a subscription is replaced, against MQTT-3.8.4-3, so they follow from the filter.
+      ...{ nl: filter.length % 4 === 0, rap: filter.length % 3 === 0 },
       properties: random.chance(0.5) ? {} : { subscriptionIdentifier: random.between(1, 1_000) },
     };
     const granted = await client.subscribeAsync(

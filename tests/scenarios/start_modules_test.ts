@@ -44,4 +44,7 @@ Deno.test("a start with a memory store loads no optional part, and no Node modul
   const optional =
     /\/(store\/sql|embedded\/tracing|server\/(admin|jetstream)|raft)\/|\/(reports|monitor|page_login)\.ts$/;
   assert.deepEqual(modules.filter((specifier) => optional.test(specifier)), []);
+  assert.deepEqual(modules.filter((specifier) => /\/mqtt\//.test(specifier)).map((each) => each.split("/src/")[1]), [
+    "nats/embedded/mqtt/mod.ts",
+  ]);
 });

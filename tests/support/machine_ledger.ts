@@ -96,7 +96,8 @@ export class Ledger {
     if (channel === undefined || driver.unreadable.size > 0) return;
     for (const each of channel.subscriptions.values()) {
       if (each.group !== undefined || each.offline || !each.initialised || each.unsent.size > 0) continue;
-      const isIdle = each.pending.size < each.maxInFlight && this.#waiting(each.lastSent, channel.last) && !each.onHold;
+      const isIdle: boolean = each.pending.size < each.maxInFlight && this.#waiting(each.lastSent, channel.last) &&
+        !each.onHold;
       assert.ok(!isIdle, `subscription ${each.id} is idle at ${each.lastSent} of ${channel.last}`);
     }
     for (const group of channel.groups.values()) {

@@ -104,6 +104,6 @@ export class Tap implements AccountTap, Target {
     const all = this.account.cache.find(subject, 0, subject.length);
     if (all.groups.length === 0) return all;
     const groups = all.groups.filter(({ name, far }) => far !== undefined || !name.startsWith(this.#groupPrefix));
-    return { locals: all.locals, remotes: all.remotes, groups };
+    return { ...all, groups };
   }
 }

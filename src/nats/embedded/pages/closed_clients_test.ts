@@ -9,7 +9,16 @@ function closed(id: number, name = "ü"): ConnectionView {
     { subject: utf8("ü"), queue: utf8("q"), sid: utf8("2"), delivered: 0, max: 3 },
   ];
   return {
-    ...{ id, ip: "::1", port: 4, isWebSocket: true, reason: "Client Closed", roundTrip: 0.25, pending: 5 },
+    ...{
+      id,
+      ip: "::1",
+      port: 4,
+      type: "websocket" as const,
+      mqttClientId: "device",
+      reason: "Client Closed",
+      roundTrip: 0.25,
+      pending: 5,
+    },
     ...{ started: 2n ** 61n + 1n, lastActivity: 2n ** 61n + 2n, stopped: 2n ** 61n + 3n },
     ...{ inMessages: 6, outMessages: 7, inBytes: 8, outBytes: 9, subscriptionCount: 70 },
     ...{ name, lang: "go", version: "1", user: "u", account: "A", jwt: "j", tlsVersion: "1.3", tlsCipher: "c" },
