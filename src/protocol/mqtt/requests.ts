@@ -34,6 +34,8 @@ export interface Claim {
   readonly token: string;
   /** The number of unacknowledged deliveries that the client accepts. */
   readonly window: number;
+  /** No further message is sent while the unacknowledged ones have this size. */
+  readonly windowBytes: number;
   /** Whether an ack can refuse a publish. Otherwise a refusal closes the connection. */
   readonly takesRefusals: boolean;
 }

@@ -4,7 +4,7 @@
  */
 import { sleep } from "../../ports/clock.ts";
 import type { AccountStatus, AccountTap } from "../../ports/mqtt.ts";
-import { SLICE_TIME, yieldToInput } from "../../ports/time_slices.ts";
+import { Pauses, SLICE_TIME, yieldToInput } from "../../ports/time_slices.ts";
 import { type ConnectionRequest, type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
@@ -16,7 +16,7 @@ import { recover } from "./recovery.ts";
 import { Retained } from "./retained.ts";
 import { Router } from "./router.ts";
 import type { Peer, Session, Will } from "./session.ts";
-import { SessionLog } from "./session_log.ts";
+import { SessionLog, STEPS_PER_CHECK } from "./session_log.ts";
 import { Sessions } from "./sessions.ts";
 import { restrict, subscribe, unsubscribe } from "./subscribing.ts";
 import { Subscriptions } from "./subscriptions.ts";
@@ -26,8 +26,6 @@ import { adoptRetained, isAdoptionDue } from "./adoption.ts";
 
 /** After a commit that found the disk full, requests that need space are refused for this time. */
 const FULL_TIME: Millis = 3_000;
-/** The clock is read after this many tasks. */
-const TASKS_PER_CHECK = 256;
 
 /** How an account's broker begins. */
 export interface Beginning {
@@ -51,6 +49,7 @@ export class AccountBroker {
   #tasks: (() => Awaitable<void>)[] = [];
   #isRunning = false;
   #isClosed = false;
+  #isRecovered = false;
   #tap: AccountTap | undefined;
   #handlers: Handlers | undefined;
   #dueWills: Will[] = [];
@@ -59,6 +58,10 @@ export class AccountBroker {
     this.#deps = deps;
     this.#failed = (error) => this.#isClosed || beginning.failed(error);
     this.#schedule(() => this.#recover(beginning));
+  }
+
+  get isRecovered(): boolean {
+    return this.#isRecovered;
   }
 
   get status(): AccountStatus {
@@ -74,7 +77,7 @@ export class AccountBroker {
   }
 
   receive(peer: Peer, request: ConnectionRequest): void {
-    this.#schedule(() => this.#handle(peer, request));
+    this.#schedule(() => this.#handleOrHold(peer, request));
   }
 
   /** The link to the peer's node has ended. */
@@ -133,6 +136,7 @@ export class AccountBroker {
     this.#dueWills = [...recovered.dueWills];
     await adoptRetained(parts);
     await this.#resumeWills();
+    this.#isRecovered = true;
   }
 
   async #resumeWills(): Promise<void> {
@@ -144,6 +148,38 @@ export class AccountBroker {
   #fromNats(message: MqttMessage): void {
     const { router, subscriptions } = this.#ready.parts;
     router.cast(message, subscriptions.recipientsOf(message, undefined));
+  }
+
+  /** A SUBSCRIBE can take long. Only its own connection waits for it, and still acknowledges deliveries. */
+  #handleOrHold(peer: Peer, request: ConnectionRequest): Awaitable<void> {
+    const { kind } = request;
+    const mayPass = peer.held === undefined ? kind !== "subscribe" : kind === "received" || kind === "completed";
+    if (mayPass) return this.#handle(peer, request);
+    if (kind === "close") peer.isGone = true;
+    // A takeover may end the connection before its DISCONNECT has its turn.
+    if (kind === "close" && !request.keepsWill && peer.session) this.#ready.sessions.revokeWill(peer.session);
+    if (peer.held !== undefined) return void peer.held.push(request);
+    return this.#takeTurn(this.#handleHeld(peer, peer.held = [request]));
+  }
+
+  async #takeTurn(turns: AsyncIterator<void>): Promise<void> {
+    if ((await turns.next()).done !== true) this.#schedule(() => this.#takeTurn(turns));
+  }
+
+  /** Yields where other tasks may run. */
+  async *#handleHeld(peer: Peer, held: ConnectionRequest[]): AsyncIterableIterator<void> {
+    const { parts } = this.#ready;
+    while (held.length > 0) {
+      let pauses = new Pauses(parts.clock);
+      for (const request of held.splice(0)) {
+        if (request.kind !== "subscribe") await this.#handle(peer, request);
+        else if (peer.session !== undefined) yield* subscribe(parts, peer, peer.session, request);
+        if (!pauses.isDue && !this.#isClosed) continue;
+        yield;
+        pauses = new Pauses(parts.clock);
+      }
+    }
+    peer.held = undefined;
   }
 
   #handle(peer: Peer, request: ConnectionRequest): Awaitable<void> {
@@ -177,8 +213,6 @@ export class AccountBroker {
         return session.queue.received(request.sequence);
       case "completed":
         return session.queue.completed(request.sequence);
-      case "subscribe":
-        return subscribe(parts, peer, session, request);
       case "unsubscribe":
         return unsubscribe(parts, peer, session, request);
       case "restrict":
@@ -188,7 +222,7 @@ export class AccountBroker {
         sessions.revokeWill(session);
         return parts.log.after(() => peer.reply(request.number, [Reason.success]));
       case "barrier":
-        return parts.log.after(() => peer.reply(request.number, [Reason.success]));
+        return publications.barrier(peer, request.number);
     }
   }
 
@@ -212,7 +246,7 @@ export class AccountBroker {
         if (isLater(done)) await done;
         const ready = this.#handlers?.parts.log.whenReady();
         if (isLater(ready)) await ready;
-        if (++count % TASKS_PER_CHECK > 0 || clock.now() < sliceEnd) continue;
+        if ((++count % STEPS_PER_CHECK > 0 && !isLater(done)) || clock.now() < sliceEnd) continue;
         await yieldToInput(clock);
         sliceEnd = clock.now() + SLICE_TIME;
       }

@@ -4,9 +4,9 @@ import type { JetStreamAccounts } from "../../ports/jetstream_accounts.ts";
 import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
-import type { Counters, MqttStatus, NodeLink } from "../../ports/mqtt.ts";
+import { type Counters, type MqttStatus, NODE_TIMEOUT, type NodeLink } from "../../ports/mqtt.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
-import { type Claim, type NodeRequest, Reason } from "../../protocol/mqtt/mod.ts";
+import { type NodeRequest, Reason } from "../../protocol/mqtt/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { AccountBroker } from "./account_broker.ts";
 import type { AccountDependencies } from "./dependencies.ts";
@@ -29,6 +29,8 @@ interface Served {
   readonly key: string;
   readonly since: Millis;
   readonly peers: Set<Peer>;
+  /** The last failure of its predecessors, and the time since which none has been recovered. */
+  outage?: { readonly since: Millis; readonly cause: string };
 }
 
 export class Broker {
@@ -109,14 +111,18 @@ export class Broker {
     return served;
   }
 
-  #recoverFrom(error: unknown, account: string, { since }: Served): void {
+  #recoverFrom(error: unknown, account: string, { since, broker, outage }: Served): void {
+    const now = this.#deps.clock.now();
+    const cause = error instanceof Error ? error.message : String(error);
     const isUncommitted = error instanceof NotCommitted;
     if (!isUncommitted || !mayYetCommit(error)) {
-      const cause = error instanceof Error ? error.message : String(error);
       this.#problems.error(() => `MQTT: recovering account ${JSON.stringify(account)} from "${STREAM_NAME}": ${cause}`);
     }
-    const delay = Math.max(0, since + RECOVERY_INTERVAL - this.#deps.clock.now());
-    this.#drop(account, () => this.#open(account, delay, isUncommitted && !mayYetCommit(error)));
+    const delay = Math.max(0, since + RECOVERY_INTERVAL - now);
+    this.#drop(account, () => {
+      const successor = this.#open(account, delay, isUncommitted && !mayYetCommit(error));
+      successor.outage = { since: broker.isRecovered ? now : outage?.since ?? now, cause };
+    });
   }
 
   /** `replace` runs before the connections are told to attach again. */
@@ -135,7 +141,7 @@ export class Broker {
     if (request.kind === "hello") return void this.#links.set(link, new Map());
     if (request.kind === "attached") return this.#closeUnattached(link);
     const connections = this.#links.get(link);
-    if (request.kind === "connect" || request.kind === "attach") this.#addPeer(link, request.connection, request);
+    if (request.kind === "connect" || request.kind === "attach") this.#addPeer(link, request);
     if (request.kind === "forget") {
       const known = connections?.get(request.connection);
       connections?.delete(request.connection);
@@ -145,13 +151,20 @@ export class Broker {
     known?.account.broker.receive(known.peer, request);
   }
 
-  #addPeer(link: NodeLink, connection: number, claim: Claim): void {
-    const { account: name } = claim;
+  #addPeer(link: NodeLink, claim: Extract<NodeRequest, { kind: "connect" | "attach" }>): void {
+    const { account: name, connection } = claim;
+    const refuse = (text: string) => link.send({ kind: "evicted", connection, reason: Reason.unavailable, text });
     if (!this.#isEnabled(name)) {
-      const text = `account ${JSON.stringify(name)} has no JetStream, which MQTT needs: enable it in the account`;
-      return link.send({ kind: "evicted", connection, reason: Reason.unavailable, text });
+      return refuse(`account ${JSON.stringify(name)} has no JetStream, which MQTT needs: enable it in the account`);
     }
     const account = this.#accounts.get(name) ?? this.#open(name, 0, false);
+    const { broker, outage } = account;
+    // A node keeps each connection until its close is recorded, so those that have timed out would accumulate.
+    if (
+      claim.kind === "connect" && outage && !broker.isRecovered && this.#deps.clock.now() - outage.since > NODE_TIMEOUT
+    ) {
+      return refuse(`the stream "${STREAM_NAME}" cannot be used: ${outage.cause}`);
+    }
     const peer = new Peer(link, connection, claim);
     account.peers.add(peer);
     this.#links.get(link)?.set(connection, { peer, account });

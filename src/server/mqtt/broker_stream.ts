@@ -53,7 +53,8 @@ export async function openStream(deps: AccountDependencies): Promise<IndexedChan
   return channel;
 }
 
-function isSuitable(config: StreamConfig): boolean {
+/** Whether nothing but the broker adds or removes records. */
+export function isSuitable(config: StreamConfig): boolean {
   const { subjects, retention, max_age, max_msgs, max_bytes, max_msgs_per_subject, mirror, sources, sealed } = config;
   return subjects.length === 0 && retention === "limits" && mirror === undefined && sources === undefined && !sealed &&
     Math.max(max_age, max_msgs, max_bytes, max_msgs_per_subject) <= 0;

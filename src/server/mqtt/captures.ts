@@ -30,18 +30,26 @@ export class Captures {
   readonly #tap: AccountTap;
   readonly #log: SessionLog;
   readonly #schedule: Schedule;
-  /** In order, by the last token of their reply subjects. */
-  readonly #offers = new Map<string, Offer>();
+  /** By the last token of their reply subjects. */
+  readonly #offers = new Map<number, Offer>();
+  #firstToken = 1;
   #lastToken = 0;
+  /** The offers whose `done` has not run. */
+  #unfinished = 0;
   #inbox: string | undefined;
   /** The offers to streams with `no_ack` in this turn. */
-  #unacknowledged: string[] = [];
+  #unacknowledged: number[] = [];
 
   constructor(deps: AccountDependencies, tap: AccountTap, log: SessionLog, schedule: Schedule) {
     this.#deps = deps;
     this.#tap = tap;
     this.#log = log;
     this.#schedule = schedule;
+  }
+
+  /** Whether every offer's `done` has run. */
+  get isIdle(): boolean {
+    return this.#unfinished === 0;
   }
 
   /** Returns the stream that captures a subject, if there is one. */
@@ -59,7 +67,7 @@ export class Captures {
       const { clock, host } = this.#deps;
       const { headers } = toNats(message, attempt?.id);
       const stream = this.streamOf(message.subject)?.stream;
-      this.#inbox ??= this.#tap.openInbox((token, ack) => this.#decide(token, verdictOf(ack)));
+      this.#inbox ??= this.#tap.openInbox((token, ack) => this.#decide(Number(token), verdictOf(ack)));
       const timeout = clock.now() + host.limits.streamTimeout;
       offer.cancelTimer = clock.wakeAt(timeout, () => this.#decide(token, { kind: "unknown" }));
       this.#tap.publish(message.subject, message.payload, { headers, reply: this.#inbox + token });
@@ -98,14 +106,15 @@ export class Captures {
     this.#offers.clear();
   }
 
-  #add(offer: Offer): string {
-    const token = String(++this.#lastToken);
+  #add(offer: Offer): number {
+    const token = ++this.#lastToken;
+    this.#unfinished++;
     this.#offers.set(token, offer);
     return token;
   }
 
   /** A stream with `no_ack` reports neither success nor refusal, so its commit has to do. */
-  #awaitCommit(token: string): void {
+  #awaitCommit(token: number): void {
     if (this.#unacknowledged.push(token) > 1) return;
     this.#deps.clock.soon(async () => {
       const tokens = this.#unacknowledged.splice(0);
@@ -114,15 +123,18 @@ export class Captures {
     });
   }
 
-  #decide(token: string, verdict: Verdict | undefined): void {
+  #decide(token: number, verdict: Verdict | undefined): void {
     const offer = this.#offers.get(token);
     if (offer === undefined || verdict === undefined) return;
     offer.verdict ??= verdict;
     offer.cancelTimer?.();
-    for (const [first, { done, verdict }] of this.#offers) {
-      if (verdict === undefined) break;
-      this.#offers.delete(first);
-      this.#schedule(() => done(verdict));
+    for (let first; (first = this.#offers.get(this.#firstToken))?.verdict !== undefined;) {
+      const { done, verdict } = first;
+      this.#offers.delete(this.#firstToken++);
+      this.#schedule(() => {
+        this.#unfinished--;
+        done(verdict);
+      });
     }
   }
 }

@@ -28,8 +28,24 @@ export class Publications {
     this.#parts = parts;
   }
 
-  /** A message with QoS 0. It is delivered even if it cannot be retained. */
+  /** A message with QoS 0. It does not overtake those that wait for a stream. */
   cast(session: Session, message: MqttMessage): void {
+    const { log, router, captures } = this.#parts;
+    if (captures.isIdle || captures.streamOf(message.subject) === undefined) this.#castToSessions(session, message);
+    else captures.afterOffers(() => this.#castToSessions(session, message));
+    log.after(() => router.publishToNats(message));
+  }
+
+  /** Replies when the messages with QoS 0 so far have been delivered. */
+  barrier(peer: Peer, number: number): void {
+    const { log, captures } = this.#parts;
+    const reply = () => log.after(() => peer.reply(number, SUCCESS));
+    if (captures.isIdle) reply();
+    else captures.afterOffers(reply);
+  }
+
+  /** The message is delivered even if it cannot be retained. */
+  #castToSessions(session: Session, message: MqttMessage): void {
     const { log, router, retained, subscriptions } = this.#parts;
     const recipients = subscriptions.recipientsOf(message, session);
     if (message.retain) {
@@ -37,23 +53,21 @@ export class Publications {
       if (refusal === undefined) retained.set(message);
       else this.#report(session, refusal);
     }
-    log.after(() => {
-      router.cast(message, recipients);
-      router.publishToNats(message);
-    });
+    if (recipients.length > 0) log.after(() => router.cast(message, recipients));
   }
 
   publish(publication: Publication): Awaitable<void> {
     const { session, id, message, peer, number } = publication;
-    const { captures, log } = this.#parts;
+    const { captures, log, router } = this.#parts;
     if (peer.isRefused) return;
     const receipt = message.qos === 2 ? session.receipts.get(id) : undefined;
     if (receipt !== undefined) return this.#repeat(publication, receipt);
     const stream = captures.streamOf(message.subject);
     if (stream === undefined) return this.#route(publication, true);
-    if (message.qos === 1) return this.#offer(publication, undefined);
-    const refusal = log.refusalToGrow(0);
+    // After the stream has stored the message, a refusal makes the client repeat it.
+    const refusal = router.refusalOf(message, []);
     if (refusal !== undefined) return this.#refuse(publication, Reason.quotaExceeded, refusal);
+    if (message.qos === 1) return this.#offer(publication, undefined);
     const attempt = { id: `${peer.token}.${number}`, after: stream.last };
     session.receipts.set(id, { sequence: log.append(...receiptRecord(session, { id, attempt })), attempt });
     this.#offer(publication, attempt);

@@ -9,8 +9,6 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import { type Entry, Kind } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
 
-/** No further message is sent while those in flight have this size. */
-const WINDOW_BYTES = 4 * 1024 * 1024;
 const READ_RETRY: Millis = 1_000;
 
 export interface QueueDependencies {
@@ -24,6 +22,7 @@ export interface QueueDependencies {
 export interface Receiver {
   readonly id: number;
   readonly window: number;
+  readonly windowBytes: number;
   send(event: BrokerEvent): void;
 }
 
@@ -137,7 +136,7 @@ export class Queue {
     const { log } = this.#deps;
     const body = log.bodyOf(sequence);
     const size = log.sizeOfBody(body);
-    const message = await log.readBody(body);
+    const message = await log.readBody(body, sequence);
     const entry = (await log.read<Entry>(sequence))?.fields;
     return message && entry && { sequence, entry, message, size };
   }
@@ -166,7 +165,7 @@ export class Queue {
   #next(flow: Flow): Sequence {
     const { log, log: { index } } = this.#deps;
     if (flow.cursor >= this.committed) return 0;
-    if (flow.inFlight.size >= flow.receiver.window || flow.bytes >= WINDOW_BYTES) return 0;
+    if (flow.inFlight.size >= flow.receiver.window || flow.bytes >= flow.receiver.windowBytes) return 0;
     const { cursor } = flow;
     let next = index.has(cursor) ? index.nextTo(cursor) : index.subject(this.entrySubject)?.firstFrom(cursor) ?? 0;
     while (next > 0 && log.isRemoving(next)) next = index.nextTo(flow.cursor = next);

@@ -31,18 +31,30 @@ export class Retained {
     const log = this.#log;
     const { subject, payload } = message;
     const previous = this.#sequenceOf(subject);
-    if (previous > 0) this.discard(previous);
+    if (previous > 0) this.#discard(previous);
     else if (payload.length === 0) return;
     // A full disk must not prevent a deletion. Otherwise it is appended, to be durable before the receipt that follows.
     if (payload.length === 0 && !log.isWritable) return log.commitRemovals();
     const sequence = log.append(PREFIX + subject, encodeRecord({}, message));
     this.count++;
-    if (payload.length === 0) this.discard(sequence);
+    if (payload.length === 0) {
+      this.#appended.delete(subject);
+      return this.#discard(sequence);
+    }
     this.#appended.set(subject, sequence);
     log.after(() => this.#appended.get(subject) === sequence && this.#appended.delete(subject));
   }
 
-  discard(sequence: Sequence): void {
+  /** Returns the message of a record from {@link matching}, unless it is replaced or expired. Rejects with StoreFailed. */
+  async read(sequence: Sequence): Promise<MqttMessage | undefined> {
+    const log = this.#log;
+    if (log.isRemoving(sequence) || !log.index.has(sequence)) return undefined;
+    const message = (await log.read(sequence))?.message;
+    if (message !== undefined && message.payload.length > 0 && message.lifetime !== 0) return message;
+    this.#discard(sequence);
+  }
+
+  #discard(sequence: Sequence): void {
     this.#log.discard(sequence);
     this.count--;
   }

@@ -1,7 +1,7 @@
 /** A session in the broker's memory, and the connection that has it. */
 import type { Cancel } from "../../ports/clock.ts";
 import type { NodeLink } from "../../ports/mqtt.ts";
-import type { BrokerEvent, Claim, MqttMessage, TopicFilter } from "../../protocol/mqtt/mod.ts";
+import type { BrokerEvent, Claim, ConnectionRequest, MqttMessage, TopicFilter } from "../../protocol/mqtt/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Queue } from "./queue.ts";
 import type { Attempt, SessionRecord, SubscriptionRecord, WillRecord } from "./records.ts";
@@ -13,13 +13,17 @@ export class Peer {
   isGone = false;
   /** See `Reply.isFinal`. */
   isRefused = false;
+  /** Set while a SUBSCRIBE takes turns with other connections: the requests that wait for it. */
+  held: ConnectionRequest[] | undefined;
   readonly token: string;
   readonly window: number;
+  readonly windowBytes: number;
   readonly takesRefusals: boolean;
 
   constructor(readonly link: NodeLink, readonly id: number, claim: Claim) {
     this.token = claim.token;
     this.window = claim.window;
+    this.windowBytes = claim.windowBytes;
     this.takesRefusals = claim.takesRefusals;
   }
 

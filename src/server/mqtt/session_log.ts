@@ -5,6 +5,7 @@
  */
 import { type Cancel, sleep } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 import { MessagePacker } from "../../protocol/message_packer.ts";
 import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
 import type { Operation } from "../../protocol/operations.ts";
@@ -13,14 +14,25 @@ import { runsOfSet } from "../../protocol/sequence_runs.ts";
 import { type Awaitable, type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import type { IndexedChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";
-import { StreamUnusable } from "./broker_stream.ts";
+import { isSuitable, StreamUnusable } from "./broker_stream.ts";
 import type { AccountDependencies } from "./dependencies.ts";
-import { aged, type Decoded, decodeRecord, encodeRecord, Kind, STREAM_NAME, type Tombstone } from "./records.ts";
+import {
+  aged,
+  type BodyRecord,
+  type Decoded,
+  decodeRecord,
+  encodeRecord,
+  Kind,
+  STREAM_NAME,
+  type Tombstone,
+} from "./records.ts";
 
 /** No request is decided while the next batch has this size. */
 const BATCH_BYTES = 1024 * 1024;
 /** How long a removal that nothing waits for may stay uncommitted. A crash repeats the deliveries that it ends. */
 const DISCARD_DELAY: Millis = 25;
+/** The clock is read after this many tasks or callbacks. One may deliver a message to every session. */
+export const STEPS_PER_CHECK = 16;
 const BUSY_DELAY: Millis = 20;
 /** What the stream counts for a body besides its data. */
 const BODY_OVERHEAD = 30 + Kind.body.length;
@@ -199,11 +211,13 @@ export class SessionLog {
     return Math.max(0, this.index.sizeAt(body) - BODY_OVERHEAD);
   }
 
-  async readBody(body: Sequence): Promise<MqttMessage | undefined> {
-    return body === 0 ? undefined : (await this.read(body))?.message;
+  /** If the entry's own body is lost, the nearest one is that of another message. */
+  async readBody(body: Sequence, entry: Sequence): Promise<MqttMessage | undefined> {
+    const record = body === 0 ? undefined : await this.read<BodyRecord>(body);
+    return record !== undefined && entry <= body + record.fields.count ? record.message : undefined;
   }
 
-  /** Fails if a user has purged, deleted or replaced the stream. */
+  /** Fails if a user has purged, updated, deleted or replaced the stream. */
   check(): void {
     if (!this.#isWriting && !this.#isAsExpected()) this.#fail(new StreamUnusable("changed", "a user has changed it"));
   }
@@ -215,6 +229,7 @@ export class SessionLog {
 
   #isAsExpected(): boolean {
     return this.#deps.machine.state.streams.get(STREAM_NAME) === this.#channel &&
+      isSuitable(this.#channel.stream.config) &&
       this.#channel.last === this.#expected.last && this.index.size === this.#expected.size;
   }
 
@@ -257,7 +272,12 @@ export class SessionLog {
     // A record that replaces another is durable before that one is removed.
     if (hasRemovals) await this.#commitRemovals();
     // A callback may add further ones.
-    for (const callback of batch.callbacks) if (!this.#isClosed) callback();
+    for (const pauses = new Pauses(this.#deps.clock); batch.callbacks.length > 0;) {
+      for (const [i, callback] of batch.callbacks.splice(0).entries()) {
+        if (!this.#isClosed) callback();
+        if (i % STEPS_PER_CHECK === STEPS_PER_CHECK - 1 && pauses.isDue) await pauses.pause();
+      }
+    }
     this.#inFlight = undefined;
   }
 

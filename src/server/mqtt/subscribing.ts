@@ -1,7 +1,7 @@
 /** SUBSCRIBE and UNSUBSCRIBE, and the messages that a session gets or gives up because of them. */
+import { StoreFailed } from "../../ports/store.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { type MqttMessage, parseFilter, Reason, type SubscriptionRequest } from "../../protocol/mqtt/mod.ts";
-import type { Sequence } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { encodeRecord, Kind, type SubscriptionRecord } from "./records.ts";
 import type { Peer, Session, Subscription } from "./session.ts";
@@ -9,7 +9,11 @@ import { SessionLog } from "./session_log.ts";
 import { recipientOf } from "./subscriptions.ts";
 
 /** Retained messages are read in chunks of this size. A subscription is committed together with its last chunk. */
-const CHUNK_BYTES = 512 * 1024;
+const CHUNK_BYTES = 256 * 1024;
+/** What a retained message counts for besides its bytes. */
+const MESSAGE_BYTES = 512;
+/** The `request` of a subscription that has not got all its retained messages. */
+const UNFINISHED = "";
 
 interface SubscribeRequest {
   readonly number: number;
@@ -17,55 +21,96 @@ interface SubscribeRequest {
   readonly limit: number;
 }
 
-export async function subscribe(
+/** Yields after each filter and each chunk of retained messages, so that other tasks run. */
+export async function* subscribe(
   parts: AccountParts,
   peer: Peer,
   session: Session,
   { number, subscriptions, limit }: SubscribeRequest,
-): Promise<void> {
+): AsyncIterable<void> {
+  const { log } = parts;
   const reasons: number[] = [];
-  const accepted: Subscription[] = [];
-  const added = new Set<string>();
   let text: string | undefined;
   for (const options of subscriptions) {
+    if (peer.session !== session) return;
     const filter = parseFilter(options.filter);
-    const isNew = !session.subscriptions.has(options.filter) && !added.has(options.filter);
-    const refusal = isNew && session.subscriptions.size + added.size >= limit
+    const refusal = !session.subscriptions.has(options.filter) && session.subscriptions.size >= limit
       ? `the session has ${limit} subscriptions: unsubscribe, or raise max_subscriptions`
-      : parts.log.refusalToGrow(options.filter.length);
+      : log.refusalToGrow(options.filter.length);
+    const place = reasons.length;
+    let finish: (() => void) | undefined;
     text ??= refusal;
-    reasons.push(filter === undefined ? Reason.invalidFilter : refusal ? Reason.quotaExceeded : options.qos);
-    if (filter === undefined || refusal !== undefined) continue;
-    if (isNew) added.add(options.filter);
-    const request = `${peer.token}.${number}.${reasons.length}`;
-    accepted.push({ ...options, ...filter, request, session, sequence: 0 });
+    reasons[place] = filter === undefined ? Reason.invalidFilter : refusal ? Reason.quotaExceeded : options.qos;
+    if (filter !== undefined && refusal === undefined) {
+      const request = `${peer.token}.${number}.${place + 1}`;
+      try {
+        finish = yield* add(parts, peer, { ...options, ...filter, request, session, sequence: 0 });
+        if (finish === undefined) return;
+      } catch (error) {
+        if (!(error instanceof StoreFailed)) throw error;
+        const begun = session.subscriptions.get(options.filter);
+        if (begun?.request === UNFINISHED) remove(parts, begun);
+        reasons[place] = Reason.unspecified;
+        text ??= `a retained message cannot be read now: ${error.message}`;
+      }
+    }
+    // Callbacks run in order after the whole batch, so the reply precedes the last deliveries and follows the record.
+    if (finish !== undefined) log.reserve();
+    if (reasons.length === subscriptions.length) log.afterQuorum(() => peer.reply(number, reasons, text));
+    finish?.();
+    yield;
   }
-  // A client expects SUBACK before the retained messages, but it must follow the commit of the last subscription.
-  const last = accepted.at(-1);
-  const reply = () => parts.log.afterQuorum(() => peer.reply(number, reasons, text));
-  for (const subscription of accepted) await add(parts, subscription, subscription === last ? reply : undefined);
-  if (last === undefined) reply();
+  if (subscriptions.length === 0) log.afterQuorum(() => peer.reply(number, reasons));
 }
 
-async function add(parts: AccountParts, subscription: Subscription, reply: (() => void) | undefined): Promise<void> {
+/**
+ * Sends all chunks of retained messages but the last. Returns what sends that and stores the subscription, or `undefined`
+ * if the connection has ended meanwhile. Throws StoreFailed.
+ */
+async function* add(
+  parts: AccountParts,
+  peer: Peer,
+  subscription: Subscription,
+): AsyncGenerator<void, (() => void) | undefined> {
   const { log, retained, router } = parts;
   const { session, filter, group, retainHandling, request } = subscription;
   const present = session.subscriptions.get(filter);
   const isRepeated = present?.request === request;
-  const wantsRetained = group === "" && (retainHandling === 0 || (retainHandling === 1 && (!present || isRepeated)));
+  const isNew = present === undefined || isRepeated || present.request === UNFINISHED;
+  const wantsRetained = group === "" && (retainHandling === 0 || (retainHandling === 1 && isNew));
   if (wantsRetained && retained.hasUncommitted) await log.settled();
-  const send = (messages: readonly MqttMessage[]) => {
-    for (const message of messages) {
+  const chunk: MqttMessage[] = [];
+  const send = () => {
+    for (const message of chunk.splice(0)) {
       const recipient = { ...recipientOf(subscription, message), retain: true };
-      if (recipient.qos === 0 || (!isRepeated && log.isWritable)) router.route(message, [recipient]);
+      if (recipient.qos > 0 && isRepeated) continue;
+      const isAdmitted = recipient.qos === 0 ||
+        router.refusalOf({ ...message, retain: false }, [recipient]) === undefined;
+      router.route(message, [isAdmitted ? recipient : { ...recipient, qos: 0 }]);
     }
   };
-  const rest = await readRetained(parts, wantsRetained ? retained.matching(subscription.pattern) : [], send);
-  // Callbacks run in order after the whole batch, so the reply precedes the deliveries and follows the record.
-  log.reserve();
-  reply?.();
-  send(rest);
-  store(parts, subscription);
+  let bytes = 0;
+  for (const sequence of wantsRetained ? retained.matching(subscription.pattern) : []) {
+    if (bytes >= CHUNK_BYTES) {
+      // From now on the subscription gets the messages that replace those which it has yet to get.
+      if (!isRepeated && session.subscriptions.get(filter) === present) {
+        store(parts, { ...subscription, request: UNFINISHED });
+      }
+      send();
+      bytes = 0;
+      yield;
+      if (peer.isGone || peer.session !== session) return undefined;
+    }
+    const message = await retained.read(sequence);
+    bytes += MESSAGE_BYTES;
+    if (message === undefined) continue;
+    chunk.push(message);
+    bytes += message.subject.length + message.properties.length + message.payload.length;
+  }
+  return () => {
+    send();
+    store(parts, subscription);
+  };
 }
 
 function store({ log, subscriptions }: AccountParts, subscription: Subscription): void {
@@ -100,35 +145,9 @@ export function restrict(
   }
 }
 
-/** Passes all chunks but the last to `send`, and returns the last. */
-async function readRetained(
-  { log, retained, clock }: AccountParts,
-  sequences: readonly Sequence[],
-  send: (messages: readonly MqttMessage[]) => void,
-): Promise<MqttMessage[]> {
-  const pauses = new Pauses(clock);
-  let chunk: MqttMessage[] = [];
-  let bytes = 0;
-  for (const sequence of sequences) {
-    if (bytes >= CHUNK_BYTES) {
-      send(chunk);
-      [chunk, bytes] = [[], 0];
-      await log.settled();
-    }
-    const message = (await log.read(sequence))?.message;
-    if (message === undefined || message.payload.length === 0 || message.lifetime === 0) retained.discard(sequence);
-    else {
-      chunk.push(message);
-      bytes += message.subject.length + message.properties.length + message.payload.length;
-    }
-    if (pauses.isDue) await pauses.pause();
-  }
-  return chunk;
-}
-
 /** The messages that are queued for the subscription are still delivered. */
 export function unsubscribe(
-  { log, subscriptions }: AccountParts,
+  parts: AccountParts,
   peer: Peer,
   session: Session,
   { number, filters }: { readonly number: number; readonly filters: readonly string[] },
@@ -136,11 +155,15 @@ export function unsubscribe(
   const reasons = filters.map((filter) => {
     const subscription = session.subscriptions.get(filter);
     if (subscription === undefined) return Reason.noSubscription;
-    subscriptions.remove(subscription);
-    log.remove(subscription.sequence);
+    remove(parts, subscription);
     return Reason.success;
   });
-  log.afterQuorum(() => peer.reply(number, reasons));
+  parts.log.afterQuorum(() => peer.reply(number, reasons));
+}
+
+function remove({ log, subscriptions }: AccountParts, subscription: Subscription): void {
+  subscriptions.remove(subscription);
+  log.remove(subscription.sequence);
 }
 
 /**

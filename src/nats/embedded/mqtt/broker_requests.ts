@@ -16,7 +16,7 @@ import type { Attachment, Uplink } from "./uplink.ts";
 
 /** The connection is not read while its requests without a reply have this size. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
-/** What a request counts for besides its message. */
+/** What a request, and each of its filters, counts for besides its text and message. */
 const REQUEST_BYTES = 256;
 
 export interface RequestOwner {
@@ -67,7 +67,7 @@ export class BrokerRequests implements Attachment {
     if (this.#isClosing) return;
     const number = ++this.#lastNumber;
     const numbered = Object.assign(request, { number, connection: this.#owner.id });
-    const size = this.#castBytes + (request.kind === "publish" ? sizeOf(request.message) : REQUEST_BYTES);
+    const size = this.#castBytes + weightOf(request);
     this.#castBytes = 0;
     this.#bytes += size;
     this.#pending.set(number, { request: numbered, done, size, reply: undefined });
@@ -137,8 +137,7 @@ export class BrokerRequests implements Attachment {
     if (reply.isFinal === true) this.#refusedAt = Math.min(this.#refusedAt, reply.number);
     // The broker does not reply to the requests of a connection that has lost its session.
     if (pending.request.kind === "close") return this.#end();
-    for (const first of this.#pending.values()) {
-      if (first.reply === undefined) break;
+    for (let first; (first = this.#pending.get(this.#firstNumber))?.reply !== undefined;) {
       this.#pending.delete(this.#firstNumber++);
       this.#bytes -= first.size;
       first.done(first.reply);
@@ -156,6 +155,16 @@ export class BrokerRequests implements Attachment {
     }
     this.#onEnd?.();
   }
+}
+
+function weightOf(request: NumberedRequest): number {
+  if (request.kind === "publish") return sizeOf(request.message);
+  const filters = request.kind === "subscribe"
+    ? request.subscriptions.map(({ filter }) => filter)
+    : request.kind === "unsubscribe"
+    ? request.filters
+    : [];
+  return filters.reduce((sum, { length }) => sum + REQUEST_BYTES + length, REQUEST_BYTES);
 }
 
 function sizeOf({ subject, properties, payload }: MqttMessage): number {

@@ -29,6 +29,8 @@ const NO_BROKER: Refusal = {
   reason: Reason.unavailable,
   text: 'no MQTT broker replies: the cluster needs a leader, routes between its nodes, and "mqtt" on each of them',
 };
+/** The unacknowledged deliveries have at most this size, and less if it would make the client a slow consumer. */
+const WINDOW_BYTES = 4 * 1024 * 1024;
 const TAKEN_OVER = "another connection has the same client id";
 
 export type ClientPort = Established["port"] & { readonly uplink: Uplink; uniqueId(): string };
@@ -73,12 +75,12 @@ export class MqttClient extends MqttTransport implements RequestOwner {
   override admit(admission: Admission): void {
     super.admit(admission);
     this.#handlers?.filters.restrictGroups();
-    if (this.#willSubject !== undefined && !mayPublish(this, this.#willSubject)) this.#revokeWill();
+    this.#checkWill();
   }
 
   /** A user that is no longer admitted publishes nothing more. */
   override revoked(): void {
-    if (this.#willSubject !== undefined) this.#revokeWill();
+    if (this.isAccepted && this.#willSubject !== undefined) this.#revokeWill();
   }
 
   protected handle(packet: Packet): void {
@@ -152,6 +154,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     const requests = new BrokerRequests(port.uplink, this, {
       ...{ account: this.account.name, clientId: this.mqttClientId, token: port.uniqueId() },
       window: Math.min(packet.receiveMaximum, port.options.maxAckPending),
+      windowBytes: Math.min(WINDOW_BYTES, this.server.limits.maxPending / 4),
       takesRefusals: version === 5,
     });
     const shared = { client: this, terms: { version, maxPacketSize, topicAliasMaximum }, requests, port };
@@ -184,6 +187,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     this.isAccepted = true;
     this.#stopWaiting?.();
     this.#handlers?.filters.resumed(filters ?? []);
+    this.#checkWill();
     this.expectPackets(keepAliveOf(packet, options));
     this.server.clientAdmitted(this);
   }
@@ -197,6 +201,11 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     this.#hasDisconnected = true;
     const expiry = sessionExpiry === undefined ? undefined : sessionExpiryOf(sessionExpiry, this.#port.options);
     requests.close(reason !== Reason.success, expiry, () => this.close("Client Closed", true));
+  }
+
+  /** Before CONNACK the broker would ignore the request. */
+  #checkWill(): void {
+    if (this.isAccepted && this.#willSubject !== undefined && !mayPublish(this, this.#willSubject)) this.#revokeWill();
   }
 
   #revokeWill(): void {

@@ -3,6 +3,8 @@ import { type ByteText, byteTextIn } from "../../../protocol/byte_text.ts";
 import { isText, subjectOfTopic, textOf, topicOfSubject } from "../../../protocol/mqtt/mod.ts";
 
 const CACHED_MAX = 4_096;
+/** Longer subjects are not cached. A topic is converted before its length is checked, and may have 64 KB. */
+const CACHED_LENGTH_MAX = 512;
 const encoder = new TextEncoder();
 
 /** A subject that has a topic. */
@@ -24,6 +26,7 @@ export class Names {
     if (topic === undefined) return undefined;
     const bytes = encoder.encode(subject);
     const name = { subject, bytes, byteText: byteTextIn(bytes), topic: encoder.encode(topic) };
+    if (bytes.length > CACHED_LENGTH_MAX) return name;
     if (this.#bySubject.size >= CACHED_MAX) this.#bySubject.clear();
     this.#bySubject.set(subject, name);
     return name;

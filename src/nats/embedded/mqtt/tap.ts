@@ -34,6 +34,7 @@ export class Tap implements AccountTap, Target {
   readonly #inbox: string;
   /** Begins the queue groups of all taps in this account. */
   readonly #groupPrefix: string;
+  #isClosed = false;
   #onReply: ((token: string, payload: Uint8Array) => void) | undefined;
 
   constructor(deps: TapDependencies) {
@@ -45,6 +46,8 @@ export class Tap implements AccountTap, Target {
   }
 
   listen(pattern: string): Cancel {
+    // A task of a closed broker may still finish, and nothing would remove its subscription.
+    if (this.#isClosed) return () => {};
     const subscription = new NatsSubscription(this, byteTextOf(pattern), byteTextOf(this.#groupPrefix + this.#deps.id));
     this.#subscriptions.add(subscription);
     this.account.add(subscription);
@@ -73,6 +76,7 @@ export class Tap implements AccountTap, Target {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.account.removeAll(this.#subscriptions);
     this.#subscriptions.clear();
   }
