@@ -128,7 +128,7 @@ export class Captures {
     if (offer === undefined || verdict === undefined) return;
     offer.verdict ??= verdict;
     offer.cancelTimer?.();
-    for (let first; (first = this.#offers.get(this.#firstToken))?.verdict !== undefined;) {
+    for (let first; (first = this.#offers.get(this.#firstToken)) && first.verdict !== undefined;) {
       const { done, verdict } = first;
       this.#offers.delete(this.#firstToken++);
       this.#schedule(() => {

@@ -137,7 +137,7 @@ export class BrokerRequests implements Attachment {
     if (reply.isFinal === true) this.#refusedAt = Math.min(this.#refusedAt, reply.number);
     // The broker does not reply to the requests of a connection that has lost its session.
     if (pending.request.kind === "close") return this.#end();
-    for (let first; (first = this.#pending.get(this.#firstNumber))?.reply !== undefined;) {
+    for (let first; (first = this.#pending.get(this.#firstNumber)) && first.reply !== undefined;) {
       this.#pending.delete(this.#firstNumber++);
       this.#bytes -= first.size;
       first.done(first.reply);
