@@ -128,6 +128,7 @@ export {
 } from "./streams/mod.ts";
 export {
   ChannelContents,
+  IDS_MAX,
   type StreamContents,
   type Subject,
   type SubjectMessages,

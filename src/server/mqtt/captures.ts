@@ -6,7 +6,8 @@ import type { Cancel } from "../../ports/clock.ts";
 import type { AccountTap } from "../../ports/mqtt.ts";
 import { readPublishConditions } from "../../protocol/jetstream/mod.ts";
 import { type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
-import type { StreamChannel } from "../../streaming/mod.ts";
+import type { Nanos } from "../../protocol/units.ts";
+import { IDS_MAX, type StreamChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";
 import type { AccountDependencies, Schedule } from "./dependencies.ts";
 import type { Attempt } from "./records.ts";
@@ -83,7 +84,7 @@ export class Captures {
 
   /**
    * Whether the stream has the message of an earlier attempt. Its duplicate window may have ended since, or it may have
-   * none. Rejects with StoreFailed.
+   * none, so the messages before that window are read. Rejects with StoreFailed.
    */
   async hasStored(message: MqttMessage, { id, after }: Attempt): Promise<boolean> {
     const idIn = (headers: Uint8Array) => readPublishConditions(headers, 0, headers.length)?.id;
@@ -91,14 +92,15 @@ export class Captures {
     const channel = this.streamOf(message.subject);
     const pauses = new Pauses(this.#deps.clock);
     await this.#deps.publisher.drain();
-    for (let from = after + 1; channel !== undefined && from <= channel.last;) {
+    if (channel === undefined || wanted === undefined) return false;
+    for (let from = after + 1; (channel.stream.ids.find(wanted) ?? 0) <= after;) {
       const stored = await readStored(this.#deps, channel, from, channel.last);
-      if (stored === undefined) break;
-      if (idIn(stored.headers) === wanted) return true;
+      if (stored !== undefined && idIn(stored.headers) === wanted) break;
+      if (stored === undefined || knowsIdsUpTo(channel, this.#deps.clock.wall() - stored.time)) return false;
       from = stored.sequence + 1;
       if (pauses.isDue) await pauses.pause();
     }
-    return false;
+    return true;
   }
 
   close(): void {
@@ -137,6 +139,11 @@ export class Captures {
       });
     }
   }
+}
+
+/** Whether the stream has evicted no id of a message of at most this age. */
+function knowsIdsUpTo({ stream: { ids, config } }: StreamChannel, age: Nanos): boolean {
+  return ids.size < IDS_MAX && age < config.duplicate_window;
 }
 
 /** Returns `undefined` for anything but a stream's reply to a publish. */

@@ -185,3 +185,27 @@ siteTest("a leader change in the middle of the retained messages loses none", { 
   await reader.next("suback");
   while (topics.size < 8) topics.add((await reader.receive()).topic);
 });
+
+for (const [when, pause] of [["within", 0], ["after", 200_000]] as const) {
+  siteTest(`QoS 2 that is repeated ${when} a stream's duplicate window is stored once`, {}, async (site) => {
+    const node = site.nodes[0]!;
+    await api(site, "STREAM.CREATE.S", { name: "S", subjects: ["s"] });
+    const ids = Array.from({ length: 20 }, (_, i) => i + 1);
+    const packets = ids.map((messageId) => ({ cmd: "publish", topic: "s", qos: 2, messageId, payload: "x" }));
+    const first = await site.connect("a", PERSISTENT);
+    // The power fails after the stream has stored the messages, and before the broker has recorded that.
+    node.files.onSync = (done) => void node.clock.wakeAt(node.clock.now() + 10, done);
+    const watcher = await node.nats();
+    await watcher.subscribe("_INBOX.>");
+    sendTogether(first, packets);
+    await watcher.next();
+    node.kill(true);
+    await site.sleep(pause);
+    await node.restart();
+    await (await node.nats()).publish("s", "other", { headers: "NATS/1.0\r\nNats-Msg-Id: 1\r\n\r\n" });
+    const second = await site.connect("a", PERSISTENT);
+    sendTogether(second, packets);
+    for (const _ of ids) assert.equal((await second.next("pubrec")).reasonCode ?? 0, 0);
+    assert.equal((await api(site, "STREAM.INFO.S")).state.messages, ids.length + 1);
+  });
+}
