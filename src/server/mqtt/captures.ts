@@ -6,7 +6,8 @@ import type { Cancel } from "../../ports/clock.ts";
 import type { AccountTap } from "../../ports/mqtt.ts";
 import { readPublishConditions } from "../../protocol/jetstream/mod.ts";
 import { type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
-import type { StreamChannel } from "../../streaming/mod.ts";
+import type { Nanos } from "../../protocol/units.ts";
+import { IDS_MAX, type StreamChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";
 import type { AccountDependencies, Schedule } from "./dependencies.ts";
 import type { Attempt } from "./records.ts";
@@ -30,18 +31,26 @@ export class Captures {
   readonly #tap: AccountTap;
   readonly #log: SessionLog;
   readonly #schedule: Schedule;
-  /** In order, by the last token of their reply subjects. */
-  readonly #offers = new Map<string, Offer>();
+  /** By the last token of their reply subjects. */
+  readonly #offers = new Map<number, Offer>();
+  #firstToken = 1;
   #lastToken = 0;
+  /** The offers whose `done` has not run. */
+  #unfinished = 0;
   #inbox: string | undefined;
   /** The offers to streams with `no_ack` in this turn. */
-  #unacknowledged: string[] = [];
+  #unacknowledged: number[] = [];
 
   constructor(deps: AccountDependencies, tap: AccountTap, log: SessionLog, schedule: Schedule) {
     this.#deps = deps;
     this.#tap = tap;
     this.#log = log;
     this.#schedule = schedule;
+  }
+
+  /** Whether every offer's `done` has run. */
+  get isIdle(): boolean {
+    return this.#unfinished === 0;
   }
 
   /** Returns the stream that captures a subject, if there is one. */
@@ -59,7 +68,7 @@ export class Captures {
       const { clock, host } = this.#deps;
       const { headers } = toNats(message, attempt?.id);
       const stream = this.streamOf(message.subject)?.stream;
-      this.#inbox ??= this.#tap.openInbox((token, ack) => this.#decide(token, verdictOf(ack)));
+      this.#inbox ??= this.#tap.openInbox((token, ack) => this.#decide(Number(token), verdictOf(ack)));
       const timeout = clock.now() + host.limits.streamTimeout;
       offer.cancelTimer = clock.wakeAt(timeout, () => this.#decide(token, { kind: "unknown" }));
       this.#tap.publish(message.subject, message.payload, { headers, reply: this.#inbox + token });
@@ -75,7 +84,7 @@ export class Captures {
 
   /**
    * Whether the stream has the message of an earlier attempt. Its duplicate window may have ended since, or it may have
-   * none. Rejects with StoreFailed.
+   * none, so the messages before that window are read. Rejects with StoreFailed.
    */
   async hasStored(message: MqttMessage, { id, after }: Attempt): Promise<boolean> {
     const idIn = (headers: Uint8Array) => readPublishConditions(headers, 0, headers.length)?.id;
@@ -83,14 +92,15 @@ export class Captures {
     const channel = this.streamOf(message.subject);
     const pauses = new Pauses(this.#deps.clock);
     await this.#deps.publisher.drain();
-    for (let from = after + 1; channel !== undefined && from <= channel.last;) {
+    if (channel === undefined || wanted === undefined) return false;
+    for (let from = after + 1; (channel.stream.ids.find(wanted) ?? 0) <= after;) {
       const stored = await readStored(this.#deps, channel, from, channel.last);
-      if (stored === undefined) break;
-      if (idIn(stored.headers) === wanted) return true;
+      if (stored !== undefined && idIn(stored.headers) === wanted) break;
+      if (stored === undefined || knowsIdsUpTo(channel, this.#deps.clock.wall() - stored.time)) return false;
       from = stored.sequence + 1;
       if (pauses.isDue) await pauses.pause();
     }
-    return false;
+    return true;
   }
 
   close(): void {
@@ -98,14 +108,15 @@ export class Captures {
     this.#offers.clear();
   }
 
-  #add(offer: Offer): string {
-    const token = String(++this.#lastToken);
+  #add(offer: Offer): number {
+    const token = ++this.#lastToken;
+    this.#unfinished++;
     this.#offers.set(token, offer);
     return token;
   }
 
   /** A stream with `no_ack` reports neither success nor refusal, so its commit has to do. */
-  #awaitCommit(token: string): void {
+  #awaitCommit(token: number): void {
     if (this.#unacknowledged.push(token) > 1) return;
     this.#deps.clock.soon(async () => {
       const tokens = this.#unacknowledged.splice(0);
@@ -114,17 +125,25 @@ export class Captures {
     });
   }
 
-  #decide(token: string, verdict: Verdict | undefined): void {
+  #decide(token: number, verdict: Verdict | undefined): void {
     const offer = this.#offers.get(token);
     if (offer === undefined || verdict === undefined) return;
     offer.verdict ??= verdict;
     offer.cancelTimer?.();
-    for (const [first, { done, verdict }] of this.#offers) {
-      if (verdict === undefined) break;
-      this.#offers.delete(first);
-      this.#schedule(() => done(verdict));
+    for (let first; (first = this.#offers.get(this.#firstToken)) && first.verdict !== undefined;) {
+      const { done, verdict } = first;
+      this.#offers.delete(this.#firstToken++);
+      this.#schedule(() => {
+        this.#unfinished--;
+        done(verdict);
+      });
     }
   }
+}
+
+/** Whether the stream has evicted no id of a message of at most this age. */
+function knowsIdsUpTo({ stream: { ids, config } }: StreamChannel, age: Nanos): boolean {
+  return ids.size < IDS_MAX && age < config.duplicate_window;
 }
 
 /** Returns `undefined` for anything but a stream's reply to a publish. */
