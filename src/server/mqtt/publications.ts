@@ -47,7 +47,7 @@ export class Publications {
   /** The message is delivered even if it cannot be retained. */
   #castToSessions(session: Session, message: MqttMessage): void {
     const { log, router, retained, subscriptions } = this.#parts;
-    const recipients = subscriptions.recipientsOf(message, session);
+    const recipients = subscriptions.recipientsOf(message, session.record.clientId);
     if (message.retain) {
       const refusal = router.refusalOf(message, recipients);
       if (refusal === undefined) retained.set(message);
@@ -124,7 +124,7 @@ export class Publications {
     const { log, router, retained, subscriptions } = this.#parts;
     const { peer, session, number, id, message } = publication;
     if (peer.isRefused) return;
-    const recipients = subscriptions.recipientsOf(message, session);
+    const recipients = subscriptions.recipientsOf(message, session.record.clientId);
     const refusal = router.refusalOf(message, recipients);
     // Once a stream has the message, the client must repeat it instead of giving up its identifier.
     if (refusal !== undefined) {

@@ -88,6 +88,7 @@ export interface Entry {
 
 /** A will is armed while a session has its token. With `attempt` it is due, whatever became of the session. */
 export interface WillRecord {
+  readonly clientId: string;
   readonly token: string;
   /** In seconds. */
   readonly delay: number;

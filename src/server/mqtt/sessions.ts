@@ -145,7 +145,7 @@ export class Sessions {
     Object.assign(session.record, record);
     this.all.set(clientId, session);
     if (session.will !== undefined) log.discard(session.will.sequence);
-    session.will = message && storeWill(this.#parts, { token, delay }, message);
+    session.will = message && storeWill(this.#parts, { clientId, token, delay }, message);
     this.#save(session);
     this.#accept(peer, session, request.number);
   }

@@ -76,14 +76,14 @@ export class Subscriptions {
    * Returns one recipient per session for its own subscriptions, with their highest QoS, and one per shared subscription.
    * A recipient with QoS 0 has a connection.
    */
-  recipientsOf(message: MqttMessage, publisher: Session | undefined): Recipient[] {
+  recipientsOf(message: MqttMessage, publisherId: string | undefined): Recipient[] {
     const nodes = this.#match(message.subject);
     const recipients: Recipient[] = [];
     const places = nodes.length > 1 ? new Map<Session, number>() : undefined;
     for (const { plain, groups } of nodes) {
       for (const subscription of plain) {
         const { session, noLocal } = subscription;
-        if (noLocal && session === publisher) continue;
+        if (noLocal && session.record.clientId === publisherId) continue;
         const recipient = recipientOf(subscription, message);
         const place = places?.get(session) ?? recipients.length;
         const earlier = recipients[place];

@@ -17,10 +17,10 @@ export function storeWill({ log }: AccountParts, fields: WillRecord, message: Mq
 export function publishWill(parts: AccountParts, will: Will): void {
   const stream = parts.captures.streamOf(will.message.subject);
   if (stream === undefined) return route(parts, will, true);
-  const { token, delay, sequence: replaces, message } = will;
+  const { clientId, token, delay, sequence: replaces, message } = will;
   const due = storeWill(
     parts,
-    { token, delay, replaces, attempt: { id: `${token}.will`, after: stream.last } },
+    { clientId, token, delay, replaces, attempt: { id: `${token}.will`, after: stream.last } },
     message,
   );
   parts.log.discard(replaces);
@@ -45,12 +45,12 @@ function offer(parts: AccountParts, will: Will): void {
   });
 }
 
-function route(parts: AccountParts, { message, sequence }: Will, isNewToNats: boolean): void {
+function route(parts: AccountParts, { message, sequence, clientId }: Will, isNewToNats: boolean): void {
   const { log, router, retained, subscriptions, counters, host } = parts;
   if (message.retain && (retained.count < host.limits.maxRetained || retained.has(message.subject))) {
     retained.set(message);
   }
-  log.discard(router.route(message, subscriptions.recipientsOf(message, undefined), SessionLog.tombstone(sequence)));
+  log.discard(router.route(message, subscriptions.recipientsOf(message, clientId), SessionLog.tombstone(sequence)));
   log.discard(sequence);
   counters.wills++;
   if (isNewToNats) log.after(() => router.publishToNats(message));

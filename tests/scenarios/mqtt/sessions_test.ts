@@ -87,6 +87,14 @@ siteTest("a will follows a lost connection, a timeout and a takeover, but no DIS
   assert.deepEqual(await watcher.drain(), ["will asked", "will lost", "will silent", "will replaced"]);
 });
 
+siteTest("No Local also keeps a client's own will from it", {}, async (site) => {
+  const first = await site.connect("a", { ...PERSISTENT, ...will("own") });
+  await first.subscribe("will", 2, { nl: true });
+  await first.disconnect({ reasonCode: 4 });
+  await (await site.connect("b", will("other"))).disconnect({ reasonCode: 4 });
+  assert.deepEqual(await (await site.connect("a", PERSISTENT)).drain(), ["will other"]);
+});
+
 siteTest("a delayed will waits through a restart, and a reconnect cancels it", {}, async (site) => {
   await (await site.connect("watcher", PERSISTENT)).subscribe("will", 2);
   for (const id of ["gone", "back"]) await site.connect(id, { ...PERSISTENT, ...will(id, { willDelayInterval: 60 }) });
