@@ -38,6 +38,8 @@ export class MqttSite {
   readonly net = new SocketNet(this.clock);
   readonly random: SeededRandom;
   readonly nodes: readonly SiteNode[];
+  /** Standalone servers beside the site's own. */
+  readonly #others: SiteNode[] = [];
   /** Partitioned links, as `from>to`. */
   readonly cut = new Set<string>();
   options: SiteOptions;
@@ -72,7 +74,7 @@ export class MqttSite {
         for (let i = 0; i < IMPORT_TURNS; i++) await new Promise((resolve) => setImmediate(resolve));
         await inMacrotask(() => {
           this.clock.settleNow();
-          while (!isOver() && !this.nodes.some(({ isImporting }) => isImporting)) {
+          while (!isOver() && !this.#all.some(({ isImporting }) => isImporting)) {
             assert.ok(this.clock.now() < SCRIPT_TIMEOUT, "the script hangs");
             this.clock.step(SCRIPT_TIMEOUT);
           }
@@ -80,7 +82,7 @@ export class MqttSite {
       }
       if (this.failure !== undefined) throw this.failure;
     } finally {
-      for (const node of this.nodes) node.kill();
+      for (const node of this.#all) node.kill();
     }
   }
 
@@ -90,6 +92,19 @@ export class MqttSite {
 
   async until(condition: () => boolean | Promise<boolean>): Promise<void> {
     while (!await condition()) await this.sleep(50);
+  }
+
+  /** Starts a further, standalone server with its own configuration, such as a leaf node. */
+  async startOther(name: string, config: string): Promise<SiteNode> {
+    const node = new SiteNode(this, name, this.#all.length, config);
+    this.#others.push(node);
+    node.start();
+    await this.until(() => node.leads);
+    return node;
+  }
+
+  get #all(): readonly SiteNode[] {
+    return this.#others.length === 0 ? this.nodes : [...this.nodes, ...this.#others];
   }
 
   /** Cuts a node off from the other nodes. Clients still reach it. */
@@ -118,7 +133,7 @@ export class SiteNode {
   #sockets: SocketProcess | undefined;
   #isOpen = false;
 
-  constructor(readonly site: MqttSite, readonly name: string, index: number) {
+  constructor(readonly site: MqttSite, readonly name: string, index: number, readonly ownConfig?: string) {
     this.host = `10.1.0.${index + 1}`;
     this.clock = new ProcessClock(site.clock);
   }
@@ -217,8 +232,9 @@ export class SiteNode {
   }
 
   #options(): Options {
-    const { nodes, options: { config = "", mqtt = "" } } = this.site;
-    const others = nodes.filter((node) => node !== this);
+    const { nodes, options: { mqtt = "" } } = this.site;
+    const config = this.ownConfig ?? this.site.options.config ?? "";
+    const others = this.ownConfig === undefined ? nodes.filter((node) => node !== this) : [];
     const cluster = others.length === 0 ? "" : `
       cluster { name: site, listen: "${this.host}:6222", routes: [${
       others.map(({ host }) => `"nats://${host}:6222"`)

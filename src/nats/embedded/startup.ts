@@ -68,6 +68,7 @@ async function openMqttPort(
     server: server.clients,
     listener: openFrom(opening, listener),
     account: (name) => server.account(name),
+    clusterName: () => server.clients.cluster.name,
     authenticatorOf: (options, type) => server.clients.clientPorts.authority.authenticatorOf(options, type),
   });
 }

@@ -87,3 +87,17 @@ siteTest("a deposed leader does not deliver its successor's messages again", { n
   await site.sleep(2_000);
   assert.deepEqual(await reader.drain(), ["a once"]);
 });
+
+siteTest("the brokers of a cluster and its leaf node get each other's messages once", {
+  nodes: 3,
+  config: "leafnodes { port: 7422 }",
+}, async (site) => {
+  const hub = site.followers[0]!;
+  const leaf = await site.startOther("leaf", `leafnodes { remotes: [{ url: "nats://${hub.host}:7422" }] }`);
+  const clients = [await hub.connect("hub"), await leaf.connect("leaf")];
+  for (const client of clients) for (const filter of ["a/#", "a/+"]) await client.subscribe(filter);
+  await site.sleep(3_000);
+  for (const [i, client] of clients.entries()) await client.publish(`a/${i}`, "x");
+  await site.sleep(500);
+  for (const client of clients) assert.deepEqual((await client.drain()).sort(), ["a/0 x", "a/1 x"]);
+});

@@ -30,6 +30,8 @@ export interface MqttPortDependencies {
   readonly server: AcceptingServer & { readonly serverId: string; uniqueId(): string };
   readonly listener: Listener;
   account(name: string): Account;
+  /** `undefined` for a server without routes. */
+  clusterName(): string | undefined;
   authenticatorOf(options: Pick<EmbeddedNatsOptions, "authorization" | "tls">, type: ConnectionType): Authenticator;
 }
 
@@ -133,8 +135,10 @@ export class MqttPort implements MqttHost, ClientPort {
   }
 
   tap(account: string, handler: (message: MqttMessage) => void): AccountTap {
-    const { delivery } = this.#deps.server;
-    return new Tap({ account: this.#deps.account(account), delivery, names: this.names, id: this.uniqueId(), handler });
+    const { delivery, serverId } = this.#deps.server;
+    const scope = `${this.#deps.clusterName() ?? serverId} ${this.options.group}`;
+    const { names } = this;
+    return new Tap({ account: this.#deps.account(account), delivery, names, id: this.uniqueId(), scope, handler });
   }
 
   /** Closes the connections while the broker still runs, so that their wills and acks need not wait for a timeout. */

@@ -23,6 +23,8 @@ export interface TapDependencies extends Sender {
   readonly names: Names;
   /** Unique among all servers. */
   readonly id: string;
+  /** The same for all servers that share a broker, and for no others. */
+  readonly scope: string;
   readonly handler: (message: MqttMessage) => void;
 }
 
@@ -32,7 +34,7 @@ export class Tap implements AccountTap, Target {
   readonly #deps: TapDependencies;
   readonly #subscriptions = new Set<NatsSubscription>();
   readonly #inbox: string;
-  /** Begins the queue groups of all taps in this account. */
+  /** Begins the queue groups of all taps with this scope in this account. */
   readonly #groupPrefix: string;
   #isClosed = false;
   #onReply: ((token: string, payload: Uint8Array) => void) | undefined;
@@ -42,7 +44,7 @@ export class Tap implements AccountTap, Target {
     this.delivery = deps.delivery;
     this.#deps = deps;
     this.#inbox = `_INBOX.${deps.id}.`;
-    this.#groupPrefix = `$MQTT/${base64Of(bytesOf(byteTextOf(deps.account.name)))}:`;
+    this.#groupPrefix = `$MQTT/${base64Of(bytesOf(byteTextOf(JSON.stringify([deps.scope, deps.account.name]))))}:`;
   }
 
   listen(pattern: string): Cancel {
@@ -103,11 +105,11 @@ export class Tap implements AccountTap, Target {
     return true;
   }
 
-  /** A tap beyond a leaf connection belongs to another broker, and does get the messages. */
+  /** The tap of another broker, for example on a leaf node, does get the messages. */
   #recipientsOf(subject: Uint8Array): Interested {
     const all = this.account.cache.find(subject, 0, subject.length);
     if (all.groups.length === 0) return all;
-    const groups = all.groups.filter(({ name, far }) => far !== undefined || !name.startsWith(this.#groupPrefix));
+    const groups = all.groups.filter(({ name }) => !name.startsWith(this.#groupPrefix));
     return { ...all, groups };
   }
 }
