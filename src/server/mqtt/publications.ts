@@ -59,7 +59,7 @@ export class Publications {
   publish(publication: Publication): Awaitable<void> {
     const { session, id, message, peer, number } = publication;
     const { captures, log, router } = this.#parts;
-    if (peer.isRefused) return;
+    if (number > peer.refusedAt) return;
     const receipt = message.qos === 2 ? session.receipts.get(id) : undefined;
     if (receipt !== undefined) return this.#repeat(publication, receipt);
     const stream = captures.streamOf(message.subject);
@@ -123,7 +123,7 @@ export class Publications {
   #route(publication: Publication, isNewToNats: boolean): void {
     const { log, router, retained, subscriptions } = this.#parts;
     const { peer, session, number, id, message } = publication;
-    if (peer.isRefused) return;
+    if (number > peer.refusedAt) return;
     const recipients = subscriptions.recipientsOf(message, session.record.clientId);
     const refusal = router.refusalOf(message, recipients);
     // Once a stream has the message, the client must repeat it instead of giving up its identifier.
@@ -146,7 +146,8 @@ export class Publications {
 
   #refuse({ peer, session, number }: Publication, reason: number, text: string): void {
     this.#report(session, text);
-    const isFinal = peer.isRefused ||= reason === Reason.busy || !peer.takesRefusals;
+    const isFinal = reason === Reason.busy || !peer.takesRefusals;
+    if (isFinal) peer.refusedAt = Math.min(peer.refusedAt, number);
     this.#parts.log.after(() =>
       peer.send({ kind: "reply", connection: peer.id, number, reasons: [reason], text, isFinal })
     );

@@ -11,8 +11,8 @@ export class Peer {
   session: Session | undefined;
   /** The connection has ended, or must attach again. */
   isGone = false;
-  /** See `Reply.isFinal`. */
-  isRefused = false;
+  /** The first request with a final refusal; see `Reply.isFinal`. Earlier ones may still wait for a stream. */
+  refusedAt = Infinity;
   /** Set while a SUBSCRIBE takes turns with other connections: the requests that wait for it. */
   held: ConnectionRequest[] | undefined;
   readonly token: string;

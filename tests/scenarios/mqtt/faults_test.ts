@@ -8,7 +8,8 @@ import { type MqttWire, type Packet, PERSISTENT } from "../../support/mqtt_wire.
 const BROKER = "$MQTT_broker";
 
 function sendTogether(client: MqttWire, packets: readonly object[]): void {
-  client.sendBytes(Buffer.concat(packets.map((each) => mqttPacket.generate(each as Packet, { protocolVersion: 5 }))));
+  const options = { protocolVersion: client.version };
+  client.sendBytes(Buffer.concat(packets.map((each) => mqttPacket.generate(each as Packet, options))));
 }
 
 function subscription(messageId: number, topics: readonly string[], qos = 1): object {
@@ -209,3 +210,15 @@ for (const [when, pause] of [["within", 0], ["after", 200_000]] as const) {
     assert.equal((await api(site, "STREAM.INFO.S")).state.messages, ids.length + 1);
   });
 }
+
+siteTest("a refusal that closes the connection lets an earlier captured message finish", {
+  mqtt: "max_retained_messages: 1",
+}, async (site) => {
+  await api(site, "STREAM.CREATE.S", { name: "S", subjects: ["s"] });
+  const old = await site.connect("a", {}, 4);
+  await retain(old, 1, 1);
+  const message = { cmd: "publish", payload: "x", qos: 1 };
+  sendTogether(old, [{ ...message, topic: "s", messageId: 7 }, { ...message, topic: "t", messageId: 8, retain: true }]);
+  await old.ended;
+  assert.deepEqual(old.inbox.map(({ cmd, messageId }) => [cmd, messageId]), [["puback", 7]]);
+});
