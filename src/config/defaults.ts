@@ -212,7 +212,7 @@ function leafNodeDefaults(): NatsLeafOptions {
   };
 }
 
-function mqttDefaults(): NatsMqttOptions {
+export function mqttDefaults(): NatsMqttOptions {
   return {
     ...{ host: "", port: 0, tls: undefined },
     ...{ user: "", password: "", token: "", noAuthUser: "", authTimeout: 0 },

@@ -452,7 +452,7 @@ sd: true`,
     args: "-c server.conf",
     file: `mqtt { port: 1883 }
 streaming { cluster_id: x }`,
-    outcome: "mqtt requires JetStream",
+    outcome: "STREAM: Failed to start: no NATS Server object returned",
   },
   "a database": {
     args: "-sc stan.conf",

@@ -1,5 +1,5 @@
 /** Fills in what is decided at start: values of the NATS block that were not set, the store, Raft timeouts, the environment's encryption key. */
-import { DEFAULT_CLUSTER_ID } from "./defaults.ts";
+import { DEFAULT_CLUSTER_ID, mqttDefaults } from "./defaults.ts";
 import { variableOf } from "./language/mod.ts";
 import { emptyRemote } from "./nats/leaf_nodes.ts";
 import { emptyTls } from "./nats/tls.ts";
@@ -83,7 +83,7 @@ function fillNats(nats: NatsOptions): void {
     if (tls !== undefined && tls.timeout === 0) tls.timeout = DEFAULT_TLS_TIMEOUT;
   }
   if (leafNodes.authTimeout === 0) leafNodes.authTimeout = (leafNodes.tls?.timeout ?? 1) + 1;
-  for (const listener of [webSocket, nats.mqtt]) {
+  for (const listener of [webSocket, nats.mqtt ??= mqttDefaults()]) {
     if (listener.port !== 0 && listener.host === "") listener.host = NATS_FILLED_IN.host;
     if (listener.tls !== undefined && listener.tls.timeout === 0) listener.tls.timeout = DEFAULT_TLS_TIMEOUT;
   }

@@ -114,7 +114,8 @@ export interface NatsOptions {
   routesFlag: string;
   cluster: NatsClusterOptions;
   webSocket: NatsWebSocketOptions;
-  mqtt: NatsMqttOptions;
+  /** Absent in the options of a program that was written before MQTT. */
+  mqtt?: NatsMqttOptions;
   leafNodes: NatsLeafOptions;
 }
 

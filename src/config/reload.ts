@@ -1,7 +1,7 @@
 /** Configuration reload: which options change, which cannot, and what is logged. */
 import { checkValues } from "./start_checks.ts";
 import { type CommandLineIo, parseOptions } from "./command_line.ts";
-import { defaultOptions } from "./defaults.ts";
+import { defaultOptions, mqttDefaults } from "./defaults.ts";
 import { effectiveOptions } from "./effective_options.ts";
 import { ConfigError, millisText } from "./language/mod.ts";
 import { parseFlags } from "./flags.ts";
@@ -104,7 +104,7 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
   const cluster = fixedCluster(before.nats, after.nats);
   if (cluster !== undefined) return cluster;
   const listener = fixedListener("websocket", before.nats.webSocket, after.nats.webSocket) ??
-    fixedListener("mqtt", before.nats.mqtt, after.nats.mqtt);
+    fixedListener("mqtt", before.nats.mqtt ?? mqttDefaults(), after.nats.mqtt ?? mqttDefaults());
   if (listener !== undefined) return listener;
   const leafNodes = fixedLeafPort(before.nats, after.nats);
   if (leafNodes !== undefined) return leafNodes;
@@ -147,7 +147,7 @@ function fixedCluster(before: NatsOptions, after: NatsOptions): ReloadRefused | 
 }
 
 /** A listener's address and whether it uses TLS cannot change; the rest of its block can. */
-function fixedListener<Block extends NatsOptions["webSocket" | "mqtt"]>(
+function fixedListener<Block extends Pick<NatsOptions["webSocket"], "host" | "port" | "tls">>(
   name: string,
   old: Block,
   now: Block,

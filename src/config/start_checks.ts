@@ -186,7 +186,7 @@ function checkNats(streaming: StreamingOptions, nats: NatsOptions): StartRefusal
   if (nats.httpsPort !== 0 && (nats.tls === undefined || nats.tls.certFile === "")) {
     return { line: "Can't start monitoring: TLS cert and key required for HTTPS" };
   }
-  if (streaming.natsServer !== "" && nats.mqtt.port !== 0) {
+  if (streaming.natsServer !== "" && (nats.mqtt?.port ?? 0) !== 0) {
     return { line: "STREAM: Failed to start: mqtt requires the embedded NATS server: remove nats_server_url, or mqtt" };
   }
   if (streaming.natsServer === "" && nats.routes !== null && nats.routes.length > 0 && nats.cluster.port === 0) {
@@ -297,8 +297,8 @@ function portLoginFault(name: string, nats: NatsOptions, { user, token, noAuthUs
 }
 
 function mqttFault(nats: NatsOptions): string | undefined {
-  const { port, domain } = nats.mqtt;
-  if (port === 0) return undefined;
+  if (nats.mqtt === undefined || nats.mqtt.port === 0) return undefined;
+  const { domain } = nats.mqtt;
   if (!nats.jetstream) return "mqtt requires JetStream, which stores its sessions: add -js, or a jetstream block";
   if (domain !== "" && domain !== nats.jetstreamDomain) {
     return `mqtt js_domain ${

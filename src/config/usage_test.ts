@@ -85,6 +85,7 @@ const companions: Readonly<Record<string, string>> = {
   t: "-t -c file",
   cluster_links_listen: "-cluster_links_listen :7000",
   signal: "-signal quit=1",
+  mqtt: "-js -mqtt 1883",
   remote_syslog: "-remote_syslog udp://localhost:514",
 };
 

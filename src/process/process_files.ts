@@ -46,7 +46,7 @@ export class ProcessFiles {
       nats: everyUrl(server.url, nats.host),
       ...(server.monitorUrl === "" ? {} : { monitoring: everyUrl(server.monitorUrl, nats.httpHost) }),
       ...(server.routeUrl === "" ? {} : { cluster: everyUrl(server.routeUrl, nats.cluster.host) }),
-      ...(server.mqttUrl === "" ? {} : { mqtt: everyUrl(server.mqttUrl, nats.mqtt.host) }),
+      ...(server.mqttUrl ? { mqtt: everyUrl(server.mqttUrl, nats.mqtt?.host ?? "") } : {}),
       ...(server.webSocketUrl === "" ? {} : { websocket: everyUrl(server.webSocketUrl, nats.webSocket.host) }),
     };
     const problem = attempt(path, () => writeTextAtomically(path, JSON.stringify(ports)));

@@ -8,12 +8,18 @@ import { RecordingLog } from "./recording_log.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** Starts a JetStream server on a free port, with the directory `store` of the scenario. It stops with the scenario. */
-export async function serverInProcess(fixture: Scenario, text: string, store = "data") {
+export async function serverInProcess(
+  fixture: Scenario,
+  text: string,
+  store = "data",
+  change: (options: Options) => unknown = () => {},
+) {
   const optionsOf = (text: string, flags = ["-js", "-sd", `${fixture.folder}/${store}`]): Options => {
     const args = [...flags, "-a", "127.0.0.1", "-p", "-1", "-c", "x.conf"];
     const read = (path: string) => path === "x.conf" ? text : Deno.readTextFileSync(path);
     const parsed = parseCommandLine(args, { read, env: () => undefined });
     assert.ok(parsed.kind === "run", parsed.kind === "exit" ? parsed.stderr : "");
+    change(parsed.options);
     return parsed.options;
   };
   const log = new RecordingLog();

@@ -23,7 +23,7 @@ export function certificateWarnings(
 ): string[] {
   return [["clients", tls], ["servers", cluster.tls], ["browsers", webSocket.tls], ["leaf nodes", leafNodes.tls], [
     "MQTT clients",
-    mqtt.tls,
+    mqtt?.tls,
   ]]
     .flatMap(([who, block]) => {
       const { certFile = "", caFile = "", otherCerts = [] } = (block ?? {}) as Partial<NonNullable<NatsOptions["tls"]>>;

@@ -49,7 +49,7 @@ export const embeddedNats: BusPlugin = {
         ? `Error listening on leafnode port: ${leafNodes.port} - ${
           listenFailure(leafNodes.host, leafNodes.port, error)
         }`
-        : error instanceof MqttPortFailed
+        : error instanceof MqttPortFailed && mqtt !== undefined
         ? `Unable to listen for MQTT connections: ${listenFailure(mqtt.host, mqtt.port, error)}`
         : error instanceof WebSocketPortFailed
         ? `Unable to listen for websocket connections: ${listenFailure(webSocket.host, webSocket.port, error)}`

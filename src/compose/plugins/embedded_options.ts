@@ -196,8 +196,8 @@ function webSocketOf(nats: NatsOptions, system: System): EmbeddedNatsOptions["we
 }
 
 function mqttOf({ nats, streaming }: Pick<Options, "nats" | "streaming">, system: System): EmbeddedNatsOptions["mqtt"] {
+  if (nats.mqtt === undefined || nats.mqtt.port === 0) return undefined;
   const { port, tls, ...settings } = nats.mqtt;
-  if (port === 0) return undefined;
   const logins = withOwnLogins(nats, nats.mqtt);
   const { clusterId, cluster, ftGroup } = streaming;
   const node = cluster.clustered ? cluster.nodeId : ftGroup === "" ? clusterId : "";
@@ -211,7 +211,7 @@ function mqttOf({ nats, streaming }: Pick<Options, "nats" | "streaming">, system
 }
 
 /** If a port's block sets a user, token or `no_auth_user`, it replaces all three. `users` are shared. */
-function withOwnLogins(nats: NatsOptions, port: NatsOptions["webSocket" | "mqtt"]): NatsOptions {
+function withOwnLogins(nats: NatsOptions, port: NonNullable<NatsOptions["webSocket" | "mqtt"]>): NatsOptions {
   const { user, password, token, noAuthUser, authTimeout } = port;
   const isOwn = user !== "" || token !== "" || noAuthUser !== "";
   return {

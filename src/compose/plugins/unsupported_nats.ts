@@ -18,7 +18,7 @@ export function ineffectiveNats(nats: NatsOptions): string[] {
     ...ofTls("tls", tls),
     ...ofTls("cluster.tls", cluster.tls),
     ...ofTls("websocket.tls", webSocket.tls),
-    ...ofTls("mqtt.tls", nats.mqtt.tls),
+    ...ofTls("mqtt.tls", nats.mqtt?.tls),
     ...ofTls("leafnodes.tls", leafNodes.tls),
     ...leafNodes.remotes.flatMap((remote) => ofTls("leafnodes.remotes.tls", remote.tls)),
   ];

@@ -6,6 +6,7 @@ import { readAddressKey } from "./listen.ts";
 import type { NatsProblems } from "./problems.ts";
 import { readTls } from "./tls.ts";
 import { readPortLogins, readTimeout } from "./web_socket.ts";
+import { mqttDefaults } from "../defaults.ts";
 
 type Field<Type> = { [K in keyof NatsMqttOptions]: NatsMqttOptions[K] extends Type ? K : never }[keyof NatsMqttOptions];
 
@@ -27,10 +28,10 @@ const DURATIONS: ReadonlyMap<string, Field<number>> = new Map([
 ]);
 const WITHOUT_CONSUMERS = ["consumer_replicas", "consumer_memory_storage"];
 
-export function readMqtt(entry: Entry, { mqtt }: NatsOptions, problems: NatsProblems, io: ConfigIo): void {
+export function readMqtt(entry: Entry, nats: NatsOptions, problems: NatsProblems, io: ConfigIo): void {
   const { value } = entry;
   if (value instanceof ConfigMap) {
-    for (const part of value.entries.values()) readPart(part, mqtt, problems, io);
+    for (const part of value.entries.values()) readPart(part, nats.mqtt ??= mqttDefaults(), problems, io);
   } else if (value !== false && !entry.used) {
     problems.error(entry, `Expected mqtt to be a map, got ${natsKind(value)}`);
   }

@@ -1,8 +1,9 @@
 /** The row type: it defines an option's flag, its key in files, its help line, its check and its documentation. */
 import type { Options } from "../options.ts";
+import type { NatsMqttOptions } from "../nats_options.ts";
 
 /** Dotted paths of the values in {@link Options}, e.g. `streaming.limits.maxBytes`. */
-export type OptionField = Leaf<Options>;
+export type OptionField = Leaf<Options> | `nats.mqtt.${keyof NatsMqttOptions}`;
 
 type Leaf<T> = {
   [K in keyof T & string]: T[K] extends readonly unknown[] ? K : T[K] extends object ? `${K}.${Leaf<T[K]>}` : K;

@@ -35,6 +35,7 @@ Deno.test("each field is set by one row, and every leaf of the options is covere
     "streaming.cluster.leastNodes",
     "nats.cluster.tls",
     "nats.webSocket.tls",
+    "nats.mqtt.tls",
     "nats.leafNodes.tls",
   ];
   const missing = leavesOf(defaultOptions(), "").filter((leaf) =>

@@ -54,3 +54,8 @@ scenario("a restored backup has the sessions, their queues and the retained mess
   assert.ok(after.sessionPresent);
   assert.deepEqual((await after.take(3)).sort(), ["a/b 1", "a/b 2", "state on"]);
 });
+
+scenario("options without an mqtt block, as an older program builds them, still start a server", async (fixture) => {
+  const { server } = await serverInProcess(fixture, "", "data", (options) => delete options.nats.mqtt);
+  assert.equal(server.mqttUrl, "");
+});
