@@ -11,12 +11,17 @@ import { freePorts } from "../support/ports.ts";
 import { findProgram } from "../support/programs.ts";
 import { Scenario } from "../support/scenario.ts";
 import { median } from "./comparison.ts";
+import { canLimitMemory, limited, removeGroupOf } from "../support/control_group.ts";
+import { serverCommand } from "../support/server_process.ts";
 
 const [part = "", rounds = "3"] = Deno.args;
 const go = findProgram("go", { remedy: "install Go to build the client" });
 const natsServer = findProgram("nats-server", { variable: "NATS_SERVER" });
 const mosquitto = findProgram("mosquitto");
-const IDLE_SECONDS = 20;
+/** The server returns its garbage during the first pause. The second is measured. */
+const [SETTLING_SECONDS, IDLE_SECONDS] = [45, 20];
+/** For the sessions, where this process may set one. */
+const MEMORY_LIMIT = 256 * 1024 * 1024;
 
 type Broker = "ours" | "nats-server" | "Mosquitto";
 type Row = readonly [name: string, peer: Broker, nodes: number, args: string];
@@ -33,7 +38,7 @@ const ROWS: readonly Row[] = [
 ];
 
 /** Returns the MQTT ports, once each accepts a client. */
-async function start(fixture: Scenario, broker: Broker, nodes: number): Promise<number[]> {
+async function start(fixture: Scenario, broker: Broker, nodes: number, isLimited: boolean): Promise<number[]> {
   if (broker === "Mosquitto") return [await startMosquitto(fixture, mosquitto!, "max_queued_messages 0")];
   const [ports, routes] = [freePorts(nodes), freePorts(nodes)];
   ports.forEach((port, i) => {
@@ -51,7 +56,9 @@ async function start(fixture: Scenario, broker: Broker, nodes: number): Promise<
         isOurs ? "" : ", sync_interval: always, limits { default_max_consumers: -1 }"
       } }${cluster}`,
     );
-    fixture.launch(["-c", `${i}.conf`], isOurs ? {} : { command: [natsServer!] });
+    const ours = isLimited && canLimitMemory ? limited(serverCommand(), MEMORY_LIMIT) : serverCommand();
+    const { pid } = fixture.launch(["-c", `${i}.conf`], { command: isOurs ? ours : [natsServer!] });
+    fixture.finally(() => removeGroupOf(pid));
   });
   for (const port of ports) {
     const connect = () =>
@@ -72,14 +79,15 @@ function usageOf(pid: number): [memory: number, peak: number, cpu: number] {
 async function measure(client: string, broker: Broker, [, , nodes, args]: Row): Promise<Record<string, number>> {
   const fixture = new Scenario();
   try {
-    const servers = (await start(fixture, broker, nodes)).map((port) => `127.0.0.1:${port}`).join();
+    const servers = (await start(fixture, broker, nodes, args.includes("-sessions"))).map((port) => `127.0.0.1:${port}`)
+      .join();
     const load = fixture.launch(["-servers", servers, ...args.split(" ").filter(Boolean)], { command: [client] });
     const [, what, value] = await load.line(/^(messages per second|reconnected in):? (\S+)$/);
     if (what !== "reconnected in") return { "messages/s": Number(value) };
-    const idle = () => new Promise((resolve) => setTimeout(resolve, IDLE_SECONDS * 1_000));
+    const idle = (seconds: number) => new Promise((resolve) => setTimeout(resolve, seconds * 1_000));
     const { pid } = fixture.servers[0]!;
-    const before = await idle().then(() => usageOf(pid)[2]);
-    const [memory, peak, after] = await idle().then(() => usageOf(pid));
+    const before = await idle(SETTLING_SECONDS).then(() => usageOf(pid)[2]);
+    const [memory, peak, after] = await idle(IDLE_SECONDS).then(() => usageOf(pid));
     const cpu = (after - before) / IDLE_SECONDS;
     return {
       "ms to reconnect": 1_000 * Number(value),
