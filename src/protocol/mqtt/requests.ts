@@ -48,6 +48,8 @@ export interface ConnectRequest extends Claim {
   /** The will, and its delay in seconds. */
   readonly message: MqttMessage | undefined;
   readonly willDelay: number;
+  /** The request has been sent before, and its reply may have been lost. */
+  readonly isRepeated?: boolean;
 }
 
 /** The requests that get a {@link Reply}. */

@@ -36,9 +36,15 @@ export class Sessions {
   connect(peer: Peer, request: ConnectRequest & { readonly number: number }): Awaitable<void> {
     if (peer.isGone) return;
     const present = this.all.get(request.clientId);
+    if (present?.record.closedAt === 0 && present.record.token === peer.token) {
+      return this.#accept(peer, present, request.number);
+    }
+    // The first request may have been accepted and its will published since, of which no record remains.
+    if (request.isRepeated === true && request.message !== undefined) {
+      return peer.reply(request.number, [Reason.busy], "the broker has changed during CONNECT: connect again");
+    }
     if (present === undefined) return this.#open(peer, request, undefined);
     if (present.record.closedAt === 0) {
-      if (present.record.token === peer.token) return this.#accept(peer, present, request.number);
       return this.#takeOver(present, () => this.#parts.schedule(() => this.connect(peer, request)));
     }
     const refusal = this.#refusalOf(request);

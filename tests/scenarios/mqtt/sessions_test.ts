@@ -190,6 +190,24 @@ siteTest("a node that is cut off closes its clients before their wills are publi
   assert.deepEqual(await watcher.drain(), ["will victim"]);
 });
 
+siteTest(
+  "a CONNECT whose CONNACK is lost between the nodes has its will published once",
+  { nodes: 3 },
+  async (site) => {
+    const [leader, [follower]] = [site.leader!, site.followers];
+    const watcher = await leader.connect("watcher");
+    await watcher.subscribe("will", 2);
+    site.cut.add(`${leader.name}>${follower!.name}`);
+    const first = follower!.tryConnect("twin", will("first"));
+    await site.sleep(100);
+    await leader.connect("twin");
+    site.net.break((from, to) => from.length === 1 && to.length === 1);
+    site.cut.clear();
+    assert.equal((await first).connack.reasonCode, 0x89);
+    assert.deepEqual(await watcher.drain(), ["will first"]);
+  },
+);
+
 siteTest("a node that shuts down tells its clients, and their wills need no timeout", { nodes: 3 }, async (site) => {
   const [one, two] = site.followers;
   const [watcher, victim] = [await one!.connect("watcher"), await two!.connect("victim", will("victim"))];

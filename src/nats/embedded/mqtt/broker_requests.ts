@@ -104,10 +104,12 @@ export class BrokerRequests implements Attachment {
   }
 
   attach(): void {
+    const isRepeated = this.#isKnown;
     this.#isKnown = true;
     if (!this.#isConnecting) this.#uplink.send({ kind: "attach", connection: this.#owner.id, ...this.#claim });
     for (const [number, { request, reply }] of [...this.#pending]) {
-      if (reply === undefined && this.#maySend(number, request)) this.#uplink.send(request);
+      if (reply !== undefined || !this.#maySend(number, request)) continue;
+      this.#uplink.send(request.kind === "connect" ? { ...request, isRepeated } : request);
     }
   }
 
