@@ -124,7 +124,10 @@ class History {
 
 scenario("random sessions agree with Mosquitto's", async (fixture) => {
   const { server } = await serverInProcess(fixture, 'mqtt { listen: "127.0.0.1:-1" }');
-  const urls = [server.mqttUrl, `mqtt://127.0.0.1:${await startMosquitto(fixture, mosquitto!)}`];
+  const urls = [
+    server.mqttUrl,
+    `mqtt://127.0.0.1:${await startMosquitto(fixture, mosquitto!, "set_tcp_nodelay true")}`,
+  ];
   for (let seed = 1; seed <= rounds(3, 100); seed++) {
     const [ours, theirs] = await Promise.all(urls.map((url) => new History(fixture, url, seed).run()));
     assert.deepEqual(ours, theirs, `seed ${seed}`);

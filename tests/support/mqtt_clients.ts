@@ -46,7 +46,7 @@ export async function mqttUrlOf(server: ServerProcess): Promise<string> {
 /** Starts Mosquitto without persistence, and returns its port. It stops with the scenario. */
 export async function startMosquitto(fixture: Scenario, path: string, more = ""): Promise<number> {
   const [port, file] = [freePort(), `${fixture.folder}/mosquitto.conf`];
-  Deno.writeTextFileSync(file, `listener ${port} 127.0.0.1\nallow_anonymous true\nset_tcp_nodelay true\n${more}\n`);
+  Deno.writeTextFileSync(file, `listener ${port} 127.0.0.1\nallow_anonymous true\n${more}\n`);
   const process = fixture.launch(["-c", file], { command: [path] });
   await eventually(() => process.lines.find((line) => line.endsWith(" running")), "the start of Mosquitto");
   return port;
