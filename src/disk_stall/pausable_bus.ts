@@ -9,6 +9,7 @@ import type {
   Inbound,
   MessageBus,
   NatsEndpoint,
+  StoringStream,
   SubjectBytes,
 } from "../ports/message_bus.ts";
 import type { Millis } from "../protocol/units.ts";
@@ -77,12 +78,12 @@ export class PausableBus implements MessageBus {
     return this.#inner.way;
   }
 
-  subscribe(subject: string, handler: Handler): BusSubscription {
+  subscribe(subject: string, handler: Handler, stream?: StoringStream): BusSubscription {
     let isActive = true;
     const subscription = this.#inner.subscribe(subject, (message) => {
       if (!this.#stall.isOn) return handler(message);
       this.#hold(message, (copy) => isActive && handler(copy));
-    });
+    }, stream);
     return {
       unsubscribe() {
         isActive = false;

@@ -1,4 +1,5 @@
 /** What the MQTT broker needs from the embedded NATS server: the nodes that hold the connections, and the subjects. */
+import type { ByteText } from "../protocol/byte_text.ts";
 import type { BrokerEvent, MqttMessage, NatsParts, NodeRequest } from "../protocol/mqtt/mod.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { Cancel } from "./clock.ts";
@@ -34,14 +35,35 @@ export interface NodeListener {
   closed(link: NodeLink, isLost: boolean): void;
 }
 
+/** A stream that this server leads, as a recipient of an account's messages. */
+export interface ReachedStream {
+  readonly account: string;
+  readonly stream: string;
+  /** Whether any account could have added the import, without the consent of the exporter or the operator. */
+  readonly isUninvited: boolean;
+}
+
+/** Follows one message to the streams that this server leads. */
+export interface StreamWatch {
+  /**
+   * Only the admitted streams get the message. That leaves out the followers, which would otherwise replay it to all
+   * streams after a leader change.
+   */
+  readonly isRepeat: boolean;
+  /** Called before the stream receives the message, with the reply subject that it will see. */
+  admits(stream: ReachedStream, reply: ByteText): boolean;
+}
+
 /** The broker's access to the subjects of one account. It does not receive its own messages. */
 export interface AccountTap {
+  /** A prefix for reply subjects that is unique among all taps. The account's handler gets no message below it. */
+  readonly inbox: string;
   /** Adds interest in a pattern. The account's handler gets a message once, however many patterns match it. */
   listen(pattern: string): Cancel;
-  /** Receives the replies of this server's JetStream on the subjects below the returned prefix. */
-  openInbox(handler: (token: string, payload: Uint8Array) => void): string;
+  /** Returns the streams that a message on the subject may reach through imports. */
+  importedStreamsOf(subject: string): readonly ReachedStream[];
   /** Publishes without applying mappings. */
-  publish(subject: string, payload: Uint8Array, parts: NatsParts): void;
+  publish(subject: string, payload: Uint8Array, parts: NatsParts, watch?: StreamWatch): void;
   /** Whether a message on the subject would have another recipient than this tap. */
   isHeard(subject: string): boolean;
   close(): void;

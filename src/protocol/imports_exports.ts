@@ -25,6 +25,8 @@ export interface AccountExport {
   readonly subject: string;
   /** The accounts that may import it; all if the list is empty. */
   readonly accounts?: readonly string[];
+  /** Set for a public export in an account JWT, where each account chooses its own imports. */
+  readonly isOpenToAnyone?: boolean;
   /** The position, from 1, of the token that must equal the importing account's name. */
   readonly accountToken?: number;
   /** Whether a request may get many replies. An empty reply is the last. */

@@ -70,12 +70,21 @@ export class SubjectMappings {
 
   /** Returns the mapped subject on a server of `cluster`, or an empty string if the weights drop the message. */
   apply(subject: ByteText, cluster: string): ByteText {
-    const rule = this.#rules.find((one) => one.subject === subject) ??
-      this.#rules.find((one) => matches(one.subject, subject));
-    if (rule === undefined) return subject;
-    const choices = rule.choices.get(cluster) ?? rule.choices.get("")!;
+    const choices = this.#choicesFor(subject, cluster);
+    if (choices === undefined) return subject;
     const draw = choices[0]?.below === FULL_WEIGHT ? 0 : this.#random(FULL_WEIGHT);
     return choices.find(({ below }) => draw < below)?.transform.apply(subject) ?? NO_BYTES;
+  }
+
+  /** Returns every subject that {@link apply} may choose. */
+  destinationsOf(subject: ByteText, cluster: string): ByteText[] {
+    return this.#choicesFor(subject, cluster)?.map(({ transform }) => transform.apply(subject)) ?? [subject];
+  }
+
+  #choicesFor(subject: ByteText, cluster: string): readonly Choice[] | undefined {
+    const rule = this.#rules.find((one) => one.subject === subject) ??
+      this.#rules.find((one) => matches(one.subject, subject));
+    return rule?.choices.get(cluster) ?? rule?.choices.get("");
   }
 }
 

@@ -51,6 +51,7 @@ export class AccountSetup {
       account.said = { options, since: this.#host.clock.wall() };
       const rules = new SubjectMappings(mappings, (bound) => this.#host.random.below(bound));
       account.map = mappings.length === 0 ? undefined : (subject) => rules.apply(subject, this.#host.clusterName());
+      account.destinationsOf = (subject) => rules.destinationsOf(subject, this.#host.clusterName());
       account.mappedSubjects = new Set(mappings.map(({ subject }) => utf8(subject)));
       for (const watcher of account.watchers) watcher.mappingsChanged?.(account);
     }

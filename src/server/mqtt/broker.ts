@@ -12,11 +12,14 @@ import { AccountBroker } from "./account_broker.ts";
 import type { AccountDependencies } from "./dependencies.ts";
 import { STREAM_NAME } from "./records.ts";
 import { Peer } from "./session.ts";
+import { StreamOutcomes } from "./stream_outcomes.ts";
 
 /** An account is recovered at most once in this time. */
 const RECOVERY_INTERVAL: Millis = 1_000;
 
-export interface BrokerDependencies extends Omit<AccountDependencies, "account" | "problems" | "notice" | "counters"> {
+type Provided = "account" | "problems" | "notice" | "counters" | "streamIn" | "outcomes";
+
+export interface BrokerDependencies extends Omit<AccountDependencies, Provided> {
   readonly log: Log;
   readonly accounts: Pick<JetStreamAccounts, "streaming" | "limitsOf">;
   /** Resolves when the streams can be read. */
@@ -37,6 +40,7 @@ export class Broker {
   readonly #deps: BrokerDependencies;
   readonly #problems: LimitedLog;
   readonly #counters: Counters = { overflowed: 0, refused: 0, wills: 0 };
+  readonly #outcomes = new StreamOutcomes();
   /** By the account's name in NATS. */
   readonly #accounts = new Map<string, Served>();
   readonly #links = new Map<NodeLink, Map<number, { readonly peer: Peer; readonly account: Served }>>();
@@ -45,6 +49,7 @@ export class Broker {
   constructor(deps: BrokerDependencies) {
     this.#deps = deps;
     this.#problems = new LimitedLog(deps.log, deps.clock, "MQTT problems");
+    deps.publisher.observer = this.#outcomes;
   }
 
   get status(): MqttStatus {
@@ -104,8 +109,11 @@ export class Broker {
     const key = this.#keyOf(account);
     const own = { account, machine: machine.forAccount(key), problems: this.#problems, counters: this.#counters };
     const notice = (text: string) => this.#deps.log.notice(text);
+    const streamIn = (name: string, stream: string) =>
+      machine.state.accounts.get(this.#keyOf(name))?.streams.get(stream);
     const failed = (error: unknown) => this.#recoverFrom(error, account, served);
-    const broker = new AccountBroker({ ...this.#deps, ...own, notice }, { ready, delay, wasFull, failed });
+    const deps = { ...this.#deps, ...own, notice, streamIn, outcomes: this.#outcomes };
+    const broker = new AccountBroker(deps, { ready, delay, wasFull, failed });
     const served: Served = { broker, key, since: clock.now() + delay, peers: new Set() };
     this.#accounts.set(account, served);
     return served;

@@ -1,29 +1,27 @@
 /**
- * Publishes the messages that a stream of the account captures, and reports the stream's verdicts in the order of the
- * offers. The stream receives them like those of any NATS client, so all its rules apply.
+ * Publishes the messages that streams capture, in the account or beyond its imports, and reports the verdicts in the
+ * order of the offers. A stream receives them like those of any NATS client, so all its rules apply.
  */
 import type { Cancel } from "../../ports/clock.ts";
 import type { AccountTap } from "../../ports/mqtt.ts";
-import { readPublishConditions } from "../../protocol/jetstream/mod.ts";
+import { Pauses } from "../../ports/time_slices.ts";
+import { type ApiError, readPublishConditions } from "../../protocol/jetstream/mod.ts";
 import { type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
-import type { Nanos } from "../../protocol/units.ts";
+import { streamSeed } from "../../protocol/request_keys.ts";
+import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { IDS_MAX, type StreamChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";
 import type { AccountDependencies, Schedule } from "./dependencies.ts";
 import type { Attempt } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
-import { Pauses } from "../../ports/time_slices.ts";
+import { type Capture, type Holders, STORED, Tally, type Verdict } from "./tally.ts";
 
-/** `unknown`: the stream has not replied in time. */
-export type Verdict = { readonly kind: "stored" | "unknown" } | { readonly kind: "refused"; readonly text: string };
-
-const STORED: Verdict = { kind: "stored" };
-const decoder = new TextDecoder();
+const TIMED_OUT: Verdict = { kind: "failed", text: "a stream has not replied in time", mayBeStored: true };
 
 interface Offer {
   readonly done: (verdict: Verdict) => void;
   verdict?: Verdict;
-  cancelTimer?: Cancel;
+  readonly cancels: Cancel[];
 }
 
 export class Captures {
@@ -37,9 +35,6 @@ export class Captures {
   #lastToken = 0;
   /** The offers whose `done` has not run. */
   #unfinished = 0;
-  #inbox: string | undefined;
-  /** The offers to streams with `no_ack` in this turn. */
-  #unacknowledged: number[] = [];
 
   constructor(deps: AccountDependencies, tap: AccountTap, log: SessionLog, schedule: Schedule) {
     this.#deps = deps;
@@ -53,59 +48,102 @@ export class Captures {
     return this.#unfinished === 0;
   }
 
-  /** Returns the stream that captures a subject, if there is one. */
-  streamOf(subject: string): StreamChannel | undefined {
-    const { subjects, streams } = this.#deps.machine.state;
-    const name = streams.size > 1 ? subjects.findCovering(subject)?.value : undefined;
-    return name === undefined ? undefined : streams.get(name);
+  isCaptured(subject: string): boolean {
+    return this.#capturesOf(subject).length > 0;
+  }
+
+  /** Returns what must be durable before the first offer, so that {@link holdersOf} can find the message. */
+  attempt(id: string, subject: string): Attempt {
+    let after = 0;
+    const imported: Record<number, Sequence> = {};
+    for (const { channel: { name, last }, account } of this.#capturesOf(subject)) {
+      if (account === undefined) after = last;
+      else imported[streamSeed(name)] = Math.min(last, imported[streamSeed(name)] ?? last);
+    }
+    return { id, after, imported };
   }
 
   /** Publishes the message once the log's records so far are committed. `done` runs as a task of the account. */
-  offer(message: MqttMessage, attempt: Attempt | undefined, done: (verdict: Verdict) => void): void {
-    const offer: Offer = { done };
+  offer(message: MqttMessage, attempt: Attempt | undefined, done: (verdict: Verdict) => void, holders?: Holders): void {
+    const offer: Offer = { done, cancels: [] };
     const token = this.#add(offer);
     this.#log.after(() => {
-      const { clock, host } = this.#deps;
-      const { headers } = toNats(message, attempt?.id);
-      const stream = this.streamOf(message.subject)?.stream;
-      this.#inbox ??= this.#tap.openInbox((token, ack) => this.#decide(Number(token), verdictOf(ack)));
-      const timeout = clock.now() + host.limits.streamTimeout;
-      offer.cancelTimer = clock.wakeAt(timeout, () => this.#decide(token, { kind: "unknown" }));
-      this.#tap.publish(message.subject, message.payload, { headers, reply: this.#inbox + token });
-      if (stream === undefined) this.#decide(token, STORED);
-      else if (stream.config.no_ack === true) this.#awaitCommit(token);
+      const { clock, host, outcomes, streamIn } = this.#deps;
+      const captures = this.#capturesOf(message.subject);
+      const tally = new Tally(captures, holders, {
+        decide: (verdict) => this.#decide(token, verdict),
+        refusedBy: (capture, refusal) => this.#report(capture, refusal),
+      });
+      if (tally.isHeldByAll) return this.#decide(token, STORED);
+      const { cancels } = offer;
+      cancels.push(clock.wakeAt(clock.now() + host.limits.streamTimeout, () => this.#decide(token, TIMED_OUT)));
+      const parts = { headers: toNats(message, attempt?.id).headers, reply: this.#tap.inbox + token };
+      this.#tap.publish(message.subject, message.payload, parts, {
+        isRepeat: holders !== undefined && holders.size > 0,
+        admits: ({ account, stream }, reply) => {
+          const channel = streamIn(account, stream)?.name;
+          if (channel === undefined || !tally.admits(channel)) return false;
+          cancels.push(outcomes.listen(channel, reply, (refusal) => tally.decided(channel, refusal)));
+          return true;
+        },
+      });
+      tally.published();
     });
   }
 
   /** Runs `done` as a task of the account, after those of all earlier offers. */
   afterOffers(done: () => void): void {
-    this.#decide(this.#add({ done }), STORED);
+    this.#decide(this.#add({ done, cancels: [] }), STORED);
   }
 
-  /**
-   * Whether the stream has the message of an earlier attempt. Its duplicate window may have ended since, or it may have
-   * none, so the messages before that window are read. Rejects with StoreFailed.
-   */
-  async hasStored(message: MqttMessage, { id, after }: Attempt): Promise<boolean> {
-    const idIn = (headers: Uint8Array) => readPublishConditions(headers, 0, headers.length)?.id;
+  /** Rejects with StoreFailed. */
+  async holdersOf(message: MqttMessage, { id, after, imported }: Attempt): Promise<Holders> {
     const wanted = idIn(toNats(message, id).headers);
-    const channel = this.streamOf(message.subject);
-    const pauses = new Pauses(this.#deps.clock);
+    const holders = new Set<string>();
     await this.#deps.publisher.drain();
-    if (channel === undefined || wanted === undefined) return false;
-    for (let from = after + 1; (channel.stream.ids.find(wanted) ?? 0) <= after;) {
+    for (const { channel, account } of this.#capturesOf(message.subject)) {
+      const last = account === undefined ? after : imported?.[streamSeed(channel.name)] ?? 0;
+      if (wanted !== undefined && await this.#hasStored(channel, wanted, last)) holders.add(channel.name);
+    }
+    return holders;
+  }
+
+  close(): void {
+    for (const offer of this.#offers.values()) stopWaiting(offer);
+    this.#offers.clear();
+  }
+
+  #capturesOf(subject: string): Capture[] {
+    const { machine: { state: { subjects, streams } }, streamIn } = this.#deps;
+    const name = streams.size > 1 ? subjects.findCovering(subject)?.value : undefined;
+    const own = name === undefined ? undefined : streams.get(name);
+    const captures: Capture[] = own === undefined ? [] : [{ channel: own }];
+    for (const { account, stream, isUninvited } of this.#tap.importedStreamsOf(subject)) {
+      const channel = streamIn(account, stream);
+      if (channel !== undefined) captures.push({ channel, account, isUninvited });
+    }
+    return captures;
+  }
+
+  #report({ channel, account }: Capture, { description }: ApiError): void {
+    if (account === undefined) return;
+    this.#deps.problems.error(() =>
+      `MQTT: stream ${JSON.stringify(channel.stream.config.name)} of account ${JSON.stringify(account)} has refused ` +
+      `a message from account ${JSON.stringify(this.#deps.account)}: ${description}`
+    );
+  }
+
+  /** The stream's duplicate window may have ended since, or it may have none, so the messages before it are read. */
+  async #hasStored(channel: StreamChannel, id: string, after: Sequence): Promise<boolean> {
+    const pauses = new Pauses(this.#deps.clock);
+    for (let from = after + 1; (channel.stream.ids.find(id) ?? 0) <= after;) {
       const stored = await readStored(this.#deps, channel, from, channel.last);
-      if (stored !== undefined && idIn(stored.headers) === wanted) break;
+      if (stored !== undefined && idIn(stored.headers) === id) break;
       if (stored === undefined || knowsIdsUpTo(channel, this.#deps.clock.wall() - stored.time)) return false;
       from = stored.sequence + 1;
       if (pauses.isDue) await pauses.pause();
     }
     return true;
-  }
-
-  close(): void {
-    for (const { cancelTimer } of this.#offers.values()) cancelTimer?.();
-    this.#offers.clear();
   }
 
   #add(offer: Offer): number {
@@ -115,21 +153,11 @@ export class Captures {
     return token;
   }
 
-  /** A stream with `no_ack` reports neither success nor refusal, so its commit has to do. */
-  #awaitCommit(token: number): void {
-    if (this.#unacknowledged.push(token) > 1) return;
-    this.#deps.clock.soon(async () => {
-      const tokens = this.#unacknowledged.splice(0);
-      await this.#deps.publisher.drain();
-      for (const each of tokens) this.#decide(each, STORED);
-    });
-  }
-
-  #decide(token: number, verdict: Verdict | undefined): void {
+  #decide(token: number, verdict: Verdict): void {
     const offer = this.#offers.get(token);
-    if (offer === undefined || verdict === undefined) return;
+    if (offer === undefined) return;
     offer.verdict ??= verdict;
-    offer.cancelTimer?.();
+    stopWaiting(offer);
     for (let first; (first = this.#offers.get(this.#firstToken)) && first.verdict !== undefined;) {
       const { done, verdict } = first;
       this.#offers.delete(this.#firstToken++);
@@ -141,15 +169,15 @@ export class Captures {
   }
 }
 
+function idIn(headers: Uint8Array): string | undefined {
+  return readPublishConditions(headers, 0, headers.length)?.id;
+}
+
+function stopWaiting({ cancels }: Offer): void {
+  for (const cancel of cancels.splice(0)) cancel();
+}
+
 /** Whether the stream has evicted no id of a message of at most this age. */
 function knowsIdsUpTo({ stream: { ids, config } }: StreamChannel, age: Nanos): boolean {
   return ids.size < IDS_MAX && age < config.duplicate_window;
-}
-
-/** Returns `undefined` for anything but a stream's reply to a publish. */
-function verdictOf(ack: Uint8Array): Verdict | undefined {
-  const text = decoder.decode(ack);
-  if (text.startsWith('{"stream":')) return STORED;
-  const description = /^\{"error":.*?"description":"((?:[^"\\]|\\.)*)".*"stream":/.exec(text)?.[1];
-  return description === undefined ? undefined : { kind: "refused", text: description };
 }

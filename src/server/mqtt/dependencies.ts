@@ -4,15 +4,19 @@ import type { Journal } from "../../ports/journal.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Counters, MqttHost } from "../../ports/mqtt.ts";
 import type { Awaitable } from "../../protocol/units.ts";
-import type { Machine } from "../../streaming/mod.ts";
+import type { Machine, StreamChannel } from "../../streaming/mod.ts";
 import type { Publisher } from "../publish/mod.ts";
 import type { MessageReader, Recorder } from "../replica/mod.ts";
+import type { StreamOutcomes } from "./stream_outcomes.ts";
 
 export interface AccountDependencies {
   /** The name in NATS. */
   readonly account: string;
   /** The view of this account. */
   readonly machine: Machine;
+  /** Returns a stream of any account, by the account's name in NATS. */
+  readonly streamIn: (account: string, stream: string) => StreamChannel | undefined;
+  readonly outcomes: StreamOutcomes;
   readonly journal: Journal;
   readonly publisher: Publisher;
   readonly recorder: Recorder;

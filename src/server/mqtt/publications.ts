@@ -2,10 +2,10 @@
 import { type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
-import type { Verdict } from "./captures.ts";
 import { type Attempt, encodeRecord, Kind, type ReceiptRecord } from "./records.ts";
 import type { Peer, Receipt, Session } from "./session.ts";
 import type { Record } from "./session_log.ts";
+import type { Holders, Verdict } from "./tally.ts";
 
 const SUCCESS = [Reason.success];
 
@@ -31,7 +31,7 @@ export class Publications {
   /** A message with QoS 0. It does not overtake those that wait for a stream. */
   cast(session: Session, message: MqttMessage): void {
     const { log, router, captures } = this.#parts;
-    if (captures.isIdle || captures.streamOf(message.subject) === undefined) this.#castToSessions(session, message);
+    if (captures.isIdle || !captures.isCaptured(message.subject)) this.#castToSessions(session, message);
     else captures.afterOffers(() => this.#castToSessions(session, message));
     log.after(() => router.publishToNats(message));
   }
@@ -62,13 +62,12 @@ export class Publications {
     if (number > peer.refusedAt) return;
     const receipt = message.qos === 2 ? session.receipts.get(id) : undefined;
     if (receipt !== undefined) return this.#repeat(publication, receipt);
-    const stream = captures.streamOf(message.subject);
-    if (stream === undefined) return this.#route(publication, true);
+    if (!captures.isCaptured(message.subject)) return this.#route(publication, true);
     // After the stream has stored the message, a refusal makes the client repeat it.
     const refusal = router.refusalOf(message, []);
     if (refusal !== undefined) return this.#refuse(publication, Reason.quotaExceeded, refusal);
     if (message.qos === 1) return this.#offer(publication, undefined);
-    const attempt = { id: `${peer.token}.${number}`, after: stream.last };
+    const attempt = captures.attempt(`${peer.token}.${number}`, message.subject);
     session.receipts.set(id, { sequence: log.append(...receiptRecord(session, { id, attempt })), attempt });
     this.#offer(publication, attempt);
   }
@@ -99,25 +98,24 @@ export class Publications {
         else this.#refuse(publication, Reason.busy, "the stream has not stored the first copy of the message");
       });
     }
-    if (!await captures.hasStored(message, attempt)) return this.#offer(publication, attempt);
-    this.#offered.add(receipt);
-    captures.afterOffers(() => this.#captured(publication, receipt, { kind: "stored" }));
+    this.#offer(publication, attempt, await captures.holdersOf(message, attempt));
   }
 
-  /** A capturing stream decides first, so that a message that it refuses reaches no queue. */
-  #offer(publication: Publication, attempt: Attempt | undefined): void {
+  /** The capturing streams decide first, so that a message that one refuses reaches no queue. */
+  #offer(publication: Publication, attempt: Attempt | undefined, holders?: Holders): void {
     const receipt = attempt && publication.session.receipts.get(publication.id);
     if (receipt !== undefined) this.#offered.add(receipt);
     const done = (verdict: Verdict) => this.#captured(publication, receipt, verdict);
-    this.#parts.captures.offer(publication.message, attempt, done);
+    this.#parts.captures.offer(publication.message, attempt, done, holders);
   }
 
   #captured(publication: Publication, receipt: Receipt | undefined, verdict: Verdict): void {
     if (receipt !== undefined) this.#offered.delete(receipt);
     if (verdict.kind === "stored") return this.#route(publication, false);
-    if (verdict.kind !== "refused") return this.#refuse(publication, Reason.busy, "the stream has not replied in time");
+    // Only the receipt keeps a repeated QoS 2 message out of the streams that have it.
+    if (verdict.mayBeStored) return this.#refuse(publication, Reason.busy, verdict.text);
     if (receipt !== undefined) this.#forget(publication.session, publication.id);
-    this.#refuse(publication, Reason.implementationSpecific, `the stream has refused the message: ${verdict.text}`);
+    this.#refuse(publication, Reason.implementationSpecific, verdict.text);
   }
 
   #route(publication: Publication, isNewToNats: boolean): void {

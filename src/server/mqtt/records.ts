@@ -58,12 +58,14 @@ export interface SubscriptionRecord extends SubscriptionRequest {
   readonly request: string;
 }
 
-/** An offer to a capturing stream, which may or may not have stored the message. */
+/** An offer to the capturing streams, each of which may or may not have stored the message. */
 export interface Attempt {
   /** The `Nats-Msg-Id`. */
   readonly id: string;
-  /** The stream's last sequence before the first offer. */
+  /** The last sequence of the account's own stream before the first offer. */
   readonly after: Sequence;
+  /** The same for streams beyond imports. The key is a hash, because the account may not know their names. */
+  readonly imported?: Readonly<Record<number, Sequence>>;
 }
 
 /** A QoS 2 message that its client has not released. With `attempt` it has not been routed yet. */

@@ -4,6 +4,7 @@ import type { AccountParts } from "./account_parts.ts";
 import { encodeRecord, Kind, type WillRecord } from "./records.ts";
 import type { Will } from "./session.ts";
 import { SessionLog } from "./session_log.ts";
+import type { Holders, Verdict } from "./tally.ts";
 
 /** The will's lifetime begins when it is published, so the record keeps it apart from the message, which ages. */
 export type StoredWill = WillRecord & { readonly lifetime?: number | undefined };
@@ -15,34 +16,29 @@ export function storeWill({ log }: AccountParts, fields: WillRecord, message: Mq
 
 /** Publishes a will that its session no longer has. */
 export function publishWill(parts: AccountParts, will: Will): void {
-  const stream = parts.captures.streamOf(will.message.subject);
-  if (stream === undefined) return route(parts, will, true);
+  if (!parts.captures.isCaptured(will.message.subject)) return route(parts, will, true);
   const { clientId, token, delay, sequence: replaces, message } = will;
-  const due = storeWill(
-    parts,
-    { clientId, token, delay, replaces, attempt: { id: `${token}.will`, after: stream.last } },
-    message,
-  );
+  const attempt = parts.captures.attempt(`${token}.will`, message.subject);
+  const due = storeWill(parts, { clientId, token, delay, replaces, attempt }, message);
   parts.log.discard(replaces);
   offer(parts, due);
 }
 
 /** Continues with a will that an earlier broker has offered to a stream. Rejects with StoreFailed. */
 export async function resumeWill(parts: AccountParts, will: Will): Promise<void> {
-  const isStored = will.attempt !== undefined && await parts.captures.hasStored(will.message, will.attempt);
-  if (isStored) route(parts, will, false);
-  else offer(parts, will);
+  offer(parts, will, will.attempt && await parts.captures.holdersOf(will.message, will.attempt));
 }
 
 /** MQTT subscribers get the will even if the stream refuses it, because nobody could publish it again. */
-function offer(parts: AccountParts, will: Will): void {
-  parts.captures.offer(will.message, will.attempt, (verdict) => {
+function offer(parts: AccountParts, will: Will, holders?: Holders): void {
+  const done = (verdict: Verdict): void => {
     if (verdict.kind !== "stored") {
-      const cause = verdict.kind === "refused" ? verdict.text : "it has not replied in time";
-      parts.problems.error(() => `MQTT: a stream misses the will on ${JSON.stringify(will.message.subject)}: ${cause}`);
+      const { text } = verdict;
+      parts.problems.error(() => `MQTT: a stream misses the will on ${JSON.stringify(will.message.subject)}: ${text}`);
     }
     route(parts, will, false);
-  });
+  };
+  parts.captures.offer(will.message, will.attempt, done, holders);
 }
 
 function route(parts: AccountParts, { message, sequence, clientId }: Will, isNewToNats: boolean): void {

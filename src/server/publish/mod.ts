@@ -8,7 +8,7 @@ export { copyOf, decoded, type Decoder, replyTo } from "./inbound.ts";
 export { commit, commitBarrier, type CommitDependencies } from "./ordered_commit.ts";
 export { type PlainReplies } from "./publish_replies.ts";
 export { PublishBatch } from "./publish_batch.ts";
-export { type KnownPublishes, Publisher } from "./publisher.ts";
+export { type KnownPublishes, Publisher, type PublishObserver } from "./publisher.ts";
 export { refusedClose, refusedConnect, refusedSubscribe, refusedUnsubscribe } from "./refusal_lines.ts";
 export type { RefusalCounts, RefusedPublishes } from "./refused_publishes.ts";
 export { ReplyLog } from "./reply_log.ts";

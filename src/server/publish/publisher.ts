@@ -57,6 +57,11 @@ export interface KnownPublishes {
   readonly until: Millis;
 }
 
+/** Learns the final outcome of each publish to a stream, even if the stream sends no reply. */
+export interface PublishObserver {
+  decided(channel: string, reply: Uint8Array, outcome: Stored | ApiError): void;
+}
+
 export class Publisher {
   readonly #machine: Machine;
   readonly #recorder: Recorder;
@@ -76,6 +81,8 @@ export class Publisher {
   inBytes = 0;
   /** The server's own writes to streams. Its rules also limit the STAN publishes that go to a stream. */
   readonly writes = new StreamWrites();
+  /** Set by the MQTT broker, whose acks wait for streams. */
+  observer: PublishObserver | undefined;
   /** The time from the arrival of a batch's first message to its ack, recorded for each of its messages. */
   readonly latency = new Histogram();
   /** The recently stored STAN publishes, while publishers may retry them after a leader change. */

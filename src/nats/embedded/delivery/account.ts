@@ -73,6 +73,8 @@ export class Account {
   said: { readonly options: AccountOptions; readonly since: Nanos } | undefined = undefined;
   /** Returns the mapped subject; `undefined` if the account has no mappings. */
   map: ((subject: ByteText) => ByteText) | undefined = undefined;
+  /** Returns every subject that {@link map} may choose. */
+  destinationsOf = (subject: ByteText): ByteText[] => [subject];
   /** The subjects that the mappings apply to. */
   mappedSubjects: ReadonlySet<ByteText> = new Set();
   /** `$JS.<domain>.API.`, with the account's default domain or else the server's. Empty if there is neither. */

@@ -12,7 +12,7 @@ export {
   type OwnInterest,
   type PlaceWatcher,
 } from "./account.ts";
-export { Delivery, type Interested } from "./delivery.ts";
+export { Delivery, type Guard, type Interested } from "./delivery.ts";
 export { RaftGuard } from "./raft_guard.ts";
 export { RecentSubject } from "./recent_subject.ts";
 export {

@@ -36,27 +36,27 @@ export class AccountImports {
   }
 
   #set(name: string, imports: readonly AccountImport[], find: (name: string) => ImportingAccount | undefined): void {
-    const relied = imports.map((one) => {
+    const relied = new Map(imports.map((one) => {
       const exporter = find(one.account);
-      return exporter === undefined ? undefined : exportFor(one, exporter);
-    });
-    const said = JSON.stringify([imports, relied]);
+      return [one, exporter && exportFor(one, exporter)];
+    }));
+    const said = JSON.stringify([imports, [...relied.values()]]);
     const before = this.#inEffect.get(name);
     if ((before?.said ?? "[[],[]]") === said) return;
     const importer = this.#host.account(name);
     before?.streams?.close();
     for (const service of before?.services ?? []) service.close();
     const streams = imports.filter(({ kind }) => kind === "stream");
-    const services = imports.flatMap((one, index) => {
+    const services = imports.flatMap((one) => {
       if (one.kind === "stream") return [];
       return [
-        new ServiceImport(one, relied[index], { importer, exporter: this.#host.account(one.account) }, this.#host),
+        new ServiceImport(one, relied.get(one), { importer, exporter: this.#host.account(one.account) }, this.#host),
       ];
     });
     for (const service of services) service.serveDomain(services);
     const own = streams.length === 0
       ? undefined
-      : new StreamImports(importer, streams, (other) => this.#host.account(other));
+      : new StreamImports(importer, streams, relied, (other) => this.#host.account(other));
     importer.streams = own;
     this.#inEffect.set(name, { said, streams: own, services });
     if (own === undefined) return;

@@ -75,9 +75,7 @@ export class ServiceImport implements Target {
   deliver(subscription: NatsSubscription, message: Message, trace?: Trace): boolean {
     // A message from a route has already been forwarded by its server.
     if (message.origin === undefined || this.#busy) return false;
-    const local = subscription === this.#inDomain
-      ? byteText`${JETSTREAM_API}${sliceBytes(message.subjectText, this.#importer.domainPrefix.length)}`
-      : message.subjectText;
+    const local = this.#localSubject(subscription, message.subjectText);
     const outwards = this.#outwards(local);
     const subject = this.#exporter.map?.(outwards) ?? outwards;
     // Only a server may ask a callout service, and only its own messages have a message as their origin.
@@ -103,6 +101,17 @@ export class ServiceImport implements Target {
     this.#busy = false;
     if (!delivered && reply !== undefined) this.#replies.forget(request.replyText);
     return delivered;
+  }
+
+  /** Returns where {@link deliver} may forward a message. */
+  destinationsOf(subscription: NatsSubscription, subject: ByteText): { exporter: Account; subjects: ByteText[] } {
+    const outwards = this.#outwards(this.#localSubject(subscription, subject));
+    return { exporter: this.#exporter, subjects: this.#exporter.destinationsOf(outwards) };
+  }
+
+  #localSubject(subscription: NatsSubscription, subject: ByteText): ByteText {
+    if (subscription !== this.#inDomain) return subject;
+    return byteText`${JETSTREAM_API}${sliceBytes(subject, this.#importer.domainPrefix.length)}`;
   }
 
   #deliverTraced(

@@ -1,6 +1,12 @@
 /** Stream imports: each matching interest gets a shadow subscription in the exporting account. */
 import type { ByteText } from "../../../protocol/byte_text.ts";
-import { type AccountImport, type ImportNames, namesOf, wantedThere } from "../../../protocol/imports_exports.ts";
+import {
+  type AccountExport,
+  type AccountImport,
+  type ImportNames,
+  namesOf,
+  wantedThere,
+} from "../../../protocol/imports_exports.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { Account, Carrier, Crossing, InterestListener, ServerLink, Trace } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
@@ -18,6 +24,7 @@ import { ImportSubscription } from "./import_subscription.ts";
 interface Stream extends ImportNames {
   readonly exporter: Account;
   readonly crossing: Crossing;
+  readonly isUninvited: boolean;
 }
 
 /** The shadow of an interest in the exporting account. It shares a queue group with that account's own members. */
@@ -39,12 +46,19 @@ const UNTRACED: Carrier = {
 
 /** Delivers an imported message to the interest that a shadow stands for. */
 export class StreamImporter implements Target {
+  readonly interest: Interest;
   readonly #give: Give;
   readonly #stream: Stream;
 
-  constructor(give: Give, stream: Stream) {
+  constructor(interest: Interest, give: Give, stream: Stream) {
+    this.interest = interest;
     this.#give = give;
     this.#stream = stream;
+  }
+
+  /** Whether the importer has added the import itself, to a public export in an account JWT. */
+  get isUninvited(): boolean {
+    return this.#stream.isUninvited;
   }
 
   deliver(shadow: NatsSubscription, message: Message, trace?: Trace): boolean {
@@ -63,11 +77,17 @@ export class StreamImports implements InterestListener {
   readonly #streams: readonly Stream[];
   readonly #shadows = new Map<Interest, readonly ShadowSubscription[]>();
 
-  constructor(importer: Account, imports: readonly AccountImport[], account: (name: string) => Account) {
+  constructor(
+    importer: Account,
+    imports: readonly AccountImport[],
+    relied: ReadonlyMap<AccountImport, AccountExport | undefined>,
+    account: (name: string) => Account,
+  ) {
     this.#importer = importer;
     this.#streams = imports.map((one) => {
       const crossing = { account: importer, allowsTrace: one.allowsTrace === true };
-      return { ...namesOf(one), exporter: account(one.account), crossing };
+      const isUninvited = relied.get(one)?.isOpenToAnyone === true;
+      return { ...namesOf(one), exporter: account(one.account), crossing, isUninvited };
     });
   }
 
@@ -80,7 +100,8 @@ export class StreamImports implements InterestListener {
     for (const stream of this.#streams) {
       const subject = wantedThere(stream, interest.subject);
       if (subject !== undefined) {
-        shadows.push(new ShadowSubscription(new StreamImporter(give, stream), subject, interest, stream.exporter));
+        const target = new StreamImporter(interest, give, stream);
+        shadows.push(new ShadowSubscription(target, subject, interest, stream.exporter));
       }
     }
     if (shadows.length === 0) return;

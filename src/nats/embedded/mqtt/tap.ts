@@ -4,16 +4,16 @@
  * servers too. A deposed leader and its successor would otherwise deliver each other's messages again.
  */
 import type { Cancel } from "../../../ports/clock.ts";
-import type { AccountTap } from "../../../ports/mqtt.ts";
+import type { AccountTap, ReachedStream, StreamWatch } from "../../../ports/mqtt.ts";
 import { bytesOf, byteTextOf } from "../../../protocol/byte_text.ts";
 import { base64Of } from "../../../protocol/bytes.ts";
 import { fromNats, isReservedSubject, type MqttMessage, type NatsParts, textOf } from "../../../protocol/mqtt/mod.ts";
 import type { Account, Delivery, Interested } from "../delivery/mod.ts";
-import { InProcessBus } from "../in_process_bus.ts";
 import type { Message } from "../message.ts";
 import { NatsSubscription, type Target } from "../subjects/mod.ts";
 import type { Names } from "./names.ts";
 import { publishRaw, type Sender } from "./raw_messages.ts";
+import { importedStreams, watchingGuard } from "./reached_streams.ts";
 
 /** In a header block, a status follows `NATS/1.0` after a space. */
 const STATUS_AT = 8;
@@ -31,19 +31,18 @@ export interface TapDependencies extends Sender {
 export class Tap implements AccountTap, Target {
   readonly account: Account;
   readonly delivery: Delivery;
+  readonly inbox: string;
   readonly #deps: TapDependencies;
   readonly #subscriptions = new Set<NatsSubscription>();
-  readonly #inbox: string;
   /** Begins the queue groups of all taps with this scope in this account. */
   readonly #groupPrefix: string;
   #isClosed = false;
-  #onReply: ((token: string, payload: Uint8Array) => void) | undefined;
 
   constructor(deps: TapDependencies) {
     this.account = deps.account;
     this.delivery = deps.delivery;
     this.#deps = deps;
-    this.#inbox = `_INBOX.${deps.id}.`;
+    this.inbox = `_INBOX.${deps.id}.`;
     this.#groupPrefix = `$MQTT/${base64Of(bytesOf(byteTextOf(JSON.stringify([deps.scope, deps.account.name]))))}:`;
   }
 
@@ -56,17 +55,21 @@ export class Tap implements AccountTap, Target {
     return () => this.#subscriptions.delete(subscription) && this.account.remove(subscription);
   }
 
-  openInbox(handler: (token: string, payload: Uint8Array) => void): string {
-    this.#onReply = handler;
-    this.listen(`${this.#inbox}*`);
-    return this.#inbox;
+  importedStreamsOf(subject: string): readonly ReachedStream[] {
+    const bytes = this.#deps.names.ofSubject(subject)?.bytes;
+    return bytes === undefined ? [] : importedStreams(this.account, bytes);
   }
 
-  publish(subject: string, payload: Uint8Array, parts: NatsParts): void {
+  publish(subject: string, payload: Uint8Array, parts: NatsParts, watch?: StreamWatch): void {
     const name = this.#deps.names.ofSubject(subject);
     // A user who may restore the broker's stream could have put any subject into a will.
-    if (name !== undefined && !isReservedSubject(subject)) {
+    if (name === undefined || isReservedSubject(subject)) return;
+    const { guard } = this.delivery;
+    if (watch !== undefined) this.delivery.guard = watchingGuard(this, watch, guard);
+    try {
       publishRaw(this, name.bytes, payload, parts, this.#recipientsOf(name.bytes));
+    } finally {
+      this.delivery.guard = guard;
     }
   }
 
@@ -86,16 +89,10 @@ export class Tap implements AccountTap, Target {
   deliver(_subscription: NatsSubscription, message: Message): boolean {
     const { buffer, payload, payloadStart, payloadEnd, headerSize } = message;
     const { names, handler } = this.#deps;
-    const inbox = this.#inbox;
     const subject = names.ofSubjectBytes(buffer.subarray(message.subjectStart, message.subjectEnd))?.subject;
     const isStatus = headerSize > STATUS_AT && payload[payloadStart + STATUS_AT] === SPACE;
-    if (subject === undefined || isStatus || isReservedSubject(subject)) return false;
+    if (subject === undefined || isStatus || isReservedSubject(subject) || subject.startsWith(this.inbox)) return false;
     const body = payload.slice(payloadStart + headerSize, payloadEnd);
-    if (subject.startsWith(inbox)) {
-      // A NATS client sees the reply subject of a captured message too, but must not reply for the stream.
-      if (message.origin instanceof InProcessBus) this.#onReply?.(subject.slice(inbox.length), body);
-      return true;
-    }
     const properties = fromNats({
       reply: message.hasReply ? textOf(buffer.subarray(message.replyStart, message.replyEnd)) : "",
       headers: payload.subarray(payloadStart, payloadStart + headerSize),

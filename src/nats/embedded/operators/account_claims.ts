@@ -228,7 +228,7 @@ export function exportsFor(
 ): AccountExport[] {
   const importers = [...others];
   return account.exports.map(({ isPrivate, revoked, ...shared }) => {
-    if (!isPrivate) return shared;
+    if (!isPrivate) return { ...shared, isOpenToAnyone: true };
     const allowed = importers.filter(({ key, imports }) =>
       imports.some((one) =>
         one.account === account.key && one.kind === shared.kind && covers(shared.subject, one.subject) &&

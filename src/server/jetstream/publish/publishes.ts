@@ -73,6 +73,7 @@ export interface PublishDependencies extends UncapturedDependencies {
 
 /** The subscriptions of one stream, and what its configuration implies for each publish. */
 interface Endpoint {
+  readonly channel: string;
   readonly subscriptions: SubjectSubscriptions;
   readonly subjects: readonly string[];
   /** The settings that this endpoint was built from, in JSON. */
@@ -135,6 +136,7 @@ export class StreamPublishes implements PlainReplies {
       publisher.replies.ledger.missedDecisions(clock.now());
     }
     const endpoint: Endpoint = {
+      channel,
       subscriptions: previous?.subscriptions ?? new SubjectSubscriptions(this.#deps),
       subjects,
       settings,
@@ -369,6 +371,7 @@ export class StreamPublishes implements PlainReplies {
 
   /** The outcome is committed, so a server that has just lost its leadership may send it too. */
   reply(channel: string, subject: Uint8Array, outcome: Stored | ApiError): void {
+    this.#deps.publisher.observer?.decided(channel, subject, outcome);
     const config = this.#deps.machine.state.channels.get(channel)?.stream?.config;
     // As on nats-server, a deleted stream does not reply to its publishes in flight. It may have had `no_ack`.
     if (subject.length === 0 || config === undefined || config.no_ack === true) return;
@@ -413,6 +416,7 @@ export class StreamPublishes implements PlainReplies {
   #refuse({ config }: Stream, endpoint: Endpoint, message: Inbound, error: ApiError): void {
     const subject = message.buffer.slice(message.replyStart, message.replyEnd);
     this.#deps.publisher.replies.record(keyOf(endpoint, message), () => {
+      this.#deps.publisher.observer?.decided(endpoint.channel, subject, error);
       if (subject.length > 0 && config.no_ack !== true) this.#sendError(subject, config.name, error);
     });
   }

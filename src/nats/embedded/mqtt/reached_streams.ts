@@ -1,0 +1,54 @@
+/** Finds the streams of this server that a message reaches, in its account and through imports. */
+import type { ReachedStream, StreamWatch } from "../../../ports/mqtt.ts";
+import { bytesOf, byteTextIn } from "../../../protocol/byte_text.ts";
+import { BusSubscription } from "../bus_subscription.ts";
+import type { Account, Guard } from "../delivery/mod.ts";
+import { ServiceImport, StreamImporter } from "../imports/mod.ts";
+import { InProcessBus } from "../in_process_bus.ts";
+import type { NatsSubscription } from "../subjects/mod.ts";
+
+/** Returns the streams that a message in the account may reach through imports. Nothing is delivered. */
+export function importedStreams(
+  account: Account,
+  subject: Uint8Array,
+  passed: readonly ServiceImport[] = [],
+): ReachedStream[] {
+  const found: ReachedStream[] = [];
+  for (const subscription of account.cache.find(subject, 0, subject.length).locals) {
+    const { target } = subscription;
+    if (target instanceof ServiceImport && !passed.includes(target)) {
+      const { exporter, subjects } = target.destinationsOf(subscription, byteTextIn(subject));
+      for (const each of subjects) found.push(...importedStreams(exporter, bytesOf(each), [...passed, target]));
+    } else if (passed.length > 0 || target instanceof StreamImporter) {
+      const stream = streamOf(subscription, passed.length > 0);
+      if (stream !== undefined) found.push(stream);
+    }
+  }
+  return found;
+}
+
+/** Returns a guard that applies `inner`, and then the watch to the messages of `origin`. */
+export function watchingGuard(origin: object, watch: StreamWatch, inner: Guard | undefined): Guard {
+  return {
+    narrow(account, matched, message, from) {
+      const all = inner?.narrow(account, matched, message, from) ?? matched;
+      if (message.origin !== origin) return all;
+      const locals = all.locals.filter((subscription) => {
+        const stream = streamOf(subscription, message.crossed);
+        if (stream !== undefined) return watch.admits(stream, message.replyText);
+        return !watch.isRepeat || subscription.target instanceof ServiceImport;
+      });
+      return watch.isRepeat ? { ...all, locals, remotes: [], groups: [] } : { ...all, locals };
+    },
+  };
+}
+
+/** A stream import leaves out the messages that have crossed a service import. */
+function streamOf(subscription: NatsSubscription, hasCrossed: boolean): ReachedStream | undefined {
+  const { target } = subscription;
+  const importer = target instanceof StreamImporter && !hasCrossed ? target : undefined;
+  const interest = importer?.interest ?? subscription;
+  if (!(interest instanceof BusSubscription && interest.target instanceof InProcessBus)) return undefined;
+  const [account, stream] = [interest.target.accountName, interest.stream?.()];
+  return stream === undefined ? undefined : { account, stream, isUninvited: importer?.isUninvited === true };
+}
