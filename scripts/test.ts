@@ -81,6 +81,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/simulation/hosts/hosts_test.ts",
   "tests/simulation/hosts/hung_disk_test.ts",
   "tests/simulation/hosts/leader_cut_off_test.ts",
+  "tests/simulation/mqtt/planted_bugs_test.ts",
   "tests/simulation/raft_simulation_test.ts",
   "tests/simulation/servers/inheritance_test.ts",
   "tests/simulation/servers/jetstream_simulation_test.ts",

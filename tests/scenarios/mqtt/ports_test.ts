@@ -1,8 +1,10 @@
 /** MQTT on real sockets and disks, with the `mqtt` client. */
 import assert from "node:assert/strict";
 import { adminClientOf } from "../../support/admin_client.ts";
+import * as callout from "../../support/callout_service.ts";
 import { authority, certificatePath, clientIdentity } from "../../support/certificates.ts";
-import { connectDevice } from "../../support/mqtt_clients.ts";
+import { connectDevice, mqttUrlOf } from "../../support/mqtt_clients.ts";
+import { checkHandover } from "../../support/mqtt_handover.ts";
 import { PERSISTENT } from "../../support/mqtt_wire.ts";
 import { scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
@@ -39,20 +41,58 @@ scenario("a certificate logs in over TLS, a password over WebSocket, and each on
 
 scenario("a restored backup has the sessions, their queues and the retained messages", async (fixture) => {
   const [origin, target] = [await serverInProcess(fixture, PLAIN, "one"), await serverInProcess(fixture, PLAIN, "two")];
-  const session = { clientId: "reader", ...PERSISTENT };
-  const before = await connectDevice(fixture, origin.server.mqttUrl, session);
-  await before.client.subscribeAsync("a/#", { qos: 2 });
-  await before.client.endAsync();
-  const publisher = await connectDevice(fixture, origin.server.mqttUrl);
-  await publisher.client.publishAsync("state", "on", { qos: 1, retain: true });
-  for (const qos of [1, 2] as const) await publisher.client.publishAsync("a/b", `${qos}`, { qos });
-  await adminClientOf(origin.server.url)("backup", `${fixture.folder}/copy`);
-  await adminClientOf(target.server.url)("restore", `${fixture.folder}/copy`);
+  await checkHandover(fixture, origin.server.mqttUrl, async () => {
+    await adminClientOf(origin.server.url)("backup", `${fixture.folder}/copy`);
+    await adminClientOf(target.server.url)("restore", `${fixture.folder}/copy`);
+    return target.server.mqttUrl;
+  });
+});
 
-  const after = await connectDevice(fixture, target.server.mqttUrl, session);
-  await after.client.subscribeAsync("state", { qos: 1 });
-  assert.ok(after.sessionPresent);
-  assert.deepEqual((await after.take(3)).sort(), ["a/b 1", "a/b 2", "state on"]);
+scenario("the standby of a fault tolerance group continues the sessions", async (fixture) => {
+  const args = ["-js", "-store", "file", "-dir", "store", "-ft_group", "ft", "-p", "-1", "-mqtt", "-1"];
+  const active = await fixture.launch(args).ready();
+  const standby = fixture.launch(args);
+  await standby.line(/Starting in standby mode$/);
+  await checkHandover(fixture, await mqttUrlOf(active), async () => {
+    await active.kill();
+    return await mqttUrlOf(await standby.ready());
+  });
+});
+
+scenario("an auth callout admits an MQTT client with permissions, and refuses another", async (fixture) => {
+  const { server } = await serverInProcess(
+    fixture,
+    `${PLAIN}\n${callout.config("", "APP { jetstream: enabled }", 30)}`,
+  );
+  const service = await callout.serve(
+    server.url,
+    (request) =>
+      callout.responseTo(
+        request,
+        callout.userOf(request) === "ann" ? { rights: { pub: { deny: ["b"] } } } : { error: "no" },
+      ),
+  );
+  fixture.finally(() => service.close());
+  const { client } = await connectDevice(fixture, server.mqttUrl, { username: "ann", password: "p" });
+  await client.publishAsync("a", "1", { qos: 1 });
+  await assert.rejects(client.publishAsync("b", "1", { qos: 1 }), /Not authorized/);
+  await assert.rejects(connectDevice(fixture, server.mqttUrl, { username: "bob", password: "p" }), /Not authorized/);
+});
+
+scenario("a subscriber that never reads stalls nobody, and keeps its queue", async (fixture) => {
+  const { server } = await serverInProcess(fixture, `${PLAIN}\nmax_payload: 200KB, max_pending: 1MB`);
+  const session = { clientId: "stuck", ...PERSISTENT };
+  const [stuck, reader] = [
+    await connectDevice(fixture, server.mqttUrl, session),
+    await connectDevice(fixture, server.mqttUrl),
+  ];
+  for (const { client } of [stuck, reader]) await client.subscribeAsync("a", { qos: 1 });
+  stuck.client.stream.unpipe().pause();
+  for (let i = 0; i < 100; i++) await reader.client.publishAsync("a", `${i}`.padEnd(150_000), { qos: 1 });
+  const expected = Array.from({ length: 100 }, (_, i) => `a ${i}`);
+  for (const { take } of [reader, await connectDevice(fixture, server.mqttUrl, session)]) {
+    assert.deepEqual((await take(100)).map((text) => text.trim()), expected);
+  }
 });
 
 scenario("options without an mqtt block, as an older program builds them, still start a server", async (fixture) => {

@@ -10,6 +10,15 @@ const FAULT_COUNT = 5;
 const HEALING_MS = 120_000;
 /** After this time every lost connection has timed out. */
 const QUIET_MS = 15_000;
+/** The clients are in the first account. Each account has a stream that captures their topics. */
+const ACCOUNTS = `no_auth_user: a
+accounts {
+  A { jetstream: enabled, users: [{ user: a, password: a }], exports: [{ stream: "*.captured" }] }
+  B {
+    jetstream: enabled, users: [{ user: b, password: b }]
+    imports: [{ stream: { account: A, subject: "*.captured" } }]
+  }
+}`;
 
 export class MqttSimulation extends MqttSite {
   readonly publishers: readonly Publisher[];
@@ -23,7 +32,7 @@ export class MqttSimulation extends MqttSite {
   digest = 0;
 
   constructor(seed: number, readonly traces: boolean) {
-    super({ seed, nodes: seed % 3 === 0 ? 1 : 3 });
+    super({ seed, nodes: seed % 3 === 0 ? 1 : 3, config: ACCOUNTS });
     const { random } = this;
     const version = () => random.pick([4, 5] as const);
     this.publishers = [
@@ -70,7 +79,10 @@ export class MqttSimulation extends MqttSite {
   async script(): Promise<void> {
     const { random } = this;
     await this.sleep(1_000);
-    await (await this.leader!.nats()).api("STREAM.CREATE.S", { name: "S", subjects: ["p.captured", "will.captured"] });
+    for (const user of "ab") {
+      const config = { name: "S", subjects: ["p.captured", "will.captured"], no_ack: random.chance(0.3) };
+      await (await this.leader!.nats({ user, pass: user })).api("STREAM.CREATE.S", config);
+    }
     for (const device of [...this.subscribers, ...this.publishers]) this.spawn(() => device.run());
     await this.until(() => this.subscribers.every(({ isSubscribed }) => isSubscribed));
     for (const id of ["alone", "twin", "twin"]) this.spawn(() => this.visitors.run(id));

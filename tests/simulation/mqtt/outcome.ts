@@ -38,7 +38,8 @@ async function messagesOf(nats: NatsWire, stream: string): Promise<{ subject: st
 
 export async function checkOutcome(sim: MqttSimulation): Promise<void> {
   const nats = await sim.leader!.nats();
-  const captured = await messagesOf(nats, "S");
+  const importer = await sim.leader!.nats({ user: "b", pass: "b" });
+  const streams = { "the stream": await messagesOf(nats, "S"), "the importer": await messagesOf(importer, "S") };
   const shared = sim.subscribers.filter(({ filter }) => filter.startsWith("$share"));
   for (const publisher of sim.publishers) {
     for (const subscriber of sim.subscribers.filter((each) => !shared.includes(each))) {
@@ -46,10 +47,12 @@ export async function checkOutcome(sim: MqttSimulation): Promise<void> {
     }
     checkNumbers("the group", shared.flatMap((each) => each.numbersOf(publisher)), publisher, publisher.qos, false);
     if (!publisher.id.startsWith("captured")) continue;
-    const stored = captured.filter(({ subject }) => subject === `p.${publisher.id}`).map(({ text }) => Number(text));
-    checkNumbers("the stream", stored, publisher, publisher.qos);
+    for (const [who, captured] of Object.entries(streams)) {
+      const stored = captured.filter(({ subject }) => subject === `p.${publisher.id}`).map(({ text }) => Number(text));
+      checkNumbers(who, stored, publisher, publisher.qos);
+    }
   }
-  checkWills(sim, captured.map(({ text }) => text));
+  for (const captured of Object.values(streams)) checkWills(sim, captured.map(({ text }) => text));
   await checkRetained(sim);
   // What remains: a record per session, subscription and retained message.
   const left = (await messagesOf(nats, "$MQTT_broker")).map(({ subject }) => subject[0]).sort().join("");

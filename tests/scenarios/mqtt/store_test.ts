@@ -1,0 +1,32 @@
+/** The broker's stream on a store that compacts and encrypts. */
+import assert from "node:assert/strict";
+import { siteTest } from "../../support/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt_wire.ts";
+
+const MB = 1024 * 1024;
+
+for (const [kind, config] of [["plain", ""], ["encrypted", "streaming { encryption_key: k }"]] as const) {
+  siteTest(`compaction of the ${kind} store keeps what is queued and retained`, { config }, async (site) => {
+    const node = site.nodes[0]!;
+    const absent = await site.connect("absent", PERSISTENT);
+    await absent.subscribe("rare", 2);
+    await absent.disconnect();
+    const client = await site.connect("a", PERSISTENT);
+    await client.subscribe("busy");
+    const large = Uint8Array.from({ length: 900_000 }, () => site.random.below(256));
+    const expected = [];
+    for (let i = 0; i < 100; i++) {
+      await client.publish("busy", large);
+      await client.receive();
+      if (i % 10 > 0) continue;
+      await client.publish("rare", `${i}`, 2, { retain: true });
+      expected.push(`rare ${i}`);
+    }
+    await site.until(() => node.files.used < 30 * MB);
+    await node.restart();
+    const back = await site.connect("absent", PERSISTENT);
+    assert.deepEqual(await back.drain(), expected);
+    await back.subscribe("rare");
+    assert.deepEqual(await back.drain(), ["rare 90"]);
+  });
+}

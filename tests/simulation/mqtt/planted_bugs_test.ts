@@ -1,0 +1,27 @@
+/** The bugs that the MQTT simulation must find. */
+import { SessionLog } from "../../../src/server/mqtt/session_log.ts";
+import { Publications } from "../../../src/server/mqtt/publications.ts";
+import { type PlantedBug, replace, testCatching } from "../streams/planted_bugs.ts";
+import { mqttSimulation } from "./mqtt_simulation.ts";
+
+const BUGS: readonly PlantedBug[] = [
+  {
+    bug: "sends PUBACK before the commit",
+    seed: 27,
+    caughtBy: ["delivered as promised"],
+    plant: () => replace(SessionLog.prototype, "afterQuorum", () => (callback) => callback()),
+  },
+  {
+    bug: "ignores the receipt of a repeated QoS 2 message",
+    seed: 12,
+    caughtBy: ["delivered as promised"],
+    plant: () =>
+      replace(Publications.prototype, "publish", (original) =>
+        function (this: Publications, publication) {
+          publication.session.receipts.delete(publication.id);
+          return original.call(this, publication);
+        }),
+  },
+];
+
+testCatching(BUGS, (seed) => mqttSimulation.run(seed, { trace: false }));
