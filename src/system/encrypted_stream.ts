@@ -51,7 +51,8 @@ function onConnection(connection: Connection, onEnd: () => void): EncryptedStrea
       if (!held) readOnce();
     },
     write(chunk: Uint8Array, _encoding, done) {
-      connection.write(chunk).then(() => done(), done);
+      // An error would destroy the stream with its unread input. The reader learns of the failure after that input.
+      connection.write(chunk).then(() => done(), () => done());
     },
     destroy(error, done) {
       void connection.close();

@@ -68,12 +68,11 @@ class Splice {
   }
 
   async #inward(): Promise<void> {
+    // A reset by the peer ends the stream like a close, so that the bytes before it are still read.
+    await pass(this.#raw, this.#encrypted).catch(() => {});
     try {
-      await pass(this.#raw, this.#encrypted);
-      // The bytes before the end of the stream are still read.
       await (this.#encrypted.native as Deno.TcpConn).closeWrite();
     } catch {
-      // The other direction sees most failures too, but only this one sees a reset by the peer.
       this.#encrypted.close();
     }
   }
@@ -82,7 +81,8 @@ class Splice {
     try {
       await pass(this.#encrypted, this.#raw, this.#listenForHello());
     } catch {
-      // The peer is gone.
+      // The peer is gone, but its last bytes may be unread. The plain end closes when it has seen their end.
+      await pass(this.#encrypted, { write: () => Promise.resolve() }).catch(() => {});
     }
     this.#disconnect();
   }
@@ -112,7 +112,11 @@ class Splice {
 /**
  * Copies until the end of the stream. `look` sees the bytes as long as it returns true. Rejects if either side fails.
  */
-async function pass(from: Connection, to: Connection, look?: (bytes: Uint8Array) => boolean): Promise<void> {
+async function pass(
+  from: Connection,
+  to: Pick<Connection, "write">,
+  look?: (bytes: Uint8Array) => boolean,
+): Promise<void> {
   let buffer = new Uint8Array(SMALL_BUFFER);
   let smallReads = 0;
   let sinceYield = 0;

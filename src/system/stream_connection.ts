@@ -27,11 +27,13 @@ export abstract class StreamConnection implements Connection {
   #attached = false;
   #ended = false;
   #failure: NetworkFailed | undefined;
+  #writeFailure: NetworkFailed | undefined;
   #wakeReader: (() => void) | undefined;
 
   constructor(stream: Duplex, source?: Source) {
     this.#stream = stream;
     this.#source = source;
+    divertWriteErrors(stream, (cause) => this.#writeFailure ??= networkFailure("cannot write", cause));
     stream.on("close", () => this.#end());
     stream.on("error", (cause) => {
       this.#failure ??= networkFailure("the stream broke", cause);
@@ -74,6 +76,7 @@ export abstract class StreamConnection implements Connection {
       }
       this.#stream.write(bytes, (cause) => {
         if (cause) reject(networkFailure("cannot write", cause));
+        else if (this.#writeFailure !== undefined) reject(this.#writeFailure);
         else resolve();
       });
     });
@@ -117,4 +120,15 @@ export abstract class StreamConnection implements Connection {
     this.#wakeReader = undefined;
     wake?.();
   }
+}
+
+/** A stream destroys itself when a write fails, together with the input that the peer has sent before its reset. */
+function divertWriteErrors(stream: Duplex, report: (cause: Error) => void): void {
+  const reporting = (done: () => void) => (cause?: Error | null) => {
+    if (cause) report(cause);
+    done();
+  };
+  const [write, writeAll] = [stream._write.bind(stream), stream._writev?.bind(stream)];
+  stream._write = (chunk, encoding, done) => write(chunk, encoding, reporting(done));
+  if (writeAll !== undefined) stream._writev = (chunks, done) => writeAll(chunks, reporting(done));
 }

@@ -16,7 +16,7 @@ interface Full {
 }
 
 export interface OutboxOwner {
-  /** Called once if a write fails. The connection is unusable then. */
+  /** Called once if a write fails. All later output is discarded. */
   writeFailed(error: unknown): void;
 }
 
@@ -35,6 +35,7 @@ export class Outbox {
   /** When messages last began to go out, on the monotonic clock; 0 before the first. */
   messagesSentAt: Millis = 0;
 
+  /** Unset once a write has failed. */
   #connection: Connection | undefined;
   readonly #slabs: Slabs;
   readonly #clock: Clock;
@@ -123,14 +124,17 @@ export class Outbox {
         this.writingSince = this.#clock.now();
         if (this.hasMessages) this.messagesSentAt = this.writingSince;
         this.hasMessages = false;
-        await this.#connection!.write(slab.subarray(0, length));
+        try {
+          await this.#connection?.write(slab.subarray(0, length));
+        } catch (error) {
+          this.#connection = undefined;
+          if (!this.#closed) this.#owner.writeFailed(error);
+        }
         if (this.#closed) break;
         this.queued -= length;
         this.#slabs.give(slab);
         if (this.#waiters.length > 0) this.#wakeAll();
       }
-    } catch (error) {
-      if (!this.#closed) this.#owner.writeFailed(error);
     } finally {
       this.#writing = false;
       this.writingSince = 0;

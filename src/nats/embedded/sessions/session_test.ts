@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { eventually } from "../../../../tests/support/deadline.ts";
 import { withEmbedded, withStillTime } from "../../../../tests/support/embedded_nats.ts";
 import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
 import { pipeOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import { Failure, type FrameParser } from "../../wire/parser.ts";
 import { clientVerbs, Verb } from "../../wire/verbs.ts";
 import type { NatsServer } from "../mod.ts";
@@ -12,6 +14,8 @@ const PINGS = { first: 60_000, longestInterval: 60_000, roundTripAge: 0 };
 /** A minimal kind of session, which handles only PING. */
 class PingedSession extends Session {
   protected readonly isUnauthenticated = false;
+  pinged = 0;
+  reason = "";
 
   constructor(id: number, connection: Session["connection"], server: NatsServer) {
     super(id, connection, server, { verbs: clientVerbs, limits: server.limits, buffers: CLIENT_BUFFERS, pings: PINGS });
@@ -22,13 +26,16 @@ class PingedSession extends Session {
   }
 
   override frame(parser: FrameParser): boolean {
+    this.pinged++;
     if (parser.verb === Verb.Ping) this.write(new TextEncoder().encode("PONG\r\n"));
     else this.parseFailed(Failure.UnknownOperation);
     return this.isReady;
   }
 
   override refuse(): void {}
-  protected override left(): void {}
+  protected override left(reason: string): void {
+    this.reason = reason;
+  }
   override toString(): string {
     return `pinged:${this.id}`;
   }
@@ -83,3 +90,29 @@ Deno.test("an oversized message is read to its end, unless it is many times too 
     listener.close();
   });
 });
+
+for (const isEnded of [true, false]) {
+  Deno.test(`input is handled after a failed write until ${isEnded ? "its end" : "a timeout"}`, async () => {
+    await withStillTime({}, async (server, clock) => {
+      const network = new MemoryNetwork().host("10.0.0.1");
+      const listener = await network.listen({ host: "10.0.0.1", port: 1 });
+      const client = new RawNatsClient(pipeOf(await network.dial(listener.address, { timeout: 1_000 })));
+      const raw = (await listener.accept())!;
+      const broken: Connection = {
+        ...{ local: raw.local, remote: raw.remote, read: (into) => raw.read(into), close: () => raw.close() },
+        write: () => Promise.reject(new NetworkFailed("EPIPE", "broken pipe")),
+      };
+      const session = new PingedSession(1, broken, server);
+      const served = session.run();
+      for (let i = 1; i <= 3; i++) {
+        await client.send("PING\r\n");
+        await eventually(() => session.pinged === i && session.outbox.pending === 0 || undefined, "a discarded PONG");
+      }
+      assert.equal(session.closed, false);
+      await (isEnded ? client.close() : clock.advance(10_000));
+      await Promise.all([served, session.ended]);
+      assert.equal(session.reason, "Write Error");
+      listener.close();
+    });
+  });
+}

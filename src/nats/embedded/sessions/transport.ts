@@ -2,7 +2,7 @@
  * One connection, whatever protocol it speaks: reads its input within a budget, buffers its output, slows it down for
  * lagging consumers, counts its traffic, and closes it.
  */
-import type { Clock } from "../../../ports/clock.ts";
+import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
@@ -22,6 +22,8 @@ const CHANGES_PER_TURN = 500;
 const LINGER_TIME: Millis = 100;
 /** Reading stops after this many times the maximum payload, so that the write of a far larger message fails. */
 const LINGER_PAYLOADS = 4;
+/** How long input is still handled after a write has failed. Its end usually comes much earlier. */
+const LAST_INPUT_TIME: Millis = 10_000;
 
 /** What every session needs from its server. */
 export interface SessionHost {
@@ -54,6 +56,8 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   readonly #buffers: BufferSizes;
   #end: () => void = () => {};
   #closed = false;
+  /** Set once a write has failed. */
+  #cancelLastInput: Cancel | undefined;
   #inMessages = 0;
   #inBytes = 0;
   #outMessages = 0;
@@ -73,12 +77,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     this.started = clock.wall();
     this.#buffers = buffers;
     this.ended = new Promise((resolve) => this.#end = resolve);
-    this.outbox = new Outbox(connection, slabs, clock, {
-      writeFailed: (error) => {
-        this.logFailure("Write Error", `Error flushing: ${(error as Error).message}`);
-        this.close("Write Error");
-      },
-    });
+    this.outbox = new Outbox(connection, slabs, clock, { writeFailed: (error) => this.#writeFailed(error) });
   }
 
   /** Handles the complete frames in `bytes[from, to)` while {@link isReady}, and returns the offset of the rest. */
@@ -148,9 +147,20 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       if (error.code === "EPROTO") return this.closeForViolation(error.message);
-      const reason = error.code === "ECONNRESET" || error.code === "EPIPE" ? "Client Closed" : "Read Error";
-      this.server.closes.add(() => this.close(reason));
+      this.#inputEnded(error.code === "ECONNRESET" || error.code === "EPIPE" ? "Client Closed" : "Read Error");
     }
+  }
+
+  #inputEnded(reason: string): void {
+    this.server.closes.add(() => this.close(this.#cancelLastInput === undefined ? reason : "Write Error"));
+  }
+
+  /** A peer that closes with unread output resets the connection. What it sent before is still readable, and counts. */
+  #writeFailed(error: unknown): void {
+    if (this.#closed) return;
+    const { clock } = this.server;
+    this.logFailure("Write Error", `Error flushing: ${(error as Error).message}`);
+    this.#cancelLastInput = clock.wakeAt(clock.now() + LAST_INPUT_TIME, () => this.close("Write Error"));
   }
 
   /** Defers the next frame until `done` resolves. */
@@ -204,6 +214,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   close(reason: string, flush = false): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#cancelLastInput?.();
     this.stopTimers();
     this.left(reason);
     if (flush && this.outbox.pending > 0) this.#part();
@@ -249,7 +260,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     while (!this.#closed) {
       const count = await this.connection.read(buffer.free);
       if (this.#closed) return;
-      if (count === 0) return this.server.closes.add(() => this.close("Client Closed"));
+      if (count === 0) return this.#inputEnded("Client Closed");
       const begun = clock.now();
       this.reads++;
       buffer.filled += count;
