@@ -10,6 +10,7 @@ import { bytes } from "../../../tests/support/mesh.ts";
 import { token } from "../../../tests/support/nats_credentials.ts";
 import { Operator } from "../../../tests/support/operator.ts";
 import { quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
+import type { NatsServer } from "./mod.ts";
 
 const HERE = { host: "127.0.0.1", port: 0 };
 const [proxy, stranger, user] = [createUser(), createUser(), createUser()];
@@ -22,6 +23,19 @@ async function logIn(port: number, login: object, via?: KeyPair): Promise<RawNat
   const heard = await client.ask(quietConnect({ ...login, sig: sign(user), proxy_sig: via && sign(via) }));
   return Object.assign(client, { heard });
 }
+
+const page = (server: NatsServer, path: string) => JSON.parse(server.monitoring(path, new URLSearchParams())!.body);
+const proxyOf = (row: { proxy?: object }) => row.proxy;
+
+Deno.test("monitoring shows the trusted proxies, and the one that a client has come through", () =>
+  withConfigured(trusting(proxy), async (server) => {
+    for (const via of [proxy, undefined]) await logIn(server.address.port, {}, via);
+    const key = proxy.getPublicKey();
+    assert.deepEqual(page(server, "/connz").connections.map(proxyOf), [{ key }, undefined]);
+    assert.deepEqual(page(server, "/varz").proxies, { trusted: [{ key }] });
+    server.reload({ ...optionsFrom(""), ...HERE });
+    assert.equal(page(server, "/varz").proxies, undefined);
+  }));
 
 const [operator, account] = [new Operator(), createAccount()];
 const REQUIRING: readonly (readonly [name: string, text: string, login: object])[] = [
@@ -61,7 +75,7 @@ for (
         assert.equal((await logIn(leafPort(server), LOGIN, via)).heard, VIOLATION);
       }
       await logIn(leafPort(server), LOGIN, proxy);
-      assert.equal(server.leaves.list().length, 1);
+      assert.deepEqual(page(server, "/leafz").leafs.map(proxyOf), [{ key: proxy.getPublicKey() }]);
     }));
 }
 

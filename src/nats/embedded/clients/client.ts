@@ -90,6 +90,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
   refusalReason = "";
   /** See {@link Admission.review}. */
   review: Admission["review"];
+  proxyKey: Admission["proxyKey"];
   /** Whether a login is being checked. It becomes `outdated` if the users change meanwhile, and is then repeated. */
   login: "none" | "pending" | "outdated" = "none";
   /** Empty for a NATS client. */
@@ -280,6 +281,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.#permissions = admission.permissions;
     this.#user = admission.user;
     this.review = admission.review;
+    this.proxyKey = admission.proxyKey;
     this.#admitted = true;
     if (this.subscriptions.size > this.claimedSubscriptionLimit) {
       return this.fail("maximum subscriptions exceeded", "Maximum Subscriptions Exceeded");

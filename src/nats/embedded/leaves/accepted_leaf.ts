@@ -41,6 +41,7 @@ export class AcceptedLeaf extends Leaf {
   refusalReason = "";
   /** See {@link Admission.review}. */
   review: Admission["review"];
+  proxyKey: Admission["proxyKey"];
   readonly #port: LeafAcceptor;
   #permissions: Permissions | undefined;
   /** Its CONNECT, once it is authenticated. */
@@ -173,6 +174,7 @@ export class AcceptedLeaf extends Leaf {
     this.#isKnown = true;
     this.#introduction = connect;
     this.review = admission.review;
+    this.proxyKey = admission.proxyKey;
     this.#expectEnd(until);
     this.#tellKnown();
     this.#permissions = permissions;

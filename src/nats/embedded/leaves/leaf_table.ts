@@ -18,6 +18,8 @@ export interface LeafView {
   readonly roundTrip: Millis;
   /** The S2 mode or the WebSocket extension that this side writes with; empty if there is none. */
   readonly compression: string;
+  /** The public key of the trusted proxy that the peer has come through. */
+  readonly proxyKey?: string | undefined;
   readonly inMessages: number;
   readonly outMessages: number;
   readonly inBytes: number;

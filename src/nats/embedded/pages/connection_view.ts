@@ -44,6 +44,7 @@ export interface ConnectionView {
   readonly accountJwt?: string | undefined;
   readonly tlsVersion: string;
   readonly tlsCipher: string;
+  readonly proxyKey?: string | undefined;
 }
 
 /** The number of subscriptions that are retained for a closed connection. */
@@ -95,6 +96,7 @@ function viewWith(session: Client, subscriptions: ConnectionView["subscriptions"
     accountJwt: session.account.said?.options.jwt,
     tlsVersion: connection.tls?.version ?? "",
     tlsCipher: connection.tls?.cipher ?? "",
+    proxyKey: session.proxyKey,
   };
 }
 

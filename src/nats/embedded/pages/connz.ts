@@ -183,6 +183,7 @@ function view(
     ...(auth ? named("authorized_user", row.user) : {}),
     ...(auth && row.account !== GLOBAL_ACCOUNT ? { account: row.account } : {}),
     ...(auth ? { ...userTokenView(row.jwt), ...accountTagView(row.account, row.accountJwt) } : {}),
+    ...(row.proxyKey === undefined ? {} : { proxy: { key: row.proxyKey } }),
     ...(listed.length === 0
       ? {}
       : subs.detail

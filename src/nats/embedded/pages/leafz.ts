@@ -36,5 +36,6 @@ function view(leaf: LeafView, withSubjects: boolean) {
       ? { subscriptions_list: new LazyList(interests, ({ subject }) => readable(subject)) }
       : {}),
     ...(leaf.compression === "" ? {} : { compression: leaf.compression }),
+    ...(leaf.proxyKey === undefined ? {} : { proxy: { key: leaf.proxyKey } }),
   };
 }

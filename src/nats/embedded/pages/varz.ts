@@ -172,6 +172,7 @@ function counters(server: ShownServer) {
 function tail(server: ShownServer) {
   const { systemAccount, serverTags = [], serverMetadata: metadata } = server.options;
   const { pinnedAccountFailures } = server.totals;
+  const proxies = server.options.authorization?.proxies?.trusted ?? [];
   return {
     config_load_time: timeText(server.configured),
     ...(serverTags.length === 0 ? {} : { tags: serverTags }),
@@ -179,5 +180,6 @@ function tail(server: ShownServer) {
     ...(systemAccount === undefined ? {} : { system_account: systemAccount }),
     ...(pinnedAccountFailures === 0 ? {} : { pinned_account_fails: pinnedAccountFailures }),
     ocsp_peer_cache: {},
+    ...(proxies.length === 0 ? {} : { proxies: { trusted: proxies.map((key) => ({ key })) } }),
   };
 }

@@ -99,6 +99,8 @@ export interface OwnLogin {
 
 /** The account and rights that a connection was admitted with. */
 export interface Admission {
+  /** The public key of the trusted proxy that has vouched for the login. */
+  readonly proxyKey?: string;
   readonly account: Account;
   readonly permissions: Permissions | undefined;
   /** The name in monitoring; empty if no credentials were required. */

@@ -76,12 +76,14 @@ export class ProxyAuthorization implements Authenticator {
     return undefined;
   }
 
-  /** A reload reviews the result of an auth callout instead of repeating the login, so the review checks the key. */
+  /** Adds the key. A reload reviews an auth callout's result instead of repeating the login, so the review checks it. */
   #whileTrusted(key: string, admission: Admission | undefined): Admission | undefined {
-    const review = admission?.review;
-    if (admission === undefined || review === undefined) return admission;
+    if (admission === undefined) return undefined;
+    const { review } = admission;
+    if (review === undefined) return { ...admission, proxyKey: key };
     return {
       ...admission,
+      proxyKey: key,
       review: async () => this.#isTrustedNow(key) ? this.#whileTrusted(key, await review()) : undefined,
     };
   }
