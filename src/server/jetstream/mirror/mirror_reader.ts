@@ -34,6 +34,10 @@ const REMOVAL_TIMEOUT: Millis = 3_600_000;
 const HEARTBEAT_OR_FLOW_CONTROL = 100;
 const SILENT = failure(`timeout: no heartbeat from the origin for ${SILENCE_MAX / 1_000} s`);
 const NO_FLOW_CONTROL = failure("flow control replies do not reach the origin: import or allow $JS.FC.>");
+const WITHHELD = failure(
+  "the origin's next message does not arrive: a deny list such as deny_exports, or a lower max_payload, may withhold " +
+    "it. See the logs of the servers on its way, and filter its subject out or allow it",
+);
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -110,6 +114,8 @@ export class MirrorReader {
   #epoch = 0;
   #retryAfter = RETRY_FIRST;
   #lastPosition: Sequence = 0;
+  /** The consecutive sessions that have missed a delivery, with no new message since. */
+  #misses = 0;
   /** The time of the last contact with the origin; `undefined` before the first. */
   heardAt: Millis | undefined;
   /** The matching messages that the origin had not delivered yet at the last contact. */
@@ -162,7 +168,7 @@ export class MirrorReader {
       openFlowSubject: undefined,
       held: undefined,
     };
-    if (this.error !== NO_FLOW_CONTROL) this.error = undefined;
+    if (this.error !== NO_FLOW_CONTROL && this.error !== WITHHELD) this.error = undefined;
     this.pending = consumer.pending;
     this.heardAt = clock.now();
     this.#watch(session);
@@ -295,7 +301,7 @@ export class MirrorReader {
     const { consumer, position, last } = session;
     endStall(session);
     // A delivery was lost in transit, or the origin has a new leader.
-    if (message.number !== last.number + 1) return this.reconnect();
+    if (message.number !== last.number + 1) return this.#missedDelivery();
     // Treating these as duplicates would acknowledge messages that were never stored.
     if (message.sequence < consumer.start && message.sequence <= position) {
       const problem = `the origin delivers sequence ${message.sequence}, but ${position} is already stored here`;
@@ -335,21 +341,35 @@ export class MirrorReader {
     session.last = { sequence, number, pending };
     this.pending = pending;
     // An origin that has not reached the start sequence yet delivers from its end.
-    if (sequence > session.position && sequence >= session.consumer.start) this.#sink.push(message);
+    if (sequence <= session.position || sequence < session.consumer.start) return;
+    this.#missesNothing();
+    this.#sink.push(message);
+  }
+
+  /** One miss is an accident. The origin cannot tell that a server on the way drops a delivery, but that repeats. */
+  #missedDelivery(): void {
+    this.reconnect(++this.#misses > 1 ? WITHHELD : undefined);
+  }
+
+  #missesNothing(): void {
+    this.#misses = 0;
+    if (this.error === WITHHELD) this.error = undefined;
   }
 
   #handleStatus(session: Session, { code, lastNumber, flowSubject }: Status): void {
     if (code === 0) return;
     const { last } = session;
-    if (code !== HEARTBEAT_OR_FLOW_CONTROL || (lastNumber ?? last.number) !== last.number) return this.reconnect();
+    if (code !== HEARTBEAT_OR_FLOW_CONTROL) return this.reconnect();
+    if ((lastNumber ?? last.number) !== last.number) return this.#missedDelivery();
     if (flowSubject !== (session.lastFlowSubject ?? flowSubject) || flowSubject === undefined) {
       endStall(session);
       if (this.error === NO_FLOW_CONTROL) this.error = undefined;
     }
     if (flowSubject === undefined) {
       // The origin is idle and not stalled, so whatever was pending has left it.
-      if (lastNumber !== undefined) this.pending = 0;
-      return;
+      if (lastNumber === undefined) return;
+      this.pending = 0;
+      return this.#missesNothing();
     }
     if (flowSubject === session.openFlowSubject) return;
     if (session.stall?.isDrained === true) {

@@ -89,6 +89,25 @@ Deno.test("a mirror keeps the origin's sequences, and reconnects where a deliver
   assert.deepEqual([stored(), origin.starts], [[2, 3, 6, 7], [1, 7, 8]]);
 });
 
+Deno.test("a delivery that is lost again and again is reported until it arrives or leaves the origin", async () => {
+  for (const arrives of [true, false]) {
+    const { clock, origin, stored, status } = await fixture("limits", SOURCE, [1, 2, 3]);
+    const errors = [];
+    origin.deliver([1]);
+    for (const next of [() => origin.deliver([3]), () => origin.heartbeat(), () => origin.deliver([3])]) {
+      origin.lose();
+      next();
+      await clock.advance(1_000);
+      errors.push(/does not arrive: a deny list/.test(status().error?.description ?? ""));
+    }
+    assert.deepEqual([errors, stored(), origin.starts], [[false, true, true], [1], [1, 2, 2, 2]]);
+    if (arrives) origin.deliver([2]);
+    else origin.heartbeat();
+    await clock.settle();
+    assert.equal(status().error, undefined);
+  }
+});
+
 Deno.test("a work queue gets its ack only after the commit, and the lag counts what is not stored", async () => {
   const { clock, origin, hooks, stored, status } = await fixture("work queue", SOURCE, [1, 2, 3, 4, 5]);
   assert.equal(status().lag, 5);
