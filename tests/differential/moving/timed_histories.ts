@@ -7,7 +7,7 @@ import type { Fields, History, Step } from "../history.ts";
 
 /** The milliseconds after which every timer has fired. */
 export const TIMERS_END = 11_000;
-export const SCHEDULE_TARGET = "a.z";
+export const SCHEDULE_TARGET = "a.zö";
 const SECOND = 1e9;
 const HOUR = 3_600 * SECOND;
 const RELATIVE_SCHEDULE = /^(at|yearly) in (\d+)s$/;
@@ -30,7 +30,7 @@ export function timedHistory(random: SeededRandom): { readonly before: History; 
       if (random.chance(0.15)) {
         return { kind: "ack", consumer: "A", back: random.below(3), repeat: false, body: "+ACK" };
       }
-      return publish(random.pick(["a.x", "a.y"]), random.chance(0.7) ? { "Nats-TTL": random.pick(ttls) } : {});
+      return publish(random.pick(["a.x", "a.東"]), random.chance(0.7) ? { "Nats-TTL": random.pick(ttls) } : {});
     });
   const ages = random.chance(0.3);
   const stream: Fields = {
@@ -41,7 +41,7 @@ export function timedHistory(random: SeededRandom): { readonly before: History; 
     { kind: "create stream", fields: stream },
     { kind: "create consumer", consumer: "A", fields: { ack_policy: "explicit", ack_wait: HOUR } },
     ...activity(["1s", "4s", "9s", "1h", "never"]),
-    ...ages ? [] : [publish("s.1", { ...random.pick(SCHEDULES), "Nats-Schedule-Target": SCHEDULE_TARGET })],
+    ...ages ? [] : [publish("s.ü", { ...random.pick(SCHEDULES), "Nats-Schedule-Target": SCHEDULE_TARGET })],
     { kind: "unsubscribe", consumer: "A" },
   ];
   return { before, after: [{ kind: "update stream", fields: { max_age: 0 } }, pull(3), ...activity(["1h"]), pull(30)] };

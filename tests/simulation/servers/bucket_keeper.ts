@@ -37,7 +37,7 @@ export class BucketKeeper {
   /** Changes one key, and returns a line for the trace. */
   async step(): Promise<string> {
     const { name } = this.#client;
-    const subject = `${BUCKET}.${name}.${this.#random.between(1, KEYS)}`;
+    const subject = `${BUCKET}.${name}.ü${this.#random.between(1, KEYS)}`;
     const kept = this.#kept.get(subject) ?? [];
     const how = this.#random.pick(["put", "put", "put", "replace", "purge", "delete"] as const);
     if (how === "purge") {

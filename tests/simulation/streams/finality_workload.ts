@@ -5,7 +5,8 @@ import { Client, type Headers, idOf, jsonOf, payload, randomSize, type Reply } f
 import { converge, type Environment, type Workload } from "./workload.ts";
 
 const EXPECTED = "Nats-Expected-Last-Subject-Sequence";
-const KEY = "$KV.locks.leader";
+const KEY = "$KV.locks.leader.東";
+const SHARED = "shared.ü";
 const CREATES_MAX = 15;
 
 export class FinalityWorkload implements Workload {
@@ -35,7 +36,7 @@ export class FinalityWorkload implements Workload {
     await this.#admin.createStream("KV_locks", { subjects: ["$KV.locks.>"] });
     await this.#admin.createStream("queue", { retention: "workqueue", max_msgs: 3, discard: "new" });
     await this.#admin.createConsumer("queue", "worker", { ack_policy: "explicit", ack_wait: 1e9 });
-    await this.#admin.createStream("shared", {});
+    await this.#admin.createStream("shared", { subjects: [SHARED] });
     for (const name of ["ka", "kb", "kc"]) this.#clients.push(spawn(() => this.#contend(client(name))));
     this.#clients.push(spawn(() => this.#produce(client("q"))), spawn(() => this.#shareInbox(client("s"))));
     this.#clients.push(spawn(() => this.#raceCreates(client("create1"), client("create2"))));
@@ -125,7 +126,7 @@ export class FinalityWorkload implements Workload {
       this.#sharedAcks.add(seq);
     });
     for (let n = 1; this.#environment.isFaulty(); n++, await client.pause(150)) {
-      client.send("shared", inbox, payload(`s${n}`));
+      client.send(SHARED, inbox, payload(`s${n}`));
     }
   }
 
