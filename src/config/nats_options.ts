@@ -100,7 +100,7 @@ export interface NatsOptions {
   jetstreamServerLimits?: ServerLimits;
   /** `key` and `cipher` of the jetstream block while files are read. They then move to the streaming options. */
   jetstreamEncryption?: { key: string; cipher: string };
-  /** `prev_key` of the jetstream block. Only the import of a nats-server's directory uses it. */
+  /** `prev_key` of the jetstream block. It opens what was encrypted before a change of the key. */
   jetstreamPreviousKey?: string;
   /** Whether JetStream clients are served. */
   jetstream: boolean;

@@ -4,7 +4,9 @@ import { AckPolicy, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { startServer } from "../../mod.ts";
+import { adminClientOf } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
+import { serverInProcess } from "../support/server_in_process.ts";
 
 function filesWith(text: string, directory: string): string[] {
   return [...Deno.readDirSync(directory)].flatMap(({ name, isDirectory }) => {
@@ -45,4 +47,29 @@ for (const clustered of [false, true]) {
       });
     },
   );
+}
+
+for (const clustered of [false, true]) {
+  scenario(`prev_key changes the key, and a backup retires the old one; clustered: ${clustered}`, async (fixture) => {
+    const cluster = clustered ? "streaming { cluster { node_id: a, bootstrap: true } }" : "";
+    /** Puts a key, and returns all keys. */
+    const visit = async (keys: string, key: string, store = "data", ...command: string[]) => {
+      const { server } = await serverInProcess(fixture, `jetstream { ${keys} }\n${cluster}`, store);
+      if (command.length > 0) assert.equal((await adminClientOf(server.url)(...command)).code, 0);
+      const connection = await connect({ servers: server.url });
+      const bucket = await new Kvm(connection).create("b");
+      await bucket.put(key, "v");
+      const held = await Array.fromAsync(await bucket.keys());
+      await connection.close();
+      await server.stop();
+      return held;
+    };
+    const file = `${fixture.folder}/backup`;
+    await visit("key: old", "a");
+    await assert.rejects(visit("key: new, prev_key: wrong", "x"), /key is not the one/);
+    assert.deepEqual(await visit("key: new, prev_key: old, cipher: chacha", "b"), ["a", "b"]);
+    await assert.rejects(visit("key: new", "x"), /stream "KV_b" has messages up to sequence 1 under an earlier/);
+    assert.deepEqual(await visit("key: new, prev_key: old", "c", "data", "backup", file), ["a", "b", "c"]);
+    assert.deepEqual(await visit("key: new", "d", "restored", "restore", file), ["a", "b", "d"]);
+  });
 }

@@ -101,7 +101,6 @@ scenario("prev_key opens the old directory, and key alone the new store", async 
   const old = new OldDirectory(fixture, "2.15-chacha");
   await assert.rejects(old.start([], "jetstream { key: new, prev_key: wrong }"), /encrypted with another key/);
   await (await old.start([], `jetstream { key: new, prev_key: "${STORE_KEY}" }`)).server.stop();
-  await assert.rejects(old.start([], "jetstream { key: newer, prev_key: new }"), /key is not the one/);
   await assertServes(await (await old.start([], "jetstream { key: new }")).connect(), old.store);
 });
 

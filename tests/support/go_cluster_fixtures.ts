@@ -185,7 +185,7 @@ export function messagesIn(store: string, channel: string, from: number, key: st
   const files = systemFiles();
   const opener = key === undefined
     ? undefined
-    : new Sealer(masterKey(new TextEncoder().encode(key)), channel, AES, new Uint8Array(4), 0);
+    : new Sealer({ current: masterKey(new TextEncoder().encode(key)) }, channel, AES, new Uint8Array(4), 0);
   const hash = createHash("sha256");
   let first = 0;
   let last = 0;

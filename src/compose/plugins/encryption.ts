@@ -18,6 +18,12 @@ export function metadataDecryptorOf(options: Options, system: System): MetadataD
   return metadataDecryptor(settingsOf(options, system));
 }
 
-function settingsOf({ streaming }: Options, { random }: System): EncryptionOptions {
-  return { key: new TextEncoder().encode(streaming.encryptionKey ?? ""), cipher: streaming.encryptionCipher, random };
+function settingsOf({ streaming, nats }: Options, { random }: System): EncryptionOptions {
+  const bytesOf = (key: string | null | undefined) => new TextEncoder().encode(key ?? "");
+  return {
+    key: bytesOf(streaming.encryptionKey),
+    previousKey: bytesOf(nats.jetstreamPreviousKey),
+    cipher: streaming.encryptionCipher,
+    random,
+  };
 }

@@ -39,12 +39,6 @@ export function ineffectiveNats(nats: NatsOptions): string[] {
   if (requiresProxy && (nats.trustedProxies ?? []).length === 0) {
     warnings.push('"proxy_required" refuses every login that it applies to, because "proxies" has no trusted key');
   }
-  if ((nats.jetstreamPreviousKey ?? "") !== "") {
-    warnings.push(
-      '"prev_key" of "jetstream" only opens a nats-server\'s directory for the import: ' +
-        "to change the key of this server's store, back it up and restore it into a new one",
-    );
-  }
   if (profPort !== 0) warnings.push('"prof_port" has no effect: this server has no profiling port');
   warnings.push(...jetstreamUnused.map((key) => `"${key}" of "jetstream" has no effect`));
   for (const { name, jetstreamUnused: keys = [] } of nats.accounts) {

@@ -232,7 +232,7 @@ const jetstreamRows: readonly OptionRow[] = [
     ...JETSTREAM,
     keys: ["prev_encryption_key", "prev_key", "prev_ek"],
     help:
-      "Opens the files of a nats-server's directory that `key` does not, for the import. It does not change the key of a store",
+      "The key before a [change](security.md#changing-the-key). It also opens a nats-server's directory for the import",
   },
   {
     ...JETSTREAM,

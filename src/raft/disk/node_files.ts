@@ -3,6 +3,7 @@
  * nor truncates them.
  */
 import { FileFailed, type Files } from "../../ports/files.ts";
+import { StartFailed } from "../../protocol/errors.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { HardStateFile, identityInLog, Wal } from "../log/mod.ts";
 import type { CheckedOptions } from "../raft_options.ts";
@@ -28,7 +29,7 @@ export interface Expected {
   readonly log: boolean;
 }
 
-/** Opens or creates the files in `directory`. Throws CorruptState, or FileFailed if they are inaccessible. */
+/** Opens or creates the files in `directory`. Throws CorruptState, StartFailed for a wrong key, or FileFailed. */
 export function openNodeFiles(
   files: Files,
   directory: string,
@@ -55,6 +56,7 @@ export function openNodeFiles(
     const { logCacheSize: cacheEntries, segmentBytes } = options;
     wal = checked(() => new Wal(files, `${directory}/log`, { identity, cacheEntries, segmentBytes, seal }));
     checkTogether(wal, found[0], directory);
+    if (seal !== undefined) checkKey(wal, found[0]);
     return { vote, snapshots, found, wal };
   } catch (error) {
     vote.close();
@@ -99,6 +101,30 @@ function checkTogether(wal: Wal, snapshot: Snapshot | undefined, directory: stri
     throw new CorruptState(
       `cluster log ${wal.directory} ends at entry ${wal.lastIndex} although entry ${wal.commitHint} was committed`,
     );
+  }
+}
+
+/** After a change of the key, the oldest entries may need one that is gone. A snapshot can replace those. */
+function checkKey(wal: Wal, snapshot: Snapshot | undefined): void {
+  if (opensFirstEntry(wal)) return;
+  const { index = 0, term } = snapshot?.mark ?? {};
+  // A log that disagrees with the snapshot is discarded later.
+  if (index > wal.baseIndex && wal.term(index) !== term) return;
+  wal.cut(index);
+  if (opensFirstEntry(wal)) return;
+  throw new StartFailed(
+    `cluster log ${wal.directory}: entry ${wal.baseIndex + 1} cannot be decrypted: give the key that it was written ` +
+      'with, as "prev_key" in the jetstream block if the key has changed',
+  );
+}
+
+function opensFirstEntry(wal: Wal): boolean {
+  try {
+    if (wal.lastIndex > wal.baseIndex) wal.read(wal.baseIndex + 1, wal.baseIndex + 2, 0);
+    return true;
+  } catch (error) {
+    // A read error says nothing about the key, and is handled where the entry is needed.
+    return error instanceof FileFailed;
   }
 }
 

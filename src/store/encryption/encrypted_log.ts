@@ -15,6 +15,8 @@ import type { MessageCipher } from "./message_cipher.ts";
 import { SealBroken } from "./sealer.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";
 
+const SCAN_BYTES = 1 << 20;
+
 export class EncryptedLog extends WrappedLog implements MessageLog {
   readonly summary?: MessageSummary;
   readonly #channel: string;
@@ -86,6 +88,32 @@ export class EncryptedLog extends WrappedLog implements MessageLog {
       if (!(error instanceof StoreFailed || error instanceof Malformed)) throw error;
     }
     return result;
+  }
+
+  /** Whether the newest message that either key decrypts needs the previous key. Rejects with StoreFailed. */
+  async endsWithPreviousKey(): Promise<boolean> {
+    let isPrevious: boolean | undefined;
+    const visit: MessageVisitor = (_sequence, buffer, start, end) => {
+      try {
+        if (this.#cipher.open(buffer, start, end) !== undefined) isPrevious = this.#cipher.usedPreviousKey;
+      } catch (error) {
+        // A plain payload can look sealed.
+        if (!(error instanceof SealBroken || error instanceof Malformed)) throw error;
+      }
+      return true;
+    };
+    const { first, last, count } = this.inner;
+    for (let to = last, span = 1; count > 0 && to >= first && isPrevious === undefined; to -= span, span *= 2) {
+      for (let next = Math.max(first, to - span + 1); next <= to;) {
+        try {
+          next = Math.max(next + 1, await this.inner.read(next, to, SCAN_BYTES, visit));
+        } catch (error) {
+          if (!(error instanceof MessagesUnreadable) || error.mayPass) throw error;
+          next = Math.max(next, error.to) + 1;
+        }
+      }
+    }
+    return isPrevious === true;
   }
 
   compact(request: CompactionRequest): Awaitable<boolean> {

@@ -13,16 +13,27 @@ import type { Random } from "../../ports/random.ts";
 import { type MetadataLog, StoreFailed } from "../../ports/store.ts";
 import { STREAM_KEY } from "../../protocol/jetstream/mod.ts";
 import { SEALED_METADATA } from "../../protocol/sealed_metadata.ts";
-import { type Cipher, derivedKey, SealBroken, type Sealer, sealerWithRandomNonce } from "./sealer.ts";
+import { type Cipher, derivedKey, type MasterKeys, SealBroken, type Sealer, sealerWithRandomNonce } from "./sealer.ts";
+
+interface StoredRecord {
+  /** Its key in the inner store. */
+  readonly place: string;
+  readonly key: string;
+  readonly text: string;
+  /** Whether it is sealed with the current key. */
+  readonly isCurrent: boolean;
+}
 
 export class MetadataCipher {
   readonly #sealer: Sealer;
   readonly #hashKey: Buffer;
+  readonly #hasPreviousKey: boolean;
 
-  constructor(master: Buffer, cipher: Cipher, random: Random) {
+  constructor(keys: MasterKeys, cipher: Cipher, random: Random) {
     // Channel names contain no spaces, so these keys are no channel's.
-    this.#sealer = sealerWithRandomNonce(master, " notes", cipher, random);
-    this.#hashKey = derivedKey(master, " note keys");
+    this.#sealer = sealerWithRandomNonce(keys, " notes", cipher, random);
+    this.#hashKey = derivedKey(keys.current, " note keys");
+    this.#hasPreviousKey = keys.previous !== undefined;
   }
 
   wrap(inner: MetadataLog): MetadataLog {
@@ -34,25 +45,37 @@ export class MetadataCipher {
   }
 
   /**
-   * Returns the records in plain text. If a migration was interrupted a record is there twice, and the encrypted one
-   * counts. Throws StoreFailed `corrupt` for a wrong key.
+   * Returns the records in plain text. If a migration was interrupted a record is there twice, and the one under the
+   * current key counts. Throws StoreFailed `corrupt` for a wrong key.
    */
   open(stored: ReadonlyMap<string, string>): Map<string, string> {
-    const metadata = new Map(plainMetadata(stored));
-    for (const text of stored.values()) if (text.startsWith(SEALED_METADATA)) metadata.set(...this.#openOne(text));
-    return metadata;
+    const records = this.#read(stored).sort((a, b) => Number(a.isCurrent) - Number(b.isCurrent));
+    return new Map(records.map(({ key, text }) => [key, text]));
   }
 
-  /** Encrypts the records that were stored in plain text, and returns whether there were any. The caller flushes. */
+  /**
+   * Encrypts the records that are stored in plain text or under the previous key, and returns whether there were any.
+   * The caller flushes.
+   */
   migrate(stored: ReadonlyMap<string, string>, inner: MetadataLog): boolean {
-    const plain = plainMetadata(stored);
+    const candidates = this.#hasPreviousKey ? stored : [...stored].filter(([, text]) => !isSealedText(text));
+    const outdated = this.#read(candidates).filter(({ isCurrent }) => !isCurrent);
     // The configuration comes first: once a record is hidden from older releases, they must not start.
-    for (const [key, text] of plain.sort(([a], [b]) => Number(b === STREAM_KEY) - Number(a === STREAM_KEY))) {
+    outdated.sort((a, b) => Number(b.key === STREAM_KEY) - Number(a.key === STREAM_KEY));
+    for (const { place, key, text } of outdated) {
       const storedKey = this.#storedKey(key);
-      if (storedKey === key || !stored.has(storedKey)) inner.set(storedKey, this.#storedText(key, text));
-      if (storedKey !== key) inner.delete(key);
+      if (storedKey === place || !stored.has(storedKey)) inner.set(storedKey, this.#storedText(key, text));
+      if (storedKey !== place) inner.delete(place);
     }
-    return plain.length > 0;
+    return outdated.length > 0;
+  }
+
+  #read(stored: Iterable<readonly [string, string]>): StoredRecord[] {
+    return Array.from(stored, ([place, storedText]) => {
+      if (!isSealedText(storedText)) return { place, key: place, text: storedText, isCurrent: false };
+      const [key, text] = this.#openOne(storedText);
+      return { place, key, text, isCurrent: !this.#sealer.usedPreviousKey };
+    });
   }
 
   #storedKey(key: string): string {
@@ -81,6 +104,6 @@ export class MetadataCipher {
   }
 }
 
-function plainMetadata(stored: ReadonlyMap<string, string>): [key: string, text: string][] {
-  return [...stored].filter(([, text]) => !text.startsWith(SEALED_METADATA));
+function isSealedText(text: string): boolean {
+  return text.startsWith(SEALED_METADATA);
 }

@@ -1,9 +1,7 @@
 /** Wraps any store, and encrypts messages, summaries and channel metadata records on their way into it. */
-import type { Buffer } from "node:buffer";
 import type { Random } from "../../ports/random.ts";
 import {
   type ChannelStore,
-  type MessageLog,
   type RecoveredChannel,
   type RecoveredState,
   type Store,
@@ -12,13 +10,16 @@ import {
 import type { MetadataDecryptor } from "../../protocol/sealed_metadata.ts";
 import { EncryptedLog } from "./encrypted_log.ts";
 import { MetadataCipher } from "./encrypted_metadata.ts";
+import { type KeyedChannel, recordPreviousKey, requireEarlierKeys, withoutKeyRecords } from "./key_change.ts";
 import { MessageCipher } from "./message_cipher.ts";
-import { AES, CHACHA, type Cipher, masterKey } from "./sealer.ts";
+import { AES, CHACHA, type Cipher, masterKey, type MasterKeys } from "./sealer.ts";
 import { WrappedStore } from "../wrapped_store.ts";
 
 export interface EncryptionOptions {
   /** Overwritten with zeros when it is no longer needed. */
   readonly key: Uint8Array;
+  /** Opens what was sealed before a change of the key. Overwritten like `key`. */
+  readonly previousKey?: Uint8Array | undefined;
   /** `AES` or `CHACHA`, case-insensitive. If empty, the CPU architecture decides. */
   readonly cipher: string;
   /** The CPU architecture, e.g. `x86_64`. Only used when `cipher` is empty. */
@@ -33,9 +34,10 @@ const MAX_KEY_TRIES = 16;
 export function encrypted(inner: Store, options: EncryptionOptions): Store {
   requireKey(options);
   const cipher = cipherOf(options);
-  const master = masterKey(options.key);
+  const keys = keysOf(options);
   options.key.fill(0);
-  return new EncryptedStore(inner, master, cipher, options.random);
+  options.previousKey?.fill(0);
+  return new EncryptedStore(inner, keys, cipher, options.random);
 }
 
 /**
@@ -44,8 +46,14 @@ export function encrypted(inner: Store, options: EncryptionOptions): Store {
  */
 export function metadataDecryptor(options: EncryptionOptions): MetadataDecryptor {
   requireKey(options);
-  const cipher = new MetadataCipher(masterKey(options.key), cipherOf(options), options.random);
+  const cipher = new MetadataCipher(keysOf(options), cipherOf(options), options.random);
   return (metadata) => cipher.open(metadata);
+}
+
+/** An empty previous key, or one that equals the key, is left out. */
+export function keysOf({ key, previousKey = new Uint8Array(0) }: EncryptionOptions): MasterKeys {
+  const [current, previous] = [masterKey(key), masterKey(previousKey)];
+  return previousKey.length === 0 || previous.equals(current) ? { current } : { current, previous };
 }
 
 /** Throws StoreFailed `refused` when there is no key. */
@@ -68,19 +76,19 @@ export function cipherOf({ cipher, architecture = "x86_64" }: EncryptionOptions)
 }
 
 class EncryptedStore extends WrappedStore {
-  readonly #master: Buffer;
+  readonly #keys: MasterKeys;
   readonly #cipher: Cipher;
   readonly #random: Random;
   readonly #metadata: MetadataCipher;
   readonly readOwner?: () => string;
   readonly writeOwner?: (text: string) => void;
 
-  constructor(inner: Store, master: Buffer, cipher: Cipher, random: Random) {
+  constructor(inner: Store, keys: MasterKeys, cipher: Cipher, random: Random) {
     super(inner);
-    this.#master = master;
+    this.#keys = keys;
     this.#cipher = cipher;
     this.#random = random;
-    this.#metadata = new MetadataCipher(master, cipher, random);
+    this.#metadata = new MetadataCipher(keys, cipher, random);
     if (inner.readOwner !== undefined) this.readOwner = () => inner.readOwner!();
     if (inner.writeOwner !== undefined) this.writeOwner = (text) => inner.writeOwner!(text);
   }
@@ -90,16 +98,22 @@ class EncryptedStore extends WrappedStore {
     const state = await this.inner.recover();
     if (state === undefined) return undefined;
     const channels = new Map<string, RecoveredChannel>();
+    const keyed: KeyedChannel[] = [];
     for (const [name, channel] of state.channels) {
-      const metadata = channel.notes === undefined ? {} : { notes: this.#metadata.open(channel.notes) };
-      channels.set(name, { ...channel, ...metadata, store: this.wrap(channel.store) });
+      const store = this.wrap(channel.store);
+      const records = this.#metadata.open(channel.notes ?? new Map());
+      channels.set(name, { ...channel, ...(channel.notes && { notes: withoutKeyRecords(records) }), store });
+      keyed.push({ name, messages: store.messages, log: store.notes, records });
     }
-    await checkKey(channels);
+    for (const channel of keyed) requireEarlierKeys(channel, this.#keys);
+    await checkKey(keyed);
     for (const channel of state.channels.values()) await this.#migrateMetadata(channel);
+    const { previous } = this.#keys;
+    if (previous !== undefined) { for (const channel of keyed) await recordPreviousKey(channel, previous); }
     return { ...state, channels };
   }
 
-  /** Encrypts the records of earlier releases, so that each record has one stored key from then on. */
+  /** Encrypts the records of earlier releases and keys anew, so that each record has one stored key from then on. */
   async #migrateMetadata({ store: { notes: log }, notes: metadata }: RecoveredChannel): Promise<void> {
     if (log === undefined || metadata === undefined) return;
     try {
@@ -112,18 +126,17 @@ class EncryptedStore extends WrappedStore {
 
   protected wrap(channel: ChannelStore): ChannelStore & { readonly messages: EncryptedLog } {
     const { name, messages: inner, notes: metadata } = channel;
-    const cipher = new MessageCipher(name, this.#master, this.#cipher, this.#random, inner.last + 1);
+    const cipher = new MessageCipher(name, this.#keys, this.#cipher, this.#random, inner.last + 1);
     const messages = new EncryptedLog(name, inner, cipher);
     return { ...channel, messages, ...(metadata === undefined ? {} : { notes: this.#metadata.wrap(metadata) }) };
   }
 }
 
 /** Tries the newest and the oldest message of each channel. One that opens proves the key right. */
-async function checkKey(channels: ReadonlyMap<string, RecoveredChannel>): Promise<void> {
+async function checkKey(channels: readonly KeyedChannel[]): Promise<void> {
   let refusal: string | undefined;
   let tries = 0;
-  for (const [name, { store }] of channels) {
-    const messages = store.messages as MessageLog & EncryptedLog;
+  for (const { name, messages } of channels) {
     if (messages.count === 0) continue;
     for (const sequence of [messages.last, messages.first]) {
       const tried = await messages.tryKey(sequence);

@@ -68,7 +68,7 @@ Deno.test("a store with readable subjects, records and summary opens, is migrate
   const place = new Place();
   const { store, foo } = await place.withChannel();
   const fields = MsgProto.encode({ subject: "old.key", data: bytesOf("value") });
-  const cipher = new MessageCipher("foo", masterKey(bytesOf("key")), AES, random, 1);
+  const cipher = new MessageCipher("foo", { current: masterKey(bytesOf("key")) }, AES, random, 1);
   const length = cipher.seal(fields, 0, fields.length, true)!;
   foo.messages.append(1, 5n, cipher.scratch, 0, length);
   foo.notes!.set("kept", "1");

@@ -6,12 +6,11 @@
  * marked by a leading space, which no subject has. All fields of such a message use a second key, so that an older release
  * finds the message unreadable instead of delivering it under a garbled subject.
  */
-import type { Buffer } from "node:buffer";
 import type { Random } from "../../ports/random.ts";
 import { HEADERS_TAG } from "../../protocol/message_headers.ts";
 import type { Offset, Sequence } from "../../protocol/units.ts";
 import { varintLength, VarintReader, writeVarint } from "../../protocol/varint.ts";
-import { type Cipher, isSealed, SEALED_OVERHEAD, Sealer, sealerWithRandomNonce } from "./sealer.ts";
+import { type Cipher, isSealed, type MasterKeys, SEALED_OVERHEAD, Sealer, sealerWithRandomNonce } from "./sealer.ts";
 
 const SUBJECT_TAG = 0x12;
 const DATA_TAG = 0x22;
@@ -23,6 +22,8 @@ const FIRST_SCRATCH = 4096;
 export class MessageCipher {
   /** Holds the result of {@link seal} or {@link open} from offset 0, until the next call. */
   scratch: Uint8Array = new Uint8Array(FIRST_SCRATCH);
+  /** Whether the last message that {@link open} has decrypted needed the previous key. */
+  usedPreviousKey = false;
   readonly #name: Uint8Array;
   readonly #channelSealer: Sealer;
   readonly #makeStreamSealer: () => Sealer;
@@ -35,12 +36,12 @@ export class MessageCipher {
   #to: Offset = 0;
 
   /** `next`: the sequence that the channel stores next. */
-  constructor(channel: string, master: Buffer, cipher: Cipher, random: Random, next: Sequence) {
+  constructor(channel: string, keys: MasterKeys, cipher: Cipher, random: Random, next: Sequence) {
     const salt = new Uint8Array(4);
     random.fill(salt);
     this.#name = new TextEncoder().encode(channel);
-    this.#channelSealer = new Sealer(master, channel, cipher, salt, next);
-    this.#makeStreamSealer = () => sealerWithRandomNonce(master, `${channel} subjects`, cipher, random);
+    this.#channelSealer = new Sealer(keys, channel, cipher, salt, next);
+    this.#makeStreamSealer = () => sealerWithRandomNonce(keys, `${channel} subjects`, cipher, random);
   }
 
   /** Seals with the second key. Plain channels never need it. */
@@ -84,6 +85,7 @@ export class MessageCipher {
       if ((isSubject && bytes[this.#from] !== SEALED_SUBJECT) || !isSealed(bytes, from, this.#to)) continue;
       if (isSubject) sealer = this.streamSealer;
       const plain = sealer.open(bytes, from, this.#to);
+      this.usedPreviousKey = sealer.usedPreviousKey;
       const into = copied === start ? this.#reserve(end - start + varintLength(plain.length)) : this.scratch;
       at = this.#copy(bytes, copied, this.#field, at);
       if (plain.length > 0) {

@@ -32,6 +32,12 @@ export function masterKey(key: Uint8Array): Buffer {
   return createHash("sha256").update(key).digest();
 }
 
+/** Data is sealed with `current`, and opened with either key. */
+export interface MasterKeys {
+  readonly current: Buffer;
+  readonly previous?: Buffer | undefined;
+}
+
 /** Returns the key of a channel, or of another purpose. The leading zero bytes are part of the Go server's format. */
 export function derivedKey(master: Buffer, channel: string): Buffer {
   const name = Buffer.from(channel, "utf8");
@@ -40,7 +46,10 @@ export function derivedKey(master: Buffer, channel: string): Buffer {
 }
 
 export class Sealer {
+  /** Whether the last successful {@link open} needed the previous key. */
+  usedPreviousKey = false;
   readonly #key: Buffer;
+  readonly #previousKey: Buffer | undefined;
   readonly #cipher: Cipher;
   readonly #nonce = Buffer.alloc(NONCE_SIZE);
 
@@ -49,8 +58,10 @@ export class Sealer {
    * @param salt four random bytes
    * @param next the counter of the first nonce
    */
-  constructor(master: Buffer, channel: string | undefined, cipher: Cipher, salt: Uint8Array, next: Sequence) {
-    this.#key = channel === undefined ? master : derivedKey(master, channel);
+  constructor(keys: MasterKeys, channel: string | undefined, cipher: Cipher, salt: Uint8Array, next: Sequence) {
+    const derive = (master: Buffer) => channel === undefined ? master : derivedKey(master, channel);
+    this.#key = derive(keys.current);
+    this.#previousKey = keys.previous && derive(keys.previous);
     this.#cipher = cipher;
     this.#nonce.set(salt.subarray(0, 4));
     this.#nonce.writeBigUInt64BE(BigInt(next), 4);
@@ -86,32 +97,30 @@ export class Sealer {
     return into;
   }
 
-  /** Opens what {@link seal} made, with either cipher. Throws SealBroken. */
+  /** Opens what {@link seal} made, with either cipher and either key. Throws SealBroken. */
   open(from: Uint8Array, start: Offset, end: Offset): Uint8Array {
-    const opener = this.#opener(from, start, end);
+    if (this.#previousKey === undefined) return openWith(this.#key, from, start, end);
+    // Neighbours mostly share their key, so the last one is tried first.
+    const [first, second] = this.usedPreviousKey ? [this.#previousKey, this.#key] : [this.#key, this.#previousKey];
     try {
-      const opened = opener.update(from.subarray(start + HEAD_SIZE, end - TAG_SIZE));
-      const rest = opener.final();
-      return rest.length === 0 ? opened : Buffer.concat([opened, rest]);
-    } catch (cause) {
-      throw authenticationFailed(from[start]!, { cause });
+      return openWith(first, from, start, end);
+    } catch (error) {
+      if (!(error instanceof SealBroken)) throw error;
+      const opened = openWith(second, from, start, end);
+      this.usedPreviousKey = !this.usedPreviousKey;
+      return opened;
     }
   }
 
   /** As {@link open}, in place and `step` bytes at a time. */
   *openInSteps(sealed: Uint8Array, step: number): Generator<void, Uint8Array, void> {
-    const opener = this.#opener(sealed, 0, sealed.length);
-    const data = sealed.subarray(HEAD_SIZE, sealed.length - TAG_SIZE);
+    if (this.#previousKey === undefined) return yield* openWithInSteps(this.#key, sealed, step);
     try {
-      let at = 0;
-      for (let from = 0; from < data.length; from += step) {
-        if (from > 0) yield;
-        at = put(data, at, opener.update(data.subarray(from, from + step)));
-      }
-      put(data, at, opener.final());
-      return data;
-    } catch (cause) {
-      throw authenticationFailed(sealed[0]!, { cause });
+      // A wrong key is noticed only at the end, when it has overwritten the data.
+      return yield* openWithInSteps(this.#key, new Uint8Array(sealed), step);
+    } catch (error) {
+      if (!(error instanceof SealBroken)) throw error;
+      return yield* openWithInSteps(this.#previousKey, sealed, step);
     }
   }
 
@@ -126,18 +135,6 @@ export class Sealer {
     return cipher;
   }
 
-  #opener(from: Uint8Array, start: Offset, end: Offset): DecipherGCM | DecipherCCM {
-    const length = end - start;
-    if (length <= HEAD_SIZE) throw new SealBroken(`trying to decrypt data that is not (len=${length})`);
-    if (length < SEALED_OVERHEAD) throw authenticationFailed(from[start]!);
-    const nonce = from.subarray(start + 1, start + HEAD_SIZE);
-    const opener = from[start] === AES
-      ? createDecipheriv("aes-256-gcm", this.#key, nonce)
-      : createDecipheriv("chacha20-poly1305", this.#key, nonce, { authTagLength: TAG_SIZE });
-    opener.setAuthTag(from.subarray(end - TAG_SIZE, end));
-    return opener;
-  }
-
   /** The nonce as a whole is a big-endian number. */
   #advance(): void {
     for (let i = NONCE_SIZE - 1; i >= 0; i--) {
@@ -145,6 +142,45 @@ export class Sealer {
       if (this.#nonce[i] !== 0) return;
     }
   }
+}
+
+function openWith(key: Buffer, from: Uint8Array, start: Offset, end: Offset): Uint8Array {
+  const opener = openerOf(key, from, start, end);
+  try {
+    const opened = opener.update(from.subarray(start + HEAD_SIZE, end - TAG_SIZE));
+    const rest = opener.final();
+    return rest.length === 0 ? opened : Buffer.concat([opened, rest]);
+  } catch (cause) {
+    throw authenticationFailed(from[start]!, { cause });
+  }
+}
+
+function* openWithInSteps(key: Buffer, sealed: Uint8Array, step: number): Generator<void, Uint8Array, void> {
+  const opener = openerOf(key, sealed, 0, sealed.length);
+  const data = sealed.subarray(HEAD_SIZE, sealed.length - TAG_SIZE);
+  try {
+    let at = 0;
+    for (let from = 0; from < data.length; from += step) {
+      if (from > 0) yield;
+      at = put(data, at, opener.update(data.subarray(from, from + step)));
+    }
+    put(data, at, opener.final());
+    return data;
+  } catch (cause) {
+    throw authenticationFailed(sealed[0]!, { cause });
+  }
+}
+
+function openerOf(key: Buffer, from: Uint8Array, start: Offset, end: Offset): DecipherGCM | DecipherCCM {
+  const length = end - start;
+  if (length <= HEAD_SIZE) throw new SealBroken(`trying to decrypt data that is not (len=${length})`);
+  if (length < SEALED_OVERHEAD) throw authenticationFailed(from[start]!);
+  const nonce = from.subarray(start + 1, start + HEAD_SIZE);
+  const opener = from[start] === AES
+    ? createDecipheriv("aes-256-gcm", key, nonce)
+    : createDecipheriv("chacha20-poly1305", key, nonce, { authTagLength: TAG_SIZE });
+  opener.setAuthTag(from.subarray(end - TAG_SIZE, end));
+  return opener;
 }
 
 /** Returns the offset after the bytes. */
@@ -158,10 +194,10 @@ function authenticationFailed(code: number, options?: ErrorOptions): SealBroken 
 }
 
 /** Returns a sealer whose nonces start at one of 2^84 random places, for a key that every run and every node shares. */
-export function sealerWithRandomNonce(master: Buffer, name: string, cipher: Cipher, random: Random): Sealer {
+export function sealerWithRandomNonce(keys: MasterKeys, name: string, cipher: Cipher, random: Random): Sealer {
   const salt = new Uint8Array(4);
   random.fill(salt);
-  return new Sealer(master, name, cipher, salt, random.below(2 ** 32) * 2 ** 20 + random.below(2 ** 20));
+  return new Sealer(keys, name, cipher, salt, random.below(2 ** 32) * 2 ** 20 + random.below(2 ** 20));
 }
 
 /** Whether stored data was sealed, by its first byte. */

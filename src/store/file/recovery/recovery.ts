@@ -20,7 +20,7 @@ import { removeUnfinished } from "../temporary_files.ts";
 import { CorruptRecords } from "./corrupt_records.ts";
 import { findMissing, missingLoss } from "./missing_slices.ts";
 import { replayRecords, Unreadable } from "./record_recovery.ts";
-import { corruptionText, recoveryFailure } from "./recovery_failure.ts";
+import { corruptionText, RecoveryFailed, recoveryFailure } from "./recovery_failure.ts";
 import { recoverSlice } from "./slice_recovery.ts";
 import { channelLabel, channelTitle } from "../../../protocol/channel_labels.ts";
 
@@ -344,7 +344,7 @@ function recoverSubscriptions(
   }
 }
 
-/** Reads a channel's metadata records. A cluster node gets them from the Raft log instead. */
+/** Reads a channel's metadata records. A cluster node has its streams' in the Raft log, and starts without a corrupt file. */
 function recoverMetadata(
   metadata: FileMetadataLog,
   channel: string,
@@ -352,16 +352,18 @@ function recoverMetadata(
   losses: Loss[],
 ): ReadonlyMap<string, string> {
   const texts = new Map<string, string>();
-  if (context.options.replicated || !context.ports.files.exists(metadata.handle.path)) return texts;
+  if (!context.ports.files.exists(metadata.handle.path)) return texts;
   const corruption = new CorruptRecords(metadata.handle, context);
   const prefix = `unable to recover metadata for [${channel}]`;
-  openOrCreate(metadata.handle, context, prefix, METADATA_REMEDY);
   try {
+    openOrCreate(metadata.handle, context, prefix, METADATA_REMEDY);
     const take = replayMetadata.bind(undefined, texts);
     metadata.adopt(texts, replayRecords(metadata.handle.file, true, context, take, corruption.passOver));
     losses.push(...corruption.repair(() => metadata.rewrite(), "a stream or a consumer may be gone"));
     return texts;
   } catch (error) {
-    throw recoveryFailure(prefix, error, METADATA_REMEDY);
+    const failure = error instanceof RecoveryFailed ? error : recoveryFailure(prefix, error, METADATA_REMEDY);
+    if (context.options.replicated && failure.code === "corrupt") return new Map();
+    throw failure;
   }
 }
