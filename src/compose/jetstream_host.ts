@@ -4,6 +4,7 @@ import type { Nuid } from "../protocol/nuid.ts";
 import type { ServerDependencies, StartupProblem } from "../server/mod.ts";
 import type { Declarations } from "./declarations.ts";
 import { duplicateJetStreamText, watchForDuplicateJetStream } from "./duplicate_jetstream.ts";
+import type { JetStreamLeader } from "./jetstream_leader.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { Nats, System } from "./registry.ts";
 
@@ -20,6 +21,7 @@ export class JetStreamHost {
   readonly #storeLimits = { file: -1, memory: -1 };
   #declarations: Promise<Declarations> | undefined;
   #stopWatching: (() => void) | undefined;
+  #leader: JetStreamLeader | undefined;
 
   constructor(options: NatsOptions, system: Pick<System, "clock" | "log">, lifecycle: Lifecycle, report: Report) {
     this.#options = options;
@@ -95,7 +97,18 @@ export class JetStreamHost {
     });
   }
 
+  /** For a cluster node: keeps the leadership with the nodes that have JetStream. */
+  async guideLeadership(): Promise<void> {
+    const { server, nats } = this.#lifecycle;
+    if (server?.jetstream === undefined || nats?.connectUnlisted === undefined) return;
+    const { JetStreamLeader } = await import("./jetstream_leader.ts");
+    if (this.#lifecycle.isStopping) return;
+    this.#leader ??= new JetStreamLeader(server, nats.connectUnlisted(), this.#system.clock);
+    this.#leader.set(this.#options.jetstream);
+  }
+
   stop(): void {
+    this.#leader?.stop();
     this.#stopWatching?.();
     void this.#declarations?.then((declarations) => declarations.stop());
   }

@@ -119,6 +119,11 @@ export interface Nats {
   /** Applies the options that can change at run time. */
   reload(options: Options): Awaitable<void>;
   /**
+   * As {@link reload}, for a new streaming server: closes the connections of the old one, forgets the store's owner, and
+   * enables or disables JetStream. Absent with an external server.
+   */
+  startOver?(options: Options): Promise<void>;
+  /**
    * Stops accepting clients and gradually closes the others; resolves when none is left. Absent with an external
    * server.
    */

@@ -51,7 +51,7 @@ export interface RunningServer {
    * `address`: the server's address as the client named it.
    */
   page(path: string, query: URLSearchParams, address?: string): Awaitable<Page | undefined>;
-  /** Applies the options that can change at run time. */
+  /** Applies the options that can change at run time. If it cannot enable JetStream, it removes that from `options`. */
   reload(options: Options): Promise<void>;
   /** Gradually closes NATS clients while it keeps serving; resolves when none is left. */
   lameDuck(): Promise<void>;

@@ -2,7 +2,7 @@
  * Assembles a server from options and plugins. Start-up opens the store, then NATS, then monitoring, and then
  * recovers. Shutdown closes the server and its store first, and NATS last.
  */
-import { BUILD, type Options, RELEASE, VERSION } from "../config/mod.ts";
+import { BUILD, type Options, RELEASE, VERSION, withStoreOf } from "../config/mod.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Seal } from "../ports/seal.ts";
 import type { Store } from "../ports/store.ts";
@@ -43,9 +43,7 @@ export type { Host, RunningServer };
 
 /** Starts a server. Rejects with StartFailed, StoreFailed or NetworkFailed after undoing what was started. */
 export async function serve(options: Options, host: Host): Promise<RunningServer> {
-  const choice = choiceOf(options);
-  const stalls = options.streaming.cluster.clustered ? await import("../disk_stall/mod.ts") : undefined;
-  const serving = new Serving(options, host, choice, host.registry ?? await loadPlugins(choice), stalls?.PausablePart);
+  const serving = new Serving(options, host, await pluginsOf(options, host));
   try {
     await serving.start();
     return serving;
@@ -55,45 +53,63 @@ export async function serve(options: Options, host: Host): Promise<RunningServer
   }
 }
 
+interface Plugins {
+  readonly choice: Choice;
+  readonly registry: Registry;
+  readonly Part: typeof PausablePart | undefined;
+}
+
+async function pluginsOf(options: Options, host: Host): Promise<Plugins> {
+  const choice = choiceOf(options);
+  const stalls = options.streaming.cluster.clustered ? await import("../disk_stall/mod.ts") : undefined;
+  return { choice, registry: host.registry ?? await loadPlugins(choice), Part: stalls?.PausablePart };
+}
+
 /** Official clients wait 2 to 20 s for INFO before they reconnect. */
 const INFO_DELAY_MAX: Millis = 15_000;
 
 class Serving implements RunningServer {
   readonly serverId: string;
-  readonly #options: Options;
   readonly #host: Host;
-  readonly #choice: Choice;
-  readonly #registry: Registry;
-  /** Set in a cluster, where another node takes over while this one's disk is stalled. */
-  readonly #part: PausablePart | undefined;
-  /** The system services of the streaming server. */
-  readonly #system: System;
-  readonly #journal: JournalPlugin;
-  readonly #store: StorePlugin;
   readonly #nuid: Nuid;
-  readonly #lifecycle: Lifecycle;
-  readonly #monitoring: Monitoring;
   #monitor: Awaited<ReturnType<Host["monitor"]>>;
   #stopped: Promise<void> | undefined;
-  /** Encrypts the journal's files, if encryption is enabled. */
-  #seal: Seal | undefined;
   #partitions: Partitions | undefined;
-  readonly #jetstream: JetStreamHost;
-  readonly #import: ImportHost;
   /** Resolves when requests are served, or the server stops. */
   readonly #served = Promise.withResolvers<void>();
+  // The rest belongs to the streaming server, which a reload replaces when it first enables JetStream.
+  #options!: Options;
+  #choice!: Choice;
+  #registry!: Registry;
+  /** Set in a cluster, where another node takes over while this one's disk is stalled. */
+  #part: PausablePart | undefined;
+  /** The system services of the streaming server. */
+  #system!: System;
+  #journal!: JournalPlugin;
+  #store!: StorePlugin;
+  #lifecycle!: Lifecycle;
+  #monitoring!: Monitoring;
+  /** Encrypts the journal's files, if encryption is enabled. */
+  #seal: Seal | undefined;
+  #jetstream!: JetStreamHost;
+  #import!: ImportHost;
 
-  constructor(options: Options, host: Host, choice: Choice, registry: Registry, Part: typeof PausablePart | undefined) {
-    const { clock, random } = host.system;
-    this.#options = options;
+  constructor(options: Options, host: Host, plugins: Plugins) {
     this.#host = host;
+    this.#nuid = new Nuid(host.system.random);
+    this.serverId = this.#nuid.next();
+    this.#compose(options, plugins);
+  }
+
+  #compose(options: Options, { choice, registry, Part }: Plugins): void {
+    const host = this.#host;
+    this.#options = options;
     this.#choice = choice;
     this.#registry = registry;
+    this.#seal = undefined;
     this.#part = Part && new Part(host.system, (reason) => this.#fail(reason, 1));
     this.#system = systemOf(host.system, this.#part);
-    this.#nuid = new Nuid(random);
-    this.serverId = this.#nuid.next();
-    this.#lifecycle = new Lifecycle(options, this.serverId, clock.wall());
+    this.#lifecycle = new Lifecycle(options, this.serverId, host.system.clock.wall());
     this.#monitoring = new Monitoring(options, host, this.#lifecycle, this.#part);
     this.#jetstream = new JetStreamHost(options.nats, host.system, this.#lifecycle, this.#report.bind(this));
     this.#import = new ImportHost(options, host.system, this.#lifecycle, this.#report.bind(this));
@@ -128,9 +144,7 @@ class Serving implements RunningServer {
     const identity = { clusterId: streaming.clusterId, serverId: this.serverId, runtime, build: BUILD };
     for (const line of identityLines({ ...identity, release: RELEASE, version: VERSION })) log.notice(line);
     this.#report("security", "error", this.#options.process.securityErrors ?? []);
-    this.#journal.check(this.#options);
-    await this.#leaveCluster();
-    const store = this.#lifecycle.store = await this.#openStore();
+    const store = await this.#prepareStore();
     // A forced membership change rewrites this node's disk and contacts nobody.
     const isForced = streaming.cluster.forceMembers.length > 0;
     if (isForced && !streaming.cluster.clustered) {
@@ -147,6 +161,12 @@ class Serving implements RunningServer {
     const bus = await this.#connect(nats, "general");
     if (streaming.ftGroup === "") await this.#serve(bus, store, nats);
     else await this.#standBy(bus, store, nats);
+  }
+
+  async #prepareStore(): Promise<Store> {
+    this.#journal.check(this.#options);
+    await this.#leaveCluster();
+    return this.#lifecycle.store = await this.#openStore();
   }
 
   /** If a cluster node wrote this store last, applies the rest of its Raft log to it. */
@@ -173,8 +193,10 @@ class Serving implements RunningServer {
     const { log } = this.#host.system;
     for (const line of subjectLines(server.info)) log.debug(line);
     for (const line of this.#banner(store, server)) log.notice(line);
-    const started = server.start();
     const { clustered } = this.#options.streaming.cluster;
+    if (clustered) await this.#jetstream.guideLeadership();
+    if (this.#stopped !== undefined) return;
+    const started = server.start();
     const imported = started.then(() => this.#import.run(server, nats, bus));
     // A declaration updates an imported stream, so it must not create the stream first.
     const declared = imported.then(() => this.#jetstream.applyDeclarations());
@@ -272,6 +294,10 @@ class Serving implements RunningServer {
   }
 
   async reload(options: Options): Promise<void> {
+    if (options.nats.jetstream && !this.#options.nats.jetstream) await this.#enableJetStream(options);
+    else if (options.streaming.dir !== this.#options.streaming.dir) {
+      this.#host.system.log.warn("Reload: the change of the store's directory takes effect with the next start");
+    }
     this.#report("security", "error", options.process.securityErrors ?? []);
     const { nats, server } = this.#lifecycle;
     await nats?.reload(options);
@@ -279,8 +305,55 @@ class Serving implements RunningServer {
     await this.#monitor?.reload?.(options.nats);
     this.#jetstream.applyStoreLimits(options.nats);
     const applied = this.#jetstream.applyDeclarations(options.nats);
+    if (this.#options.streaming.cluster.clustered) await this.#jetstream.guideLeadership();
     // Without a leader each request would time out, and hold up the reload.
     if (server?.leader !== "unknown") await applied;
+  }
+
+  /** Starts the streaming server again with JetStream. If that is not possible, removes JetStream from `options`. */
+  async #enableJetStream(options: Options): Promise<void> {
+    const { nats, server } = this.#lifecycle;
+    if (nats?.startOver === undefined) return;
+    const { log, files } = this.#host.system;
+    const without = {
+      nats: { ...options.nats, jetstream: false },
+      streaming: withStoreOf(this.#options.streaming, options.streaming),
+    };
+    const { obstacleToLateJetStream } = await import("./late_jetstream.ts");
+    const plugins = await pluginsOf(options, this.#host);
+    // No request may be served between this check and the stop.
+    const obstacle = obstacleToLateJetStream(this.#options, options, server, files);
+    if (obstacle !== undefined) {
+      log.warn(`Reload: JetStream is enabled with the next start, because ${obstacle}`);
+      return void Object.assign(options, without);
+    }
+    log.notice("Reload: JetStream is enabled, so the streaming server starts again");
+    try {
+      await this.#startOver(nats, options, plugins);
+    } catch (error) {
+      log.error(`Reload: JetStream cannot start: ${(error as Error).message}`);
+      Object.assign(options, without);
+      await this.#startOver(nats, options, await pluginsOf(options, this.#host))
+        .catch((error: Error) => this.#fail(error.message, 1));
+    }
+  }
+
+  async #startOver(nats: Nats, options: Options, plugins: Plugins): Promise<void> {
+    this.#lifecycle.isStopping = true;
+    this.#lifecycle.recordOpened();
+    this.#jetstream.stop();
+    await this.#closeStore();
+    if (this.#stopped !== undefined) return;
+    this.#compose(options, plugins);
+    this.#lifecycle.nats = nats;
+    await nats.startOver?.(options);
+    const store = await this.#prepareStore();
+    this.#report("store", "warning", storeWarnings(options, this.#host));
+    const served = this.#serve(await this.#connect(nats, "general"), store, nats);
+    if (!options.streaming.cluster.clustered) return await served;
+    // A node may wait for peers that are reloaded after it.
+    await Promise.race([served, this.#lifecycle.readable]);
+    served.catch((error: Error) => this.#fail(error.message, 1));
   }
 
   async lameDuck(): Promise<void> {
@@ -295,7 +368,7 @@ class Serving implements RunningServer {
   }
 
   async #stop(): Promise<void> {
-    const { ft, server, store } = this.#lifecycle;
+    const { ft } = this.#lifecycle;
     this.#lifecycle.recordOpened();
     this.#served.resolve();
     ft?.stop();
@@ -303,10 +376,14 @@ class Serving implements RunningServer {
     this.#partitions?.stop();
     const mqtt = this.#lifecycle.nats?.mqtt;
     if (mqtt !== undefined) await mqtt.disconnectAll();
-    if (server !== undefined) await server.stop();
-    else await store?.close();
+    await this.#closeStore();
     await this.#monitor?.close();
     await this.#lifecycle.nats?.close();
+  }
+
+  async #closeStore(): Promise<void> {
+    const { server, store } = this.#lifecycle;
+    await (server === undefined ? store?.close() : server.stop());
   }
 
   /** Opens a NATS connection for the streaming server. */
@@ -317,11 +394,12 @@ class Serving implements RunningServer {
 
   async #openStore(): Promise<Store> {
     const system = this.#system;
-    const store = this.#journal.wrap(await this.#store.open(this.#options, system));
-    if (this.#choice.encryption === undefined) return store;
+    const store = await this.#store.open(this.#options, system);
+    if (this.#choice.encryption === undefined) return this.#journal.wrap(store);
     const encryption = this.#registry.get("encryption", this.#choice.encryption);
     this.#seal = encryption.logSeal(this.#options, system);
-    return encryption.wrap(store, this.#options, system);
+    // Encryption needs the metadata records, which a cluster's wrapper hides.
+    return this.#journal.wrap(encryption.wrap(store, this.#options, system));
   }
 
   async #openServer(bus: MessageBus, store: Store, nats: Nats): Promise<StreamingServer> {

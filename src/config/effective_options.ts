@@ -135,6 +135,14 @@ function chooseStore(options: Options, env: Environment): void {
   streaming.cluster.leastNodes = Math.max(2, new Set(nats.routes).size);
 }
 
+/** Returns `streaming` with those options of `source` that JetStream can select: the store, its key and a cluster. */
+export function withStoreOf(source: Options["streaming"], streaming: Options["streaming"]): Options["streaming"] {
+  const { store, dir, isDirTemporary, encrypt, encryptionKey, encryptionCipher, cluster } = source;
+  const { isDirTemporary: _, ...rest } = streaming;
+  const encryption = { encrypt, encryptionKey, encryptionCipher };
+  return { ...rest, store, dir, ...(isDirTemporary && { isDirTemporary }), ...encryption, cluster };
+}
+
 /** Returns the `store_dir` that nats-server uses when it is given none. */
 export function defaultStoreDir(env: Environment): string {
   const named = ["TMPDIR", "TMP", "TEMP"].map((name) => variableOf(env, name)).find((path) => (path ?? "") !== "");

@@ -11,7 +11,7 @@ export { isNatsOnly } from "./nats_only.ts";
 export { checkStart } from "./start_checks.ts";
 export type { StartRefusal } from "./start_checks.ts";
 export { defaultOptions } from "./defaults.ts";
-export { defaultStoreDir, effectiveOptions, ENCRYPTION_KEY_VARIABLE } from "./effective_options.ts";
+export { defaultStoreDir, effectiveOptions, ENCRYPTION_KEY_VARIABLE, withStoreOf } from "./effective_options.ts";
 export { ConfigError, openErrorText } from "./language/mod.ts";
 export type { ConfigIo } from "./language/mod.ts";
 export type { SignalCommand, SignalRequest } from "./signal_request.ts";

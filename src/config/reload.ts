@@ -2,7 +2,7 @@
 import { checkValues } from "./start_checks.ts";
 import { type CommandLineIo, parseOptions } from "./command_line.ts";
 import { defaultOptions, mqttDefaults } from "./defaults.ts";
-import { effectiveOptions } from "./effective_options.ts";
+import { effectiveOptions, withStoreOf } from "./effective_options.ts";
 import { ConfigError, millisText } from "./language/mod.ts";
 import { parseFlags } from "./flags.ts";
 import type { NatsOptions } from "./nats_options.ts";
@@ -15,7 +15,7 @@ export type ReloadResult = ReloadApplied | ReloadRefused;
 /** The caller adopts `options`, and logs `lines` as notices and then `Reloaded server configuration`. */
 export interface ReloadApplied {
   readonly kind: "applied";
-  /** The options to use from now on. Only the NATS block and the server's own credentials are new. */
+  /** The options to use from now on. Of the streaming options only the credentials, and JetStream's store, are new. */
   readonly options: Options;
   /** The groups of options that changed, so that the affected components can react. */
   readonly changed: readonly ReloadGroup[];
@@ -70,7 +70,11 @@ export function reloadOptions(args: readonly string[], before: Options, io: Comm
   const after = effectiveOptions(parsed.options, io.env);
   const typo = newSecurityError(before, after);
   if (typo !== undefined) return { kind: "refused", line: `STREAM: Reload: ${typo}` };
-  const refusal = checkValues({ ...before, nats: after.nats }, io.stores);
+  // The store has erased the key from the options in use.
+  const refusal = checkValues(
+    { ...before, streaming: { ...before.streaming, encrypt: false }, nats: after.nats },
+    io.stores,
+  );
   if (refusal === undefined) return diffForReload(before, after);
   return { kind: "refused", line: `STREAM: Reload: ${refusal.hint ?? refusal.line}` };
 }
@@ -118,12 +122,14 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
   if (nats.zeroConnections !== undefined) nats.zeroConnections = before.nats.zeroConnections ?? "refuse";
   if (nats.zeroConnections === "refuse") lines.push("Reloaded: max_connections = 0, which refuses all clients");
   const changed = new Set<ReloadGroup>(["users", ...changes.map(({ group }) => group)]);
+  const kept = { ...before.streaming, ...credentials(after) };
+  const streaming = after.nats.jetstream && !before.nats.jetstream ? withStoreOf(after.streaming, kept) : kept;
   return {
     kind: "applied",
-    options: { ...after, nats, streaming: { ...before.streaming, ...credentials(after) } },
+    options: { ...after, nats, streaming },
     changed: [...changed],
     lines,
-    warnings: [...streamingWarnings(before, after), ...jetStreamWarnings(before.nats, after.nats)],
+    warnings: [...streamingWarnings({ ...before, streaming }, after), ...jetStreamWarnings(before.nats, after.nats)],
   };
 }
 

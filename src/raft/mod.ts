@@ -11,3 +11,4 @@ export { openRaftJournal, RaftJournal } from "./journal.ts";
 export type { RaftPorts } from "./ports.ts";
 export type { RaftJournalStatus } from "./status.ts";
 export { checkOptions, type RaftOptions } from "./raft_options.ts";
+export { nodeSubject } from "./wire/mod.ts";

@@ -67,6 +67,7 @@ export const embeddedNats: BusPlugin = {
     }
     const streaming = new StreamingLogin(server, options, system);
     const { address: routes } = server.routes;
+    const buses: MessageBus[] = [];
     return {
       url: server.url,
       ...(routes === undefined ? {} : { routeUrl: `nats://${hostPort(routes.host, routes.port)}` }),
@@ -78,7 +79,11 @@ export const embeddedNats: BusPlugin = {
         server.routes.announce();
       },
       greetClients: () => opening.resolve(),
-      connect: (role) => openBus(server, options, role),
+      connect(role) {
+        const [bus, ...idle] = openBuses(server, options, role);
+        buses.push(bus, ...idle);
+        return bus;
+      },
       connectUnlisted: () => server.openBus(`_NSS-${options.streaming.clusterId}-probe`),
       get account() {
         return account(server);
@@ -94,6 +99,12 @@ export const embeddedNats: BusPlugin = {
       page: (path, query) => monitoringPage(server, options.nats, path, query),
       pagePieces: (path, query) => server.monitoringPieces(belowBase(options.nats, path) ?? "", query),
       reload: async (changed) => await streaming.reload(await reload(server, options, changed, system)),
+      async startOver(changed) {
+        await Promise.all(buses.splice(0).map((bus) => bus.close()));
+        options = changed;
+        streaming.forgetOwner();
+        await streaming.reload(await reload(server, options, changed, system));
+      },
       lameDuck: () => server.lameDuck(),
       close: () => server.close(),
     };
@@ -108,12 +119,10 @@ async function reload(server: NatsServer, started: Options, changed: Options, sy
   const { natsLog: log } = system;
   const warnOfRestart = (name: string) => log.warn(`Reload: the change of ${name} takes effect with the next start`);
   const { jetstream, jetstreamDomain } = started.nats;
-  const isDisabled = jetstream && !changed.nats.jetstream;
-  const options = isDisabled ? { ...changed, nats: { ...changed.nats, jetstream, jetstreamDomain } } : changed;
-  // A cluster's leader serves JetStream for all nodes.
-  const isJetStreamOff = isDisabled && !started.streaming.cluster.clustered;
+  const isSwitched = jetstream !== changed.nats.jetstream;
+  const options = isSwitched ? { ...changed, nats: { ...changed.nats, jetstream, jetstreamDomain } } : changed;
+  const isJetStreamOff = isSwitched && jetstream;
   if (isJetStreamOff) log.notice("Reload: JetStream is disabled");
-  else if (isDisabled) warnOfRestart("jetstream");
   for (const warning of warningsOf(changed.nats, system)) log.warn(warning);
   server.reload({ ...await optionsOf(options, system), isJetStreamOff }).forEach(warnOfRestart);
   if (hasPlainLinks(started) && !hasPlainLinks({ ...started, nats: changed.nats })) log.warn(PLAIN_LINKS);
@@ -148,6 +157,11 @@ class StreamingLogin {
       }
     }
     this.#owner = { ...owner, account: account(this.#server) };
+  }
+
+  /** The next store may have another owner. */
+  forgetOwner(): void {
+    this.#owner = undefined;
   }
 
   async reload(options: Options): Promise<void> {
@@ -214,13 +228,14 @@ function account(server: NatsServer): string {
 /** Dashboards expect connections with these names. One bus carries all traffic, and the others are idle at no cost. */
 const IDLE_ROLES: ReadonlyMap<string, readonly string[]> = new Map([["general", ["send", "acks", "hb"]]]);
 
-function openBus(server: NatsServer, { nats, streaming: { clusterId } }: Options, role: string): MessageBus {
+/** Returns the role's bus, followed by its idle ones. */
+function openBuses(server: NatsServer, options: Options, role: string): [MessageBus, ...MessageBus[]] {
+  const { nats, streaming: { clusterId } } = options;
   if (nats.jetstream && role.startsWith("raft")) {
-    return server.localBuses.openForRaft(`_NSS-${clusterId}-${role}`, `_STAN.raft.${clusterId}.`);
+    return [server.localBuses.openForRaft(`_NSS-${clusterId}-${role}`, `_STAN.raft.${clusterId}.`)];
   }
-  const bus = server.openBus(`_NSS-${clusterId}-${role}`, true);
-  for (const idle of IDLE_ROLES.get(role) ?? []) server.openBus(`_NSS-${clusterId}-${idle}`, true);
-  return bus;
+  const open = (name: string) => server.openBus(`_NSS-${clusterId}-${name}`, true);
+  return [open(role), ...(IDLE_ROLES.get(role) ?? []).map(open)];
 }
 
 /** Returns a page by its path, which must start with `http_base_path`. */

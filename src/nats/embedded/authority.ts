@@ -140,6 +140,7 @@ export class Authority {
     if (this.#claims === undefined) this.#setup.setAll(accounts);
     else void this.#claims.reload(this.#withClusterLookup(operators!)).then(() => this.#loader!.retry());
     this.openSystemAccount();
+    this.systemAccount?.followJetStream();
   }
 
   /** Whether an account that is not loaded yet may have this name. */

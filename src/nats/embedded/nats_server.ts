@@ -186,7 +186,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
     this.clients.clientPorts.reload();
     this.peers.reload();
     reloadSessions([...this.sessions.values()], this.clients, before, effective);
-    if (maxPayload !== this.limits.maxPayload) this.clients.broadcastInfo();
+    if (maxPayload !== this.limits.maxPayload || before.jetstream !== effective.jetstream) this.clients.broadcastInfo();
     return notReloadable(before, options);
   }
 

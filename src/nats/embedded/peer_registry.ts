@@ -63,10 +63,11 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
   }
 
   #openLeaves(Leaves: LeavesClass, options: LeafNodeOptions, listener: Listener | undefined): void {
-    const { jetstream = false, jetstreamDomain: domain = "", localAddresses = [] } = this.options;
+    const { jetstreamDomain: domain = "", localAddresses = [] } = this.options;
     const { authority } = this.#deps;
     const leaves = this.leaves = new Leaves(options, this, {
-      ...{ jetstream, domain, localAddresses },
+      ...{ domain, localAddresses },
+      hasJetStream: () => this.options.jetstream === true,
       authorizationOf: ({ tls, account, ...port }, type) => {
         const authorization = (type === "LEAFNODE_WS" ? port.webSocketAuthorization : undefined) ?? port.authorization;
         return authority.authenticatorOf({ authorization, ...(tls === undefined ? {} : { tls }) }, type, account);

@@ -12,7 +12,6 @@ export function notReloadable(current: EmbeddedNatsOptions, next: EmbeddedNatsOp
   // Port 0 keeps the port that was assigned.
   if (current.port !== next.port && next.port !== 0) names.push("port");
   if (current.serverName !== next.serverName) names.push("server_name");
-  if ((current.jetstream ?? false) !== (next.jetstream ?? false)) names.push("jetstream");
   if ((current.jetstreamDomain ?? "") !== (next.jetstreamDomain ?? "")) names.push("jetstream domain");
   if ((current.operators === undefined) !== (next.operators === undefined)) names.push("operator");
   if (effectivePort(current.webSocket, next.webSocket) !== next.webSocket) names.push("websocket");
@@ -22,8 +21,8 @@ export function notReloadable(current: EmbeddedNatsOptions, next: EmbeddedNatsOp
 
 /** Returns the new options, with the old values of those that cannot change. */
 export function effectiveOptions(current: EmbeddedNatsOptions, next: EmbeddedNatsOptions): EmbeddedNatsOptions {
-  const { host, port, serverName, cluster, jetstream = false, jetstreamDomain = "" } = current;
-  const kept = { host, port, jetstream, jetstreamDomain, ...(serverName === undefined ? {} : { serverName }) };
+  const { host, port, serverName, cluster, jetstreamDomain = "" } = current;
+  const kept = { host, port, jetstreamDomain, ...(serverName === undefined ? {} : { serverName }) };
   const newCluster = cluster === undefined || next.cluster === undefined
     ? cluster
     : effectiveCluster(cluster, next.cluster);

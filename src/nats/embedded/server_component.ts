@@ -43,7 +43,6 @@ interface SharedState {
 export abstract class ServerComponent {
   readonly serverId: string;
   readonly serverName: string;
-  readonly version: string;
   readonly network: Network;
   readonly clock: Clock;
   readonly random: Random;
@@ -65,8 +64,6 @@ export abstract class ServerComponent {
     const other = source instanceof ServerComponent ? source : undefined;
     this.serverId = other?.serverId ?? (source as NatsServerPorts).key?.id ?? newServerId(random);
     this.serverName = options.serverName || this.serverId;
-    this.version = other?.version ?? options.version ??
-      (options.jetstream === true ? JETSTREAM_NATS_VERSION : CORE_NATS_VERSION);
     this.network = network;
     this.clock = clock;
     this.random = random;
@@ -86,6 +83,11 @@ export abstract class ServerComponent {
 
   get options(): EmbeddedNatsOptions {
     return this.shared.options;
+  }
+
+  get version(): string {
+    const { version, jetstream } = this.options;
+    return version ?? (jetstream === true ? JETSTREAM_NATS_VERSION : CORE_NATS_VERSION);
   }
 
   get cluster(): ClusterView {

@@ -18,8 +18,8 @@ export function nodeToken(id: string): string {
 /** A node's subjects for Raft's transport: `c` for votes and heartbeats, `d` for entries, `s` for snapshot and message requests. */
 export type Lane = "c" | "d" | "s";
 
-/** `r` carries read indexes. */
-export function nodeSubject(clusterId: string, id: string, lane: Lane | "r"): string {
+/** `r` carries read indexes. `j` carries nothing: a subscription to it says that the node has JetStream. */
+export function nodeSubject(clusterId: string, id: string, lane: Lane | "r" | "j"): string {
   return `_STAN.raft.${clusterId}.n.${nodeToken(id)}.${lane}`;
 }
 

@@ -20,7 +20,7 @@ import { RemoteHub } from "./remote_hub.ts";
 const REPORTS = { first: 3_600, again: 3_600 };
 
 export interface LeavesDependencies {
-  readonly jetstream: boolean;
+  readonly hasJetStream: () => boolean;
   readonly domain: string;
   readonly localAddresses: readonly string[];
   readonly authorizationOf: LeafPortDependencies["authorizationOf"];
@@ -191,8 +191,8 @@ export class Leaves implements LeafTable, LeafRegistry {
 
   #own(): OwnLeafInfo {
     const { serverId, serverName, version, headers, cluster } = this.#host;
-    const { jetstream, domain } = this.#deps;
-    return { serverId, serverName, version, headers, jetstream, domain, cluster: cluster.name };
+    const { hasJetStream, domain } = this.#deps;
+    return { serverId, serverName, version, headers, jetstream: hasJetStream(), domain, cluster: cluster.name };
   }
 }
 

@@ -44,6 +44,7 @@ export class SystemAccount {
   readonly #server: SystemHost;
   readonly #bus: InProcessBus;
   #said = 0;
+  #servesStepDown = false;
   #next: Cancel | undefined;
   readonly #connections: AccountConnections;
 
@@ -82,6 +83,13 @@ export class SystemAccount {
     this.#tellStatistics();
   }
 
+  /** Serves JetStream's request once the server has JetStream, which a reload can enable. */
+  followJetStream(): void {
+    if (this.#servesStepDown || this.#server.options.jetstream !== true) return;
+    this.#servesStepDown = true;
+    this.serve("$JS.API.META.LEADER.STEPDOWN", (text) => this.#server.metaStepDown?.(text) ?? []);
+  }
+
   /** Subscribes to the requests for pages and statistics, and to the commands. */
   #serveRequests(): void {
     const server = this.#server;
@@ -96,9 +104,7 @@ export class SystemAccount {
         this.respond(`$SYS.REQ.SERVER.${whom}.${name}`, (options) => this.#page(path, options));
       }
     }
-    if (server.options.jetstream === true) {
-      this.serve("$JS.API.META.LEADER.STEPDOWN", (text) => server.metaStepDown?.(text) ?? []);
-    }
+    this.followJetStream();
     for (const [name, command] of SERVER_COMMANDS) {
       this.respond(`$SYS.REQ.SERVER.${serverId}.${name}`, async (request) => {
         const error = await command(server, request);

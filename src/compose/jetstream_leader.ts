@@ -1,0 +1,55 @@
+/**
+ * A cluster's leader serves JetStream for all nodes, so one on which a reload has disabled it hands over to a node that
+ * still has it. Each node shows that by a subscription, which needs no message and ends with the node.
+ */
+import type { Cancel, Clock } from "../ports/clock.ts";
+import { isClusterJournal } from "../ports/journal.ts";
+import type { BusSubscription, MessageBus } from "../ports/message_bus.ts";
+import type { Millis } from "../protocol/units.ts";
+import { nodeSubject } from "../raft/mod.ts";
+import type { StreamingServer } from "../server/mod.ts";
+
+const CHECK_INTERVAL: Millis = 1_000;
+const encoder = new TextEncoder();
+
+export class JetStreamLeader {
+  readonly #server: StreamingServer;
+  readonly #bus: MessageBus;
+  readonly #clock: Clock;
+  #offer: BusSubscription | undefined;
+  #cancel: Cancel | undefined;
+
+  constructor(server: StreamingServer, bus: MessageBus, clock: Clock) {
+    this.#server = server;
+    this.#bus = bus;
+    this.#clock = clock;
+  }
+
+  /** Sets whether this node has JetStream. */
+  set(isEnabled: boolean): void {
+    if (isEnabled && this.#offer !== undefined) return;
+    this.stop();
+    if (isEnabled) this.#offer = this.#bus.subscribe(this.#subjectOf(this.#server.journal.nodeId), () => {});
+    else this.#check();
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#offer?.unsubscribe();
+    this.#offer = undefined;
+  }
+
+  #check(): void {
+    this.#cancel = this.#clock.wakeAt(this.#clock.now() + CHECK_INTERVAL, () => this.#check());
+    const { journal, leader } = this.#server;
+    if (leader !== "here" || !isClusterJournal(journal)) return;
+    const successor = journal.describe().members.find(({ id, voter, silent }) =>
+      voter && silent === undefined && this.#bus.hasLiteralSubscriber?.(encoder.encode(this.#subjectOf(id)), "")
+    );
+    if (successor !== undefined) void journal.handOver(successor.id);
+  }
+
+  #subjectOf(nodeId: string): string {
+    return nodeSubject(this.#server.info.clusterId, nodeId, "j");
+  }
+}
