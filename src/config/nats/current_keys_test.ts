@@ -1,10 +1,12 @@
 /** Keys and values that nats-server 2.14 accepts and the Go server does not know. */
 import assert from "node:assert/strict";
+import { createAccount } from "@nats-io/nkeys";
 import { parseCommandLine } from "../command_line.ts";
 import type { NatsOptions } from "../nats_options.ts";
 import { checkStart } from "../start_checks.ts";
 
 const USER_KEY = "UBO2MQV67TQTVIRV3XFTEZOACM4WLOCMCDMAWN5QVN5PI2N6JHTVDRON";
+const ACCOUNT_KEY = createAccount().getPublicKey();
 const PEM = "-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----";
 const PAIRS = "[{ cert_file: a, key_file: b }, { cert_file: c, key_file: d }]";
 
@@ -32,6 +34,7 @@ const ACCEPTED: readonly (readonly [text: string, read: (nats: NatsOptions) => u
     ({ tls }) => tls?.cipherSuites,
     ["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305"],
   ],
+  [`resolver_pinned_accounts: ${ACCOUNT_KEY}`, ({ operators }) => operators.pinnedAccounts, [ACCOUNT_KEY]],
   ['authorization { timeout: "1500ms", proxy_required: false }', ({ authTimeout }) => authTimeout, 1.5],
   [
     `authorization { users: [{ nkey: ${USER_KEY} }] }\nno_auth_user: ${USER_KEY}`,

@@ -141,10 +141,11 @@ export function readPreload(entry: Entry, nats: NatsOptions, problems: NatsProbl
 }
 
 export function readPinnedAccounts(entry: Entry, nats: NatsOptions, problems: NatsProblems): void {
-  if (!Array.isArray(entry.value)) {
+  const nodes = typeof entry.value === "string" ? [entry] : entry.value;
+  if (!Array.isArray(nodes)) {
     return problems.error(entry, `should be an array of account public keys, got ${natsKind(entry.value)}`);
   }
-  nats.operators.pinnedAccounts = entry.value.flatMap((node) => {
+  nats.operators.pinnedAccounts = nodes.flatMap((node) => {
     const key = problems.string(node);
     if (key !== undefined && isPublicKey(key, "account")) return [key];
     problems.error(node, `pinned account key ${quoted(key ?? "")} is not a valid public account nkey`);

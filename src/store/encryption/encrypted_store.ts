@@ -113,7 +113,7 @@ class EncryptedStore extends WrappedStore {
     return { ...state, channels };
   }
 
-  /** Encrypts the records of earlier releases and keys anew, so that each record has one stored key from then on. */
+  /** Encrypts the records of earlier releases and keys again, so that each record has one stored key from then on. */
   async #migrateMetadata({ store: { notes: log }, notes: metadata }: RecoveredChannel): Promise<void> {
     if (log === undefined || metadata === undefined) return;
     try {

@@ -2,12 +2,12 @@
  * A cluster's leader serves JetStream for all nodes, so one on which a reload has disabled it hands over to a node that
  * still has it. Each node shows that by a subscription, which needs no message and ends with the node.
  */
-import type { Cancel, Clock } from "../ports/clock.ts";
-import { isClusterJournal } from "../ports/journal.ts";
-import type { BusSubscription, MessageBus } from "../ports/message_bus.ts";
-import type { Millis } from "../protocol/units.ts";
-import { nodeSubject } from "../raft/mod.ts";
-import type { StreamingServer } from "../server/mod.ts";
+import type { Cancel, Clock } from "../../ports/clock.ts";
+import { isClusterJournal } from "../../ports/journal.ts";
+import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
+import type { Millis } from "../../protocol/units.ts";
+import { nodeSubject } from "../../raft/mod.ts";
+import type { StreamingServer } from "../../server/mod.ts";
 
 const CHECK_INTERVAL: Millis = 1_000;
 const encoder = new TextEncoder();
