@@ -3,23 +3,29 @@
  * still has it. Each node shows that by a subscription, which needs no message and ends with the node.
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
-import { isClusterJournal } from "../../ports/journal.ts";
+import { isClusterJournal, type Journal } from "../../ports/journal.ts";
 import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { nodeSubject } from "../../raft/mod.ts";
-import type { StreamingServer } from "../../server/mod.ts";
 
 const CHECK_INTERVAL: Millis = 1_000;
 const encoder = new TextEncoder();
 
+interface ClusterNode {
+  readonly journal: Journal;
+  /** "here" while this node leads and serves. */
+  readonly leader: string;
+  readonly info: { readonly clusterId: string };
+}
+
 export class JetStreamLeader {
-  readonly #server: StreamingServer;
+  readonly #server: ClusterNode;
   readonly #bus: MessageBus;
   readonly #clock: Clock;
   #offer: BusSubscription | undefined;
   #cancel: Cancel | undefined;
 
-  constructor(server: StreamingServer, bus: MessageBus, clock: Clock) {
+  constructor(server: ClusterNode, bus: MessageBus, clock: Clock) {
     this.#server = server;
     this.#bus = bus;
     this.#clock = clock;
