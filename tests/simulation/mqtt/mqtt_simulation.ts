@@ -36,7 +36,7 @@ export class MqttSimulation extends MqttSite {
     const { random } = this;
     const version = () => random.pick([4, 5] as const);
     this.publishers = [
-      new Publisher(this, "exact", version(), 2, true),
+      new Publisher(this, "exäct", version(), 2, true),
       new Publisher(this, "plain", version(), 1, random.chance(0.5)),
       new Publisher(this, "captured", version(), random.pick([1, 2, 2] as const), false),
     ];

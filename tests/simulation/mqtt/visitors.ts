@@ -25,7 +25,7 @@ export class Visitors {
   async #visit(id: string): Promise<void> {
     const { sim } = this;
     const will = `w${this.wills.size}`;
-    const topic = sim.random.pick(["will/plain", "will/captured"]);
+    const topic = sim.random.pick(["will/Küche ☂", "will/captured"]);
     const sentAt = sim.clock.now();
     this.wills.set(will, undefined);
     const connected = await connectSomewhere(sim, id, { will: { topic, payload: will, qos: 2 } });
