@@ -2,7 +2,7 @@
 import { runCommand } from "./src/commands/mod.ts";
 import { STORES } from "./src/compose/mod.ts";
 import { configurationProblems, runProcess, signalServer, systemWith } from "./src/process/mod.ts";
-import { type Options, parseCommandLine, reloadOptions } from "./src/config/mod.ts";
+import { type Options, readCommandLine } from "./src/config/mod.ts";
 import {
   applyRuntimeEnvironment,
   confirm,
@@ -46,7 +46,7 @@ async function main(): Promise<number> {
   const command = runCommand(processArguments, commandIo);
   if (command !== undefined) return await command;
   applyRuntimeEnvironment();
-  const parsed = parseCommandLine(processArguments, io);
+  const parsed = await readCommandLine(processArguments, io);
   if (parsed.kind === "exit") {
     print(parsed.stdout);
     printError(parsed.stderr);
@@ -64,7 +64,8 @@ async function main(): Promise<number> {
     return problems.length === 0 ? 0 : 1;
   }
   printError(parsed.stderr);
-  const reread = (inUse: Options) => reloadOptions(processArguments, inUse, io);
+  const reread = async (inUse: Options) =>
+    (await import("./src/config/reload.ts")).reloadOptions(processArguments, inUse, io);
   return await runProcess({ options: parsed.options, warnings: parsed.warnings, reread });
 }
 

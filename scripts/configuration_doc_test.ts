@@ -1,6 +1,7 @@
 /** The generated documentation is up to date, names every flag and every key, and its defaults are the server's. */
 import assert from "node:assert/strict";
-import { type Options, parseCommandLine } from "../src/config/mod.ts";
+import type { Options } from "../src/config/mod.ts";
+import { parseCommandLine } from "../src/config/with_files.ts";
 import type { KeyGroup, OptionRow } from "../src/config/rows/option_row.ts";
 import { OPTION_ROWS as ALL_ROWS } from "../src/config/rows/option_rows.ts";
 import { usage } from "../src/config/usage.ts";

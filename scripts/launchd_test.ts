@@ -1,6 +1,6 @@
 /** Checks the launchd job against the options and the runtime's variables. */
 import assert from "node:assert/strict";
-import { parseCommandLine } from "../src/config/mod.ts";
+import { parseCommandLine } from "../src/config/with_files.ts";
 import { RUNTIME_ENVIRONMENT } from "./engine_flags.ts";
 
 const read = (path: string) => Deno.readTextFileSync(new URL(`deploy/${path}`, import.meta.url));

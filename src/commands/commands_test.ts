@@ -5,7 +5,7 @@ import { MemoryFiles } from "../../tests/support/memory_files.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { contents, writeFile } from "../../tests/support/store_fixtures.ts";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
-import { parseCommandLine } from "../config/mod.ts";
+import { parseCommandLine } from "../config/with_files.ts";
 import type { Files } from "../ports/files.ts";
 import { silentLog } from "../ports/log.ts";
 import type { System } from "../compose/registry.ts";

@@ -1,5 +1,6 @@
 /** `export-go`: converts a stopped node's state into a directory that the Go server can start on. */
-import { type Options, parentFolder, parseCommandLine } from "../config/mod.ts";
+import { type Options, parentFolder } from "../config/mod.ts";
+import { parseCommandLine } from "../config/with_files.ts";
 import { writeGoNode } from "../interop/go_cluster/mod.ts";
 import type { StoppedNode } from "../raft/mod.ts";
 import { FileFailed, type Files } from "../ports/files.ts";

@@ -1,6 +1,7 @@
 /** `inspect`: reports what a stopped server's directory holds and whether this server can start on it. Read-only. */
 import { describeStreams, isNatsServerStore, natsServerRoot } from "../compose/mod.ts";
-import { ENCRYPTION_KEY_VARIABLE, parseCommandLine, rowOfFlag } from "../config/mod.ts";
+import { ENCRYPTION_KEY_VARIABLE, rowOfFlag } from "../config/mod.ts";
+import { parseCommandLine } from "../config/with_files.ts";
 import type { Files } from "../ports/files.ts";
 import type { InheritedChannel } from "../ports/predecessor.ts";
 import { shellWord } from "../protocol/shell_word.ts";

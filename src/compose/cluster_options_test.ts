@@ -1,7 +1,8 @@
 /** Every cluster option and its misuses, checked before anything is written. */
 import assert from "node:assert/strict";
 import { STORES } from "./plugin_list.ts";
-import { checkStart, parseCommandLine } from "../config/mod.ts";
+import { checkStart } from "../config/mod.ts";
+import { parseCommandLine } from "../config/with_files.ts";
 import { builtIns } from "./built_ins.ts";
 import { checkOptions } from "../raft/mod.ts";
 

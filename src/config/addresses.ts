@@ -102,3 +102,14 @@ function unescaped(text: string): string {
     return text;
   }
 }
+
+/** What is wrong with a route URL. */
+export function routeFault(route: string): string | undefined {
+  try {
+    parseNatsUrl(route);
+    return undefined;
+  } catch (cause) {
+    if (!(cause instanceof ConfigError)) throw cause;
+    return `error parsing route url [${quoted(route)}]`;
+  }
+}

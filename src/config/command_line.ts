@@ -6,22 +6,18 @@ import {
   applyOverridableFlags,
   applyPlainFlags,
 } from "./flag_effects.ts";
-import { bindNats } from "./nats/mod.ts";
-import { bindStreaming } from "./streaming_binder.ts";
 import { checkBeforeLogging, unusedFolder, unusedKey } from "./start_checks.ts";
 import { defaultOptions } from "./defaults.ts";
 import { effectiveOptions } from "./effective_options.ts";
-import { ConfigError, type ConfigIo, type ConfigMap, parseFile, quoted } from "./language/mod.ts";
+import { ConfigError, type ConfigIo, type ConfigMap, quoted } from "./language/mod.ts";
 import type { StoreType } from "./store_type.ts";
 import { givenValue, type ParsedFlags, parseFlags } from "./flags.ts";
-import { hiddenCharacters } from "./hidden_characters.ts";
-import { replacedBlocks } from "./replaced_blocks.ts";
 import type { Options } from "./options.ts";
-import { ignoredSecurityKeys } from "./security_keys.ts";
 import { settingOf } from "./rows/mod.ts";
 import { parseSignalRequest, type SignalRequest } from "./signal_request.ts";
 import { briefUsage, tlsUsage, usage } from "./usage.ts";
 import { ownVersionText } from "./version.ts";
+import { required } from "../protocol/assert.ts";
 
 /** What a command line asks for. */
 export type CommandLineResult = RunRequest | ExitRequest | ({ readonly kind: "signal" } & SignalRequest);
@@ -54,8 +50,30 @@ export interface CommandLineIo extends ConfigIo {
   readonly sourceCommit?: () => string;
 }
 
+/** The steps that need the configuration language. Each throws {@link ConfigError}. */
+export interface FileReader {
+  /** Binds the NATS part of the `-c` file, and returns the file's tree. */
+  bindConfigFile(into: ParsedOptions, io: ConfigIo): ConfigMap;
+  /** Binds the streaming part of the `-sc` file, or else of `tree`. */
+  bindStreamingPart(tree: ConfigMap | undefined, into: ParsedOptions, io: CommandLineIo): void;
+  parseText(text: string, file: string, io: ConfigIo): ConfigMap;
+}
+
+/** Whether a flag names a configuration file, or has a size, whose text is a value of the same language. */
+export function needsFileReader(args: readonly string[]): boolean {
+  const flags = parseFlags(args);
+  return !("mistake" in flags) &&
+    flags.given.some(({ row }) => row.kind === "size" || FILE_SETTINGS.includes(settingOf(row)));
+}
+
+const FILE_SETTINGS = ["process.configFile", "process.streamingConfigFile"];
+
 /** Reads a command line with its files. Never throws: every mistake is a result with the exact texts and exit code. */
-export function parseCommandLine(args: readonly string[], io: CommandLineIo): CommandLineResult {
+export function interpretCommandLine(
+  args: readonly string[],
+  io: CommandLineIo,
+  reader?: FileReader,
+): CommandLineResult {
   const flags = parseFlags(args);
   if ("mistake" in flags) {
     // The Go server exits with 0 here, but a script takes that for the success of a check.
@@ -74,7 +92,7 @@ export function parseCommandLine(args: readonly string[], io: CommandLineIo): Co
   try {
     const signal = givenValue(flags, "flag.signal");
     if (typeof signal === "string" && signal !== "") return { kind: "signal", ...parseSignalRequest(signal, io) };
-    parseOptions(flags, io, parsed);
+    parseOptions(flags, io, parsed, reader);
     const options = effectiveOptions(parsed.options, io.env);
     const refusal = checkBeforeLogging(options, io.stores);
     // An ignored setting may be the cause of the refusal.
@@ -88,26 +106,6 @@ export function parseCommandLine(args: readonly string[], io: CommandLineIo): Co
     if (!(cause instanceof ConfigError)) throw cause;
     return refuse(1, "", `${cause.message}\n`);
   }
-}
-
-/** Keys that differ between nodes and that a client needs neither to find the servers nor to log in. */
-const OF_ONE_NODE = new Set([
-  ...["node_id", "peers", "secret", "dir", "encryption_key", "key", "ek", "syslog_name"],
-  ...["server_name", "server_tags", "routes", "advertise", "client_advertise", "cluster_advertise"],
-]);
-
-/** Flags that ask the program for something other than a server. */
-const REQUESTS = ["flag.version", "flag.help-all", "flag.help_tls", "flag.signal", "flag.check"];
-
-/** Reads the options of running servers, for a command that connects to them. Throws {@link ConfigError}. */
-export function optionsOfServers(args: readonly string[], io: ConfigIo): Options {
-  const flags = parseFlags(args);
-  if ("mistake" in flags) throw new ConfigError(flags.mistake);
-  const odd = flags.given.find(({ row }) => REQUESTS.includes(settingOf(row)));
-  if (odd !== undefined) throw new ConfigError(`-${odd.name} does not say which servers are meant`);
-  const parsed: ParsedOptions = { options: defaultOptions(), warnings: [], stderr: "", lenient: true };
-  parseOptions(flags, { ...io, startsNothing: true, isOptional: (key) => OF_ONE_NODE.has(key) }, parsed);
-  return effectiveOptions(parsed.options, io.env);
 }
 
 /**
@@ -152,30 +150,22 @@ export interface ParsedOptions {
  * `-cluster_peers` and `-encryption_key`, and a file given only with `-sc` overrides `-DV` and `-routes`. Throws
  * {@link ConfigError}.
  */
-export function parseOptions(flags: ParsedFlags, io: CommandLineIo, into: ParsedOptions): void {
+export function parseOptions(flags: ParsedFlags, io: CommandLineIo, into: ParsedOptions, reader?: FileReader): void {
+  const files = () => required(reader, "the reader of configuration files");
   const { options } = into;
   applyPlainFlags(options, flags);
   const { configFile, streamingConfigFile, strict } = options.process;
   if (strict && configFile === "") {
     throw new ConfigError("must specify [-c, --config] option to check configuration file syntax");
   }
-  let tree: ConfigMap | undefined;
-  if (configFile !== "") {
-    tree = parseFile(configFile, io);
-    checkFile(tree, into);
-    readNatsPart(tree, into, configFile, strict, io);
-    applyPlainFlags(options, flags);
-  }
+  const tree = configFile === "" ? undefined : files().bindConfigFile(into, io);
+  applyPlainFlags(options, flags);
   applyNatsFlags(options, flags, io);
   applyOverridableFlags(options, flags);
-  if (streamingConfigFile !== "") {
-    tree = readStreamingFile(into, io);
-    checkFile(tree, into);
-  }
-  if (tree !== undefined) bindStreaming(tree, options, into.warnings, io.stores);
+  if (tree !== undefined || streamingConfigFile !== "") files().bindStreamingPart(tree, into, io);
   applyPlainFlags(options, flags);
   applyClusterFlag(options, flags);
-  applyLastFlags(options, flags, io);
+  applyLastFlags(options, flags, (text) => files().parseText(text, "", io));
   applyJetStreamKey(options);
 }
 
@@ -192,30 +182,4 @@ function applyJetStreamKey({ nats, streaming }: Options): void {
   streaming.encrypt = true;
   streaming.encryptionKey = given.key;
   streaming.encryptionCipher ||= given.cipher;
-}
-
-/** Collects the mistakes that the binders accept. With `-t`, throws for an ignored security setting. */
-function checkFile(tree: ConfigMap, { options: { process: settings }, warnings, lenient }: ParsedOptions): void {
-  warnings.push(...hiddenCharacters(tree), ...replacedBlocks(tree));
-  const errors = ignoredSecurityKeys(tree);
-  if (errors.length === 0) return;
-  if (settings.strict && lenient !== true) throw new ConfigError(errors.join("\n"));
-  settings.securityErrors = [...new Set([...settings.securityErrors ?? [], ...errors])];
-}
-
-/** Binds the NATS part. Throws when there are errors, or warnings that count as such. */
-function readNatsPart(tree: ConfigMap, into: ParsedOptions, file: string, strict: boolean, io: ConfigIo): void {
-  const problems = bindNats(tree, into.options, file, io);
-  const fatalWarnings = strict && into.lenient !== true && problems.warnings.length > 0;
-  if (problems.errors.length > 0 || fatalWarnings) throw new ConfigError(problems.text());
-  into.stderr += problems.text();
-}
-
-/** Reads the `-sc` file. Without `-c`, it is also read for the NATS part, in strict mode. */
-function readStreamingFile(into: ParsedOptions, io: ConfigIo): ConfigMap {
-  const { configFile, streamingConfigFile } = into.options.process;
-  if (configFile !== "") return parseFile(streamingConfigFile, io, "error opening config file: ");
-  const tree = parseFile(streamingConfigFile, io);
-  readNatsPart(tree, into, streamingConfigFile, true, io);
-  return tree;
 }

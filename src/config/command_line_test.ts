@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { STORES } from "../compose/plugin_list.ts";
 import { checkStart } from "./start_checks.ts";
 import { fixture, optionsOf, parse } from "../../tests/support/command_lines.ts";
-import { parseCommandLine } from "./command_line.ts";
+import { parseCommandLine } from "./with_files.ts";
 import type { Options } from "./options.ts";
 import { briefUsage } from "./usage.ts";
 import { ownVersionText } from "./version.ts";

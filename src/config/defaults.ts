@@ -3,8 +3,10 @@ import type { Options } from "./options.ts";
 import type {
   NatsClusterOptions,
   NatsLeafOptions,
+  NatsLeafRemote,
   NatsMqttOptions,
   NatsOptions,
+  NatsTlsOptions,
   NatsWebSocketOptions,
 } from "./nats_options.ts";
 
@@ -261,5 +263,41 @@ function natsClusterDefaults(): NatsClusterOptions {
     unused: [],
     tls: undefined,
     permissions: null,
+  };
+}
+
+/** Returns a `tls` block with all defaults. */
+export function emptyTls(): NatsTlsOptions {
+  return {
+    certFile: "",
+    keyFile: "",
+    caFile: "",
+    insecure: false,
+    verify: false,
+    verifyAndMap: false,
+    verifyCertAndCheckKnownUrls: false,
+    cipherSuites: [],
+    curvePreferences: [],
+    timeout: 0,
+    connectionRateLimit: 0,
+    pinnedCerts: [],
+    handshakeFirst: false,
+  };
+}
+
+/** Returns a remote with all defaults. */
+export function emptyRemote(): NatsLeafRemote {
+  return {
+    urls: [],
+    inOrder: false,
+    account: "",
+    credentials: "",
+    nkeySeed: "",
+    tls: undefined,
+    hub: false,
+    denyImports: [],
+    denyExports: [],
+    disabled: false,
+    unused: [],
   };
 }

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { STORES } from "../compose/plugin_list.ts";
-import { parseCommandLine } from "./command_line.ts";
+import { parseCommandLine } from "./with_files.ts";
 import { checkStart } from "./start_checks.ts";
 
 /** The options that differ from the defaults, by path; or the error line. */

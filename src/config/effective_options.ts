@@ -1,8 +1,6 @@
 /** Fills in what is decided at start: values of the NATS block that were not set, the store, Raft timeouts, the environment's encryption key. */
-import { DEFAULT_CLUSTER_ID, mqttDefaults } from "./defaults.ts";
+import { DEFAULT_CLUSTER_ID, emptyRemote, emptyTls, mqttDefaults } from "./defaults.ts";
 import { variableOf } from "./language/mod.ts";
-import { emptyRemote } from "./nats/leaf_nodes.ts";
-import { emptyTls } from "./nats/tls.ts";
 import type { NatsOptions } from "./nats_options.ts";
 import type { Options } from "./options.ts";
 

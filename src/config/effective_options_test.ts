@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseCommandLine } from "./command_line.ts";
+import { parseCommandLine } from "./with_files.ts";
 import { effectiveOptions } from "./effective_options.ts";
 
 function clusterOf(text: string) {

@@ -1,7 +1,7 @@
 /** How environment variables affect the options. */
 import assert from "node:assert/strict";
 import { fixture, optionsOf, parse } from "../../tests/support/command_lines.ts";
-import { optionsOfServers } from "./command_line.ts";
+import { optionsOfServers } from "./with_files.ts";
 
 Deno.test("a key without encryption enabled warns that nothing is encrypted", () => {
   const warnings = (line: string, key: string) => {

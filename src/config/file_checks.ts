@@ -1,18 +1,13 @@
-/** Checks the files that the server's own NATS connections need, before anything starts. */
+/** Checks the certificate, key and seed files that the options name, before anything starts. */
 import type { StartRefusal } from "./start_checks.ts";
-import { ConfigError, openErrorText } from "./language/mod.ts";
+import { ConfigError, type ConfigIo, openErrorText } from "./language/mod.ts";
 import type { Options } from "./options.ts";
+import type { NatsTlsOptions } from "./nats_options.ts";
 
 /** Returns the problem with the first unusable file. `read` behaves like `ConfigIo.read`. */
 export function checkFiles({ streaming }: Options, read: (path: string) => string): StartRefusal | undefined {
   const { nkeySeedFile, tls } = streaming;
-  const text = (path: string): string => {
-    try {
-      return read(path);
-    } catch (cause) {
-      throw new ConfigError(openErrorText(path, cause), { cause });
-    }
-  };
+  const text = (path: string) => readText(path, { read });
   const reason = checkSeed(nkeySeedFile, text) ?? checkAuthority(tls.clientCa, text) ??
     checkPair(tls.clientCert, tls.clientKey, text);
   return reason === undefined ? undefined : { line: `STREAM: Failed to start: ${reason}` };
@@ -53,4 +48,39 @@ function reasonOf(prefix: string, check: () => string | undefined): string | und
 
 function hasPem(text: string, label: string): boolean {
   return [...text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----/g)].some((match) => match[1]?.includes(label));
+}
+
+/** Returns what is wrong with the files of a TLS block, if anything. */
+export function checkTlsFiles(tls: NatsTlsOptions, io: ConfigIo): string | undefined {
+  if (io.startsNothing) return undefined;
+  if (tls.certFile !== "" && tls.keyFile === "") return "missing 'key_file' in TLS configuration";
+  if (tls.certFile === "" && tls.keyFile !== "") return "missing 'cert_file' in TLS configuration";
+  const pair = "error parsing X509 certificate/key pair: ";
+  try {
+    for (const { certFile, keyFile } of tls.certFile === "" ? [] : [tls, ...tls.otherCerts ?? []]) {
+      const certificate = readText(certFile, io);
+      const key = readText(keyFile, io);
+      if (!hasPem(certificate, "CERTIFICATE")) return `${pair}tls: failed to find any PEM data in certificate input`;
+      if (!hasPem(key, "PRIVATE KEY")) return `${pair}tls: failed to find any PEM data in key input`;
+      const fault = io.keyPairFault?.(certificate, key);
+      if (fault !== undefined) return pair + fault;
+    }
+  } catch (cause) {
+    return pair + (cause as Error).message;
+  }
+  if (tls.caFile === "") return undefined;
+  try {
+    if (!hasPem(readText(tls.caFile, io), "CERTIFICATE")) return "failed to parse root ca certificate";
+    return undefined;
+  } catch (cause) {
+    return (cause as Error).message;
+  }
+}
+
+function readText(path: string, io: Pick<ConfigIo, "read">): string {
+  try {
+    return io.read(path);
+  } catch (cause) {
+    throw new ConfigError(openErrorText(path, cause), { cause });
+  }
 }

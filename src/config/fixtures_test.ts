@@ -7,7 +7,7 @@ import { STORES } from "../compose/plugin_list.ts";
 import { fixtureView } from "../../tests/support/config_view.ts";
 import { checkFiles } from "./file_checks.ts";
 import { checkStart } from "./start_checks.ts";
-import { parseCommandLine, parseOptions } from "./command_line.ts";
+import { parseCommandLine, parseOptionsWithFiles } from "./with_files.ts";
 import { defaultOptions } from "./defaults.ts";
 import { parseFlags } from "./flags.ts";
 import type { CommandLineIo } from "./command_line.ts";
@@ -104,7 +104,7 @@ function checkOptions(name: string, run: Run, parsed: Record<string, unknown>): 
   const flags = parseFlags(run.args);
   assert.ok("given" in flags);
   const outcome = { options: defaultOptions(), warnings: [], stderr: "" };
-  parseOptions(flags, ioOf(run), outcome);
+  parseOptionsWithFiles(flags, ioOf(run), outcome);
   const expected = overlaid(defaults, parsed) as { streaming: { cluster: { clustered: boolean } } };
   if (name === "nats-cluster-implies-clustering") expected.streaming.cluster.clustered = false;
   assert.deepEqual(fixtureView(outcome.options), expected);

@@ -1,8 +1,9 @@
 /** Applies flags to the options: plain flags, and flags with further effects. */
-import { parseNatsUrl, splitHostPort } from "./addresses.ts";
-import { ConfigError, type ConfigIo, parseText } from "./language/mod.ts";
+import { parseNatsUrl, routeFault, splitHostPort } from "./addresses.ts";
+import { ConfigError, type ConfigIo, type ConfigMap } from "./language/mod.ts";
 import { type FlagValue, givenValue, type ParsedFlags } from "./flags.ts";
-import { checkTlsFiles, emptyTls, routeFault } from "./nats/mod.ts";
+import { checkTlsFiles } from "./file_checks.ts";
+import { emptyTls } from "./defaults.ts";
 import { setField } from "./rows/mod.ts";
 import type { Options } from "./options.ts";
 
@@ -123,19 +124,19 @@ export function applyOverridableFlags(options: Options, flags: ParsedFlags): voi
 }
 
 /** `-SDV`, and sizes in alphabetical order of their flags. Throws {@link ConfigError}. */
-export function applyLastFlags(options: Options, flags: ParsedFlags, io: ConfigIo): void {
+export function applyLastFlags(options: Options, flags: ParsedFlags, parse: (text: string) => ConfigMap): void {
   const { streaming } = options;
   const debugTrace = givenValue(flags, "flag.SDV");
   if (typeof debugTrace === "boolean") streaming.debug = streaming.trace = debugTrace;
   const sizes = flags.given.filter((flag) => flag.row.kind === "size");
   for (const flag of sizes.toSorted((left, right) => left.name < right.name ? -1 : 1)) {
-    if (flag.row.field !== undefined) setField(options, flag.row.field, sizeOf(flag, io));
+    if (flag.row.field !== undefined) setField(options, flag.row.field, sizeOf(flag, parse));
   }
 }
 
 /** The text of a size is a value of the configuration language. */
-function sizeOf({ name, value }: FlagValue, io: ConfigIo): number {
-  const tree = parseText(`${name}=${String(value)}`, "", io);
+function sizeOf({ name, value }: FlagValue, parse: (text: string) => ConfigMap): number {
+  const tree = parse(`${name}=${String(value)}`);
   const size = tree.entries.get(name)?.value;
   if (typeof size !== "bigint") throw new ConfigError(`${name} should be a size, got '${String(value)}'`);
   return Number(size);

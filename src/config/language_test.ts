@@ -1,7 +1,7 @@
 /** Compares the configuration language with the Go server's results for the same texts. */
 import assert from "node:assert/strict";
 import { STORES } from "../compose/plugin_list.ts";
-import { parseCommandLine } from "./command_line.ts";
+import { parseCommandLine } from "./with_files.ts";
 import { ConfigError } from "./language/errors.ts";
 import type { CommandLineIo } from "./command_line.ts";
 import { parseFile, parseText } from "./language/parser.ts";

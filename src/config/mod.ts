@@ -2,9 +2,12 @@
  * The configuration: turns a command line, its files and the environment into options, or into what to print instead.
  * It knows the configuration language and every option by its row.
  * It must not know files, sockets, clocks or any other part of the server: text comes in through {@link ConfigIo}.
+ *
+ * `with_files.ts` and `reload.ts` are imported directly, because a start without files does not need them.
  */
+import { type CommandLineIo, type CommandLineResult, interpretCommandLine, needsFileReader } from "./command_line.ts";
+
 export { parseListenAddress } from "./addresses.ts";
-export { optionsOfServers, parseCommandLine } from "./command_line.ts";
 export type { CommandLineIo, CommandLineResult, ExitRequest, RunRequest } from "./command_line.ts";
 export { checkFiles } from "./file_checks.ts";
 export { isNatsOnly } from "./nats_only.ts";
@@ -16,7 +19,6 @@ export { ConfigError, openErrorText } from "./language/mod.ts";
 export type { ConfigIo } from "./language/mod.ts";
 export type { SignalCommand, SignalRequest } from "./signal_request.ts";
 export { BUILD, NATS_VERSION, RELEASE, VERSION } from "./version.ts";
-export { diffForReload, RELOAD_EXTERNAL, RELOADED, reloadOptions } from "./reload.ts";
 export type { ReloadApplied, ReloadGroup, ReloadRefused, ReloadResult } from "./reload.ts";
 export { syslogTarget } from "./syslog_target.ts";
 export type { SyslogTarget } from "./syslog_target.ts";
@@ -28,3 +30,11 @@ export type { StoreType } from "./store_type.ts";
 export { helpOf } from "./usage.ts";
 export type * from "./nats_options.ts";
 export { cleanPath } from "./language/mod.ts";
+
+/** Reads a command line, and loads the reader of configuration files only if it needs one. */
+export async function readCommandLine(args: readonly string[], io: CommandLineIo): Promise<CommandLineResult> {
+  if (!needsFileReader(args)) return interpretCommandLine(args, io);
+  // A reload must also work after an upgrade has replaced the program's files.
+  await import("./reload.ts");
+  return (await import("./with_files.ts")).parseCommandLine(args, io);
+}

@@ -2,7 +2,7 @@
 import { goDuration } from "../protocol/measures.ts";
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { parseCommandLine } from "./command_line.ts";
+import { parseCommandLine } from "./with_files.ts";
 import { ConfigError } from "./language/errors.ts";
 import { parseFlagInteger } from "./flags.ts";
 import { type ConfigIo, parseText } from "./language/parser.ts";

@@ -1,6 +1,6 @@
 /** Configuration reload: which options change, which cannot, and what is logged. */
 import { checkValues } from "./start_checks.ts";
-import { type CommandLineIo, parseOptions } from "./command_line.ts";
+import type { CommandLineIo } from "./command_line.ts";
 import { defaultOptions, mqttDefaults } from "./defaults.ts";
 import { effectiveOptions } from "./effective_options.ts";
 import { ConfigError, millisText } from "./language/mod.ts";
@@ -8,6 +8,7 @@ import { parseFlags } from "./flags.ts";
 import type { NatsOptions } from "./nats_options.ts";
 import type { Options } from "./options.ts";
 import { same } from "./same.ts";
+import { parseOptionsWithFiles } from "./with_files.ts";
 
 /** The outcome of comparing the options in use with those read again. */
 export type ReloadResult = ReloadApplied | ReloadRefused;
@@ -34,15 +35,9 @@ export interface ReloadRefused {
 /** `users` is always among the changed groups, so clients are authorized again. */
 export type ReloadGroup = "logging" | "tls" | "users" | "routes" | "limits" | "timers" | "files" | "other";
 
-/** The last log line of a successful reload. */
-export const RELOADED = "Reloaded server configuration";
-
 /** The line when there is no file to read again; an error. */
 export const RELOAD_WITHOUT_FILE =
   "STREAM: Reload: can only reload config when a file is provided using -c or --config";
-
-/** The line when the server uses an external NATS server and does no monitoring; a warning. */
-export const RELOAD_EXTERNAL = "STREAM: Reload supported only for embedded NATS Server's configuration";
 
 interface Reloadable {
   readonly field: keyof NatsOptions;
@@ -62,7 +57,7 @@ export function reloadOptions(args: readonly string[], before: Options, io: Comm
   if ("mistake" in flags) return { kind: "refused", line: `STREAM: Reload: ${flags.mistake}` };
   const parsed = { options: defaultOptions(), warnings: [], stderr: "", lenient: true };
   try {
-    parseOptions(flags, io, parsed);
+    parseOptionsWithFiles(flags, io, parsed);
   } catch (cause) {
     if (!(cause instanceof ConfigError)) throw cause;
     return { kind: "refused", line: `STREAM: Reload: ${cause.message.trimEnd()}` };

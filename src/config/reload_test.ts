@@ -1,6 +1,6 @@
 /** What a reload changes, refuses and logs. */
 import assert from "node:assert/strict";
-import { parseCommandLine } from "./command_line.ts";
+import { parseCommandLine } from "./with_files.ts";
 import { defaultOptions } from "./defaults.ts";
 import { effectiveOptions } from "./effective_options.ts";
 import type { Options } from "./options.ts";

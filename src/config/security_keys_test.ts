@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseCommandLine } from "./command_line.ts";
+import { parseCommandLine } from "./with_files.ts";
 import { reloadOptions } from "./reload.ts";
 
 const ioOf = (text: string) => ({

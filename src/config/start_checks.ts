@@ -4,7 +4,7 @@ import { hasWildcard, isChannelPattern, matches } from "../protocol/subjects.ts"
 import { ENCRYPTION_KEY_VARIABLE } from "./effective_options.ts";
 import { type ConfigError, type ConfigIo, millisText, variableOf } from "./language/mod.ts";
 import { isNatsOnly } from "./nats_only.ts";
-import { isPublicKey } from "./nats/nkeys.ts";
+import { isPublicKey } from "../protocol/nkeys.ts";
 import type { NatsOptions, PortLogins } from "./nats_options.ts";
 import { clusterRows, fileStoreRows, getField, limitRows, type OptionField, type OptionRow } from "./rows/mod.ts";
 import type { Options, StreamingOptions } from "./options.ts";

@@ -3,9 +3,8 @@ import assert from "node:assert/strict";
 import { STORES } from "../compose/plugin_list.ts";
 import { isChannelPattern } from "../protocol/subjects.ts";
 import { checkFiles } from "./file_checks.ts";
-import { emptyRemote } from "./nats/leaf_nodes.ts";
 import { checkBeforeLogging, checkStart } from "./start_checks.ts";
-import { defaultOptions } from "./defaults.ts";
+import { defaultOptions, emptyRemote } from "./defaults.ts";
 import { effectiveOptions } from "./effective_options.ts";
 import type { Options } from "./options.ts";
 

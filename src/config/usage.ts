@@ -1,5 +1,5 @@
 /** The texts of `-help`, `--help-all` and `-help_tls`, made from the rows. */
-import { CIPHER_SUITES, CURVES } from "./nats/mod.ts";
+import { CIPHER_SUITES, CURVES } from "./tls_names.ts";
 import { defaultOptions } from "./defaults.ts";
 import { NATS_FILLED_IN } from "./effective_options.ts";
 import { getField, HELP_SECTIONS, OPTION_ROWS, type OptionRow, type ValueKind } from "./rows/mod.ts";

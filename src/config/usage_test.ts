@@ -1,7 +1,7 @@
 /** The help texts: they have every section and flag of the Go server, and this server's own. */
 import assert from "node:assert/strict";
 import { STORES } from "../compose/plugin_list.ts";
-import { parseCommandLine } from "./command_line.ts";
+import { parseCommandLine } from "./with_files.ts";
 import { HELP_SECTIONS } from "./rows/option_row.ts";
 import { OPTION_ROWS, serverFlags } from "./rows/option_rows.ts";
 import { checkStart } from "./start_checks.ts";

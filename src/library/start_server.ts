@@ -4,11 +4,11 @@ import {
   checkStart,
   defaultOptions,
   type Options,
-  parseCommandLine,
   type StartRefusal,
   type StoreType,
   syslogTarget,
 } from "../config/mod.ts";
+import { parseCommandLine } from "../config/with_files.ts";
 import { type Log, silentLog } from "../ports/log.ts";
 import { hostOf, openServerLog, ProcessFiles } from "../process/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";

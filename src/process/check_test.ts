@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { STORES } from "../compose/mod.ts";
-import { parseCommandLine } from "../config/mod.ts";
+import { parseCommandLine } from "../config/with_files.ts";
 import { configurationProblems } from "./check.ts";
 
 /** Returns what `-check` reports for a file and further flags. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseCommandLine } from "../config/mod.ts";
+import { parseCommandLine } from "../config/with_files.ts";
 import { openServerLog } from "./logging.ts";
 
 Deno.test("syslog lines carry the configured name", async () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseCommandLine } from "../config/mod.ts";
+import { parseCommandLine } from "../config/with_files.ts";
 import type { Protections } from "../system/mod.ts";
 import { missingProtections } from "./missing_protections.ts";
 

@@ -1,20 +1,27 @@
 /** Reloads the configuration of a running server, on SIGHUP or a system request. Only NATS options can change. */
-import { type Options, RELOAD_EXTERNAL, type ReloadApplied, RELOADED, type ReloadResult } from "../config/mod.ts";
+import type { Options, ReloadApplied, ReloadResult } from "../config/mod.ts";
 import type { RunningServer } from "../compose/mod.ts";
 import type { ServerLog } from "../system/mod.ts";
 import { logSettings } from "./logging.ts";
 import type { ProcessFiles } from "./process_files.ts";
+import type { Awaitable } from "../protocol/units.ts";
+
+/** The last log line of a successful reload. */
+const RELOADED = "Reloaded server configuration";
+
+/** The line when the server uses an external NATS server and does no monitoring; a warning. */
+const RELOAD_EXTERNAL = "STREAM: Reload supported only for embedded NATS Server's configuration";
 
 export class Reloader {
   #inUse: Options;
   #last: Promise<string | undefined> = Promise.resolve(undefined);
-  readonly #reread: (inUse: Options) => ReloadResult;
+  readonly #reread: (inUse: Options) => Awaitable<ReloadResult>;
   readonly #log: ServerLog;
   readonly #files: ProcessFiles;
 
   constructor(
     options: Options,
-    reread: (inUse: Options) => ReloadResult,
+    reread: (inUse: Options) => Awaitable<ReloadResult>,
     { log, files }: { log: ServerLog; files: ProcessFiles },
   ) {
     this.#inUse = options;
@@ -39,7 +46,7 @@ export class Reloader {
       return RELOAD_EXTERNAL;
     }
     try {
-      const result = this.#reread(this.#inUse);
+      const result = await this.#reread(this.#inUse);
       if (result.kind === "applied") return void await this.#apply(result, server);
       this.#log.nats.error(result.line);
       return result.line;

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { certificatePath } from "../support/certificates.ts";
 import { RecordingLog } from "../support/recording_log.ts";
-import { effectiveOptions, parseCommandLine } from "../../src/config/mod.ts";
+import { effectiveOptions } from "../../src/config/mod.ts";
+import { parseCommandLine } from "../../src/config/with_files.ts";
 import { embeddedNats } from "../../src/compose/plugins/embedded_nats.ts";
 import type { System } from "../../src/compose/registry.ts";
 import { keyPairFault, systemClock, systemFiles, systemNetwork, systemRandom } from "../../src/system/mod.ts";

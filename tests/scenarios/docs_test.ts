@@ -1,7 +1,7 @@
 /** Runs the manual's examples as a reader would, and checks its quoted log lines and links. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { parseCommandLine } from "../../src/config/mod.ts";
+import { parseCommandLine } from "../../src/config/with_files.ts";
 import { FINDING_CODES } from "../../src/protocol/diagnosis.ts";
 import { scenario } from "../support/scenario.ts";
 import { isOwnServer } from "../support/server_process.ts";

@@ -6,7 +6,8 @@ import { bytesOf, quietConnect } from "../support/raw_nats_client.ts";
 import { RecordingLog } from "../support/recording_log.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { VirtualClock } from "../support/virtual_clock.ts";
-import { effectiveOptions, parseCommandLine } from "../../src/config/mod.ts";
+import { effectiveOptions } from "../../src/config/mod.ts";
+import { parseCommandLine } from "../../src/config/with_files.ts";
 import { textOf } from "../../src/nats/wire/frames.ts";
 import { builtIns } from "../../src/compose/built_ins.ts";
 import {

@@ -1,7 +1,8 @@
 /** Helpers that parse command lines, configuration files and environment variables in tests. */
 import assert from "node:assert/strict";
 import { STORES } from "../../src/compose/plugin_list.ts";
-import { type CommandLineIo, type CommandLineResult, parseCommandLine } from "../../src/config/command_line.ts";
+import type { CommandLineIo, CommandLineResult } from "../../src/config/command_line.ts";
+import { parseCommandLine } from "../../src/config/with_files.ts";
 import type { Options } from "../../src/config/options.ts";
 
 /** `files` is keyed by path, `env` by variable name. */

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { leafNodesOf } from "../../src/compose/plugins/leaf_nodes.ts";
 import type { System } from "../../src/compose/registry.ts";
-import { effectiveOptions, parseCommandLine } from "../../src/config/mod.ts";
+import { effectiveOptions } from "../../src/config/mod.ts";
+import { parseCommandLine } from "../../src/config/with_files.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
 import type { Log } from "../../src/ports/log.ts";
 import type { MessageBus } from "../../src/ports/message_bus.ts";

@@ -5,7 +5,7 @@ import { connect, type NatsConnection, type NodeConnectionOptions } from "@nats-
 import { inspect } from "../../src/commands/inspect.ts";
 import type { CommandIo } from "../../src/commands/command.ts";
 import { serve } from "../../src/compose/mod.ts";
-import { parseCommandLine } from "../../src/config/mod.ts";
+import { parseCommandLine } from "../../src/config/with_files.ts";
 import { metaSum } from "../../src/interop/nats_store/mod.ts";
 import { FileFailed, type Files } from "../../src/ports/files.ts";
 import { systemWith } from "../../src/process/mod.ts";

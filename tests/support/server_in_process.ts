@@ -1,7 +1,8 @@
 /** A server in the test's own process, configured by the text of a file, with real sockets and a real disk. */
 import assert from "node:assert/strict";
 import { serve } from "../../src/compose/mod.ts";
-import { type Options, parseCommandLine } from "../../src/config/mod.ts";
+import type { Options } from "../../src/config/mod.ts";
+import { parseCommandLine } from "../../src/config/with_files.ts";
 import { systemWith } from "../../src/process/mod.ts";
 import { systemFiles } from "../../src/system/mod.ts";
 import { RecordingLog } from "./recording_log.ts";

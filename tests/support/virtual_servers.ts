@@ -1,5 +1,6 @@
 /** Whole servers, built from their command lines, on a virtual clock, network and disks. */
-import { effectiveOptions, parseCommandLine } from "../../src/config/mod.ts";
+import { effectiveOptions } from "../../src/config/mod.ts";
+import { parseCommandLine } from "../../src/config/with_files.ts";
 import { builtIns } from "../../src/compose/built_ins.ts";
 import type { Millis } from "../../src/protocol/units.ts";
 import type { System } from "../../src/compose/registry.ts";

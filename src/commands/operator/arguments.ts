@@ -1,5 +1,6 @@
 /** Parses a command's arguments: positional words, its own options, and the options that select the server. */
-import { ConfigError, type Options, optionsOfServers } from "../../config/mod.ts";
+import { ConfigError, type Options } from "../../config/mod.ts";
+import { optionsOfServers } from "../../config/with_files.ts";
 import { CommandFailed, type CommandIo } from "../command.ts";
 import { isPlace, kindOf, optionIn, type OptionKinds } from "../typed_options.ts";
 

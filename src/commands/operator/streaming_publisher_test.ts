@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { MemoryNetwork } from "../../../tests/support/memory_network.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { parseCommandLine } from "../../config/mod.ts";
+import { parseCommandLine } from "../../config/with_files.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { System } from "../../compose/registry.ts";
 import { CommandFailed } from "../command.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type NatsOptions, parseCommandLine } from "../../config/mod.ts";
+import type { NatsOptions } from "../../config/mod.ts";
+import { parseCommandLine } from "../../config/with_files.ts";
 import { ineffectiveNats, obstacleToJetStream } from "./unsupported_nats.ts";
 
 function natsOf(text: string): NatsOptions {

@@ -1,5 +1,5 @@
 /** Reads the `cluster` block of the NATS server. */
-import { parseNatsUrl } from "../addresses.ts";
+import { routeFault } from "../addresses.ts";
 import {
   ConfigError,
   type ConfigIo,
@@ -8,7 +8,6 @@ import {
   natsKind,
   type Node,
   parseDuration,
-  quoted,
 } from "../language/mod.ts";
 import { readListen } from "./listen.ts";
 import type { NatsOptions } from "../nats_options.ts";
@@ -138,15 +137,4 @@ function readRoutes(entry: Entry, problems: NatsProblems): string[] | undefined 
     } else routes.push(route);
   }
   return routes;
-}
-
-/** What is wrong with a route URL. */
-export function routeFault(route: string): string | undefined {
-  try {
-    parseNatsUrl(route);
-    return undefined;
-  } catch (cause) {
-    if (!(cause instanceof ConfigError)) throw cause;
-    return `error parsing route url [${quoted(route)}]`;
-  }
 }

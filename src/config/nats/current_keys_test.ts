@@ -1,6 +1,6 @@
 /** Keys and values that nats-server 2.14 accepts and the Go server does not know. */
 import assert from "node:assert/strict";
-import { parseCommandLine } from "../command_line.ts";
+import { parseCommandLine } from "../with_files.ts";
 import type { NatsOptions } from "../nats_options.ts";
 import { checkStart } from "../start_checks.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseCommandLine } from "../command_line.ts";
+import { parseCommandLine } from "../with_files.ts";
 
 /** Returns the error for the accounts in a file; empty if they are valid. */
 function faultOf(accounts: string): string {

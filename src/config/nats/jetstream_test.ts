@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseCommandLine } from "../command_line.ts";
+import { parseCommandLine } from "../with_files.ts";
 import type { Options } from "../options.ts";
 
 function parse(text: string, ...flags: string[]): Options | string {

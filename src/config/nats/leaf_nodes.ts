@@ -6,11 +6,12 @@ import { canonicalKey } from "../rows/mod.ts";
 import { readSeconds } from "./cluster.ts";
 import { readCompression, readDuration, readProxy } from "./leaf_nodes_transport.ts";
 import { readAddressKey } from "./listen.ts";
-import { isPublicKey } from "./nkeys.ts";
+import { isPublicKey } from "../../protocol/nkeys.ts";
 import { readSubjects } from "./permissions.ts";
 import { readSpan } from "./operators.ts";
 import type { NatsProblems } from "./problems.ts";
 import { readTls } from "./tls.ts";
+import { emptyRemote } from "../defaults.ts";
 
 export function readLeafNodes(entry: Entry, { leafNodes }: NatsOptions, problems: NatsProblems, io: ConfigIo): void {
   const { value } = entry;
@@ -148,23 +149,6 @@ function readRemotes(entry: Entry, problems: NatsProblems, io: ConfigIo): NatsLe
     problems.error(node, `Expected remote leafnode entry to be a map/struct, got ${natsKind(node.value)}`);
     return [];
   });
-}
-
-/** Returns a remote with all defaults. */
-export function emptyRemote(): NatsLeafRemote {
-  return {
-    urls: [],
-    inOrder: false,
-    account: "",
-    credentials: "",
-    nkeySeed: "",
-    tls: undefined,
-    hub: false,
-    denyImports: [],
-    denyExports: [],
-    disabled: false,
-    unused: [],
-  };
 }
 
 function readRemote(node: Node, map: ConfigMap, problems: NatsProblems, io: ConfigIo): NatsLeafRemote {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type CommandLineResult, parseCommandLine } from "../command_line.ts";
+import type { CommandLineResult } from "../command_line.ts";
+import { parseCommandLine } from "../with_files.ts";
 import { defaultOptions } from "../defaults.ts";
 import { effectiveOptions } from "../effective_options.ts";
 import type { Options } from "../options.ts";

@@ -4,5 +4,3 @@
  * Must not know the streaming part, or flags.
  */
 export { bindNats } from "./nats_binder.ts";
-export { routeFault } from "./cluster.ts";
-export { checkTlsFiles, CIPHER_SUITES, CURVES, emptyTls } from "./tls.ts";

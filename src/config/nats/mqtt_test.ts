@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { checkStart, parseCommandLine } from "../mod.ts";
+import { checkStart } from "../mod.ts";
+import { parseCommandLine } from "../with_files.ts";
 
 /** Returns the MQTT options, or the text of the refusal. */
 function read(text: string, ...args: string[]) {

@@ -5,7 +5,7 @@ import { Fields } from "../../protocol/unchecked_fields.ts";
 import type { NatsOptions, NatsResolverOptions } from "../nats_options.ts";
 import { type ConfigIo, ConfigMap, type Entry, natsKind, parseDuration, quoted } from "../language/mod.ts";
 import { readTls } from "./tls.ts";
-import { isPublicKey } from "./nkeys.ts";
+import { isPublicKey } from "../../protocol/nkeys.ts";
 import type { NatsProblems } from "./problems.ts";
 
 /** Reads the operators' JWTs. Each is given inline or as a file name. */

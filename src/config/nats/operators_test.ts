@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseCommandLine } from "../command_line.ts";
+import { parseCommandLine } from "../with_files.ts";
 
 function parsed(resolver: string) {
   return parseCommandLine(["-c", "x.conf"], { read: () => `resolver ${resolver}`, env: () => undefined });

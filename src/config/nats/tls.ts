@@ -6,44 +6,14 @@ import {
   type Entry,
   natsKind,
   type Node,
-  openErrorText,
   parseDuration,
 } from "../language/mod.ts";
 import type { NatsProblems } from "./problems.ts";
 import type { NatsTlsOptions } from "../nats_options.ts";
 import { canonicalKey } from "../rows/mod.ts";
-
-/** Names of cipher suites that may be listed, as Go spells them. */
-export const CIPHER_SUITES: readonly string[] = [
-  "TLS_AES_128_GCM_SHA256",
-  "TLS_AES_256_GCM_SHA384",
-  "TLS_CHACHA20_POLY1305_SHA256",
-  "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
-  "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256",
-  "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
-  "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
-  "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
-  "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305",
-  "TLS_ECDHE_ECDSA_WITH_RC4_128_SHA",
-  "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA",
-  "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA",
-  "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256",
-  "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
-  "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA",
-  "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
-  "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305",
-  "TLS_ECDHE_RSA_WITH_RC4_128_SHA",
-  "TLS_RSA_WITH_3DES_EDE_CBC_SHA",
-  "TLS_RSA_WITH_AES_128_CBC_SHA",
-  "TLS_RSA_WITH_AES_128_CBC_SHA256",
-  "TLS_RSA_WITH_AES_128_GCM_SHA256",
-  "TLS_RSA_WITH_AES_256_CBC_SHA",
-  "TLS_RSA_WITH_AES_256_GCM_SHA384",
-  "TLS_RSA_WITH_RC4_128_SHA",
-];
-
-/** Names of curves that may be listed. */
-export const CURVES: readonly string[] = ["CurveP256", "CurveP384", "CurveP521", "X25519"];
+import { emptyTls } from "../defaults.ts";
+import { checkTlsFiles } from "../file_checks.ts";
+import { CIPHER_SUITES, CURVES } from "../tls_names.ts";
 
 /** Known to nats-server 2.14, but not to the Go server, whose list `-help_tls` prints. */
 const HYBRID_CURVE = "X25519MLKEM768";
@@ -53,25 +23,6 @@ const HANDSHAKE_WORDS = new Map<string, NatsTlsOptions["handshakeFirst"]>([
   ...[["true", true], ["on", true], ["false", false], ["off", false]] as const,
   ...[["auto", AUTO_HANDSHAKE_WAIT], ["auto_fallback", AUTO_HANDSHAKE_WAIT]] as const,
 ]);
-
-/** Returns a `tls` block with all defaults. */
-export function emptyTls(): NatsTlsOptions {
-  return {
-    certFile: "",
-    keyFile: "",
-    caFile: "",
-    insecure: false,
-    verify: false,
-    verifyAndMap: false,
-    verifyCertAndCheckKnownUrls: false,
-    cipherSuites: [],
-    curvePreferences: [],
-    timeout: 0,
-    connectionRateLimit: 0,
-    pinnedCerts: [],
-    handshakeFirst: false,
-  };
-}
 
 /**
  * Reads a `tls` block; `routes` marks that of the cluster. Records only the first error, and returns `undefined` then.
@@ -251,43 +202,4 @@ function readHandshakeFirst(tls: NatsTlsOptions, { value }: Entry, fault: (text:
   } catch (cause) {
     return fault(`'handshake_first' ${(cause as ConfigError).message}`);
   }
-}
-
-/** Returns what is wrong with the files of a TLS block, if anything. */
-export function checkTlsFiles(tls: NatsTlsOptions, io: ConfigIo): string | undefined {
-  if (io.startsNothing) return undefined;
-  if (tls.certFile !== "" && tls.keyFile === "") return "missing 'key_file' in TLS configuration";
-  if (tls.certFile === "" && tls.keyFile !== "") return "missing 'cert_file' in TLS configuration";
-  const pair = "error parsing X509 certificate/key pair: ";
-  try {
-    for (const { certFile, keyFile } of tls.certFile === "" ? [] : [tls, ...tls.otherCerts ?? []]) {
-      const certificate = readText(certFile, io);
-      const key = readText(keyFile, io);
-      if (!hasPem(certificate, /CERTIFICATE/)) return `${pair}tls: failed to find any PEM data in certificate input`;
-      if (!hasPem(key, /PRIVATE KEY/)) return `${pair}tls: failed to find any PEM data in key input`;
-      const fault = io.keyPairFault?.(certificate, key);
-      if (fault !== undefined) return pair + fault;
-    }
-  } catch (cause) {
-    return pair + (cause as Error).message;
-  }
-  if (tls.caFile === "") return undefined;
-  try {
-    if (!hasPem(readText(tls.caFile, io), /CERTIFICATE/)) return "failed to parse root ca certificate";
-    return undefined;
-  } catch (cause) {
-    return (cause as Error).message;
-  }
-}
-
-function readText(path: string, io: ConfigIo): string {
-  try {
-    return io.read(path);
-  } catch (cause) {
-    throw new ConfigError(openErrorText(path, cause), { cause });
-  }
-}
-
-function hasPem(text: string, label: RegExp): boolean {
-  return [...text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----/g)].some((match) => label.test(match[1] ?? ""));
 }

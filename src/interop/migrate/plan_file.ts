@@ -6,9 +6,9 @@ import {
   millisText,
   type Node,
   parseDuration,
-  parseFile,
   quoted,
 } from "../../config/language/mod.ts";
+import { parseFile } from "../../config/language/parser.ts";
 import { type Millis, millisFromNanos } from "../../protocol/units.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import type { ConsumerPlan, Plan, StreamPlan } from "./plan.ts";

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { builtIns } from "../../../src/compose/built_ins.ts";
 import type { Nats, System } from "../../../src/compose/registry.ts";
 import { serve } from "../../../src/compose/serve.ts";
-import { effectiveOptions, parseCommandLine } from "../../../src/config/mod.ts";
+import { effectiveOptions } from "../../../src/config/mod.ts";
+import { parseCommandLine } from "../../../src/config/with_files.ts";
 import { UNLIMITED_ACCOUNT } from "../../../src/protocol/jetstream/account_limits.ts";
 // Virtual time does not wait for a module that the server loads on demand.
 import "../../../src/server/jetstream/mod.ts";

@@ -1,7 +1,7 @@
 /** A cluster node that starts standalone moves its whole log into its store, however it is interrupted. */
 import assert from "node:assert/strict";
 import { readServer } from "../../../src/commands/read_server.ts";
-import { parseCommandLine } from "../../../src/config/mod.ts";
+import { parseCommandLine } from "../../../src/config/with_files.ts";
 import { silentLog } from "../../../src/ports/log.ts";
 import type { System } from "../../../src/compose/registry.ts";
 import { openFileStore } from "../../../src/store/mod.ts";

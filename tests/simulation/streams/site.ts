@@ -3,7 +3,8 @@ import { builtIns } from "../../../src/compose/built_ins.ts";
 import { optionsOf, raftJournal } from "../../../src/compose/plugins/raft_journal.ts";
 import type { System } from "../../../src/compose/registry.ts";
 import { type RunningServer, serve } from "../../../src/compose/serve.ts";
-import { effectiveOptions, parseCommandLine } from "../../../src/config/mod.ts";
+import { effectiveOptions } from "../../../src/config/mod.ts";
+import { parseCommandLine } from "../../../src/config/with_files.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
 import { openRaftJournal, type RaftOptions } from "../../../src/raft/mod.ts";
 // A server imports this module while it starts, when simulated time cannot wait for the module loader.

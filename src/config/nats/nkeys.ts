@@ -1,2 +1,0 @@
-/** Validation of public nkeys in the configuration. */
-export { isPublicKey } from "../../protocol/nkeys.ts";
