@@ -159,6 +159,7 @@ const layers: readonly Layer[] = [
     mayImport: [
       "src/compose/mod.ts",
       "src/compose/stopped_server.ts",
+      "src/compose/nats_server_store.ts",
       "src/compose/plugins/",
       "src/interop/go_cluster/",
       "src/interop/nats_import/mod.ts",

@@ -1,5 +1,5 @@
 /** `inspect`: reports what a stopped server's directory holds and whether this server can start on it. Read-only. */
-import { describeStreams, isNatsServerStore, natsServerRoot } from "../compose/mod.ts";
+import { describeStreams, isNatsServerStore, natsServerRoot } from "../compose/nats_server_store.ts";
 import { ENCRYPTION_KEY_VARIABLE, rowOfFlag } from "../config/mod.ts";
 import { parseCommandLine } from "../config/with_files.ts";
 import type { Files } from "../ports/files.ts";

@@ -1,5 +1,5 @@
 /** The part of `inspect` that says what a start would import from a nats-server's `store_dir`. */
-import { decideImport, type ImportDecision, isNatsServerStore, natsServerRoot } from "../compose/mod.ts";
+import { decideImport, type ImportDecision, isNatsServerStore, natsServerRoot } from "../compose/nats_server_store.ts";
 import { ENCRYPTION_KEY_VARIABLE } from "../config/mod.ts";
 import { FileFailed } from "../ports/files.ts";
 import { formatBytes } from "../protocol/measures.ts";

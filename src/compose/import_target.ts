@@ -1,7 +1,7 @@
 /** A running server as the import of a nats-server's directory sees it. */
 import type { ImportTarget } from "../interop/nats_import/mod.ts";
 import { accountOfChannel } from "../protocol/jetstream/account_channels.ts";
-import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
+import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/core.ts";
 import type { StreamingServer } from "../server/mod.ts";
 
 /** `account` is the name of the streaming account. */

@@ -4,7 +4,8 @@
  * Knows each component through its plugin, and the server that they are assembled into.
  * Must not access the system or the process directly: both come with {@link Host}.
  *
- * `built_ins.ts` and `stopped_server.ts` are imported directly, because they load more than a start needs.
+ * `built_ins.ts`, `stopped_server.ts` and `nats_server_store.ts` are imported directly, because they load more than a
+ * start needs.
  */
 export { machineLimits } from "./channel_limits.ts";
 export { choiceOf, loadPlugins, STORES } from "./plugin_list.ts";
@@ -20,10 +21,3 @@ export {
 } from "./registry.ts";
 export { connectAsUser, type UserLogin } from "./user_connection.ts";
 export { type Host, type RunningServer, serve, VERSION } from "./serve.ts";
-export {
-  decideImport,
-  describeStreams,
-  type ImportDecision,
-  isNatsServerStore,
-  natsServerRoot,
-} from "./nats_server_store.ts";

@@ -1,7 +1,7 @@
 /** The account that a recovered store belongs to. */
 import type { RecoveredState } from "../ports/store.ts";
 import { accountOfChannel } from "../protocol/jetstream/account_channels.ts";
-import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
+import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/core.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { StoreOwner } from "./registry.ts";
 

@@ -15,6 +15,7 @@ import {
   clusterLines,
   identityLines,
   limitsTable,
+  loadFailover,
   loadFaultTolerance,
   loadPartitions,
   type Partitions,
@@ -27,7 +28,7 @@ import {
 import type { PausablePart } from "../disk_stall/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
-import { ImportHost } from "./import_host.ts";
+import type { ImportHost } from "./import_host.ts";
 import { jetStreamLines } from "./jetstream_banner.ts";
 import { JetStreamHost } from "./jetstream_host.ts";
 import { Lifecycle } from "./lifecycle.ts";
@@ -79,7 +80,8 @@ class Serving implements RunningServer {
   #seal: Seal | undefined;
   #partitions: Partitions | undefined;
   readonly #jetstream: JetStreamHost;
-  readonly #import: ImportHost;
+  /** Set if JetStream is enabled. */
+  #import: ImportHost | undefined;
   /** Resolves when requests are served, or the server stops. */
   readonly #served = Promise.withResolvers<void>();
 
@@ -96,7 +98,6 @@ class Serving implements RunningServer {
     this.#lifecycle = new Lifecycle(options, this.serverId, clock.wall());
     this.#monitoring = new Monitoring(options, host, this.#lifecycle, this.#part);
     this.#jetstream = new JetStreamHost(options.nats, host.system, this.#lifecycle, this.#report.bind(this));
-    this.#import = new ImportHost(options, host.system, this.#lifecycle, this.#report.bind(this));
     this.#journal = registry.get("journal", choice.journal);
     this.#store = registry.get("store", choice.store);
   }
@@ -129,6 +130,10 @@ class Serving implements RunningServer {
     for (const line of identityLines({ ...identity, release: RELEASE, version: VERSION })) log.notice(line);
     this.#report("security", "error", this.#options.process.securityErrors ?? []);
     this.#journal.check(this.#options);
+    if (this.#options.nats.jetstream) {
+      const { ImportHost } = await import("./import_host.ts");
+      this.#import = new ImportHost(this.#options, system, this.#lifecycle, this.#report.bind(this));
+    }
     await this.#leaveCluster();
     const store = this.#lifecycle.store = await this.#openStore();
     // A forced membership change rewrites this node's disk and contacts nobody.
@@ -175,7 +180,7 @@ class Serving implements RunningServer {
     for (const line of this.#banner(store, server)) log.notice(line);
     const started = server.start();
     const { clustered } = this.#options.streaming.cluster;
-    const imported = started.then(() => this.#import.run(server, nats, bus));
+    const imported = started.then(() => this.#import?.run(server, nats, bus));
     // A declaration updates an imported stream, so it must not create the stream first.
     const declared = imported.then(() => this.#jetstream.applyDeclarations());
     const attempted = declared.catch(() => {});
@@ -202,7 +207,7 @@ class Serving implements RunningServer {
     const { clock } = this.#host.system;
     const { nats: { jetstream }, streaming: { ftGroup } } = this.#options;
     // A client that saw no streams during an import would create them, so that wait has no limit.
-    const admit = () => this.#import.finished.then(() => nats.greetClients?.());
+    const admit = () => this.#import?.finished.then(() => nats.greetClients?.());
     // A standby may wait for the store indefinitely.
     if (jetstream && ftGroup === "") {
       const cancel = clock.wakeAt(clock.now() + INFO_DELAY_MAX, () => void admit());
@@ -345,15 +350,16 @@ class Serving implements RunningServer {
         store,
         bus,
         ...(this.#partitions === undefined ? {} : { partitions: this.#partitions }),
+        failover: streaming.cluster.clustered ? await loadFailover() : undefined,
         ...(streaming.administration ? { administration: () => import("../server/admin/mod.ts") } : {}),
         diagnose: (scope) => this.#monitoring.diagnose(scope),
         ...await this.#jetstream.load(nats),
         claimStore: async (recovered) => {
           await nats.serveOwner?.(ownerOf(recovered, this.#lifecycle));
-          await this.#import.prepare(nats, recovered);
+          await this.#import?.prepare(nats, recovered);
           return nats.account;
         },
-        importRecord: () => this.#import.pendingRecord,
+        importRecord: () => this.#import?.pendingRecord ?? {},
         ...(ft === undefined ? {} : { fence: () => ft.fence() }),
         disk: {
           directory: streaming.store === "MEMORY" ? "" : streaming.dir,

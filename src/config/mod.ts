@@ -8,7 +8,7 @@
 import { type CommandLineIo, type CommandLineResult, interpretCommandLine, needsFileReader } from "./command_line.ts";
 
 export { parseListenAddress } from "./addresses.ts";
-export type { CommandLineIo, CommandLineResult, ExitRequest, RunRequest } from "./command_line.ts";
+export type { RunRequest } from "./command_line.ts";
 export { checkFiles } from "./file_checks.ts";
 export { isNatsOnly } from "./nats_only.ts";
 export { checkStart } from "./start_checks.ts";
@@ -16,15 +16,12 @@ export type { StartRefusal } from "./start_checks.ts";
 export { defaultOptions } from "./defaults.ts";
 export { defaultStoreDir, effectiveOptions, ENCRYPTION_KEY_VARIABLE } from "./effective_options.ts";
 export { ConfigError, openErrorText } from "./language/mod.ts";
-export type { ConfigIo } from "./language/mod.ts";
-export type { SignalCommand, SignalRequest } from "./signal_request.ts";
-export { BUILD, NATS_VERSION, RELEASE, VERSION } from "./version.ts";
-export type { ReloadApplied, ReloadGroup, ReloadRefused, ReloadResult } from "./reload.ts";
+export type { SignalRequest } from "./signal_request.ts";
+export { BUILD, RELEASE, VERSION } from "./version.ts";
+export type { ReloadApplied, ReloadResult } from "./reload.ts";
 export { syslogTarget } from "./syslog_target.ts";
-export type { SyslogTarget } from "./syslog_target.ts";
 export { type OptionRow, rowOfFlag, serverFlags, valuedFlags } from "./rows/mod.ts";
 export { parentFolder, parseDuration } from "./language/mod.ts";
-export type { Build } from "./version.ts";
 export type * from "./options.ts";
 export type { StoreType } from "./store_type.ts";
 export { helpOf } from "./usage.ts";

@@ -13,7 +13,7 @@ import { StartFailed } from "../protocol/errors.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import { shownJson } from "../protocol/message_json.ts";
 import type { Millis } from "../protocol/units.ts";
-import type { HttpRequest, HttpResponse } from "../system/mod.ts";
+import type { HttpRequest, HttpResponse } from "../system/http.ts";
 import { PageSessions, SESSION_SECONDS } from "./page_sessions.ts";
 import { UserCommands } from "./user_commands.ts";
 

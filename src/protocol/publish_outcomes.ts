@@ -1,5 +1,5 @@
 /** The result for each message of a publish. */
-import { type ApiError, ApiErrors, notStored } from "./jetstream/mod.ts";
+import { type ApiError, ApiErrors, notStored } from "./jetstream/core.ts";
 import { type AckDetails, isRefusal, type Outcome } from "./outcomes.ts";
 import type { Sequence } from "./units.ts";
 

@@ -2,11 +2,12 @@
 import type { Journal } from "../ports/journal.ts";
 import { LimitedLog } from "../ports/limited_log.ts";
 import type { Corruption } from "../ports/store.ts";
+import { required } from "../protocol/assert.ts";
 import type { Nuid } from "../protocol/nuid.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { Machine } from "../streaming/mod.ts";
-import { ClusterLimits, Failover } from "./failover/mod.ts";
+import { ClusterLimits, type Failover } from "./failover/mod.ts";
 import {
   Arrivals,
   Expiry,
@@ -20,9 +21,8 @@ import {
 import { DeadLetters, Deliverer, EffectPerformer, Router, Sessions, Subscriptions } from "./stan/mod.ts";
 import { EarlyRequests, Publisher } from "./publish/mod.ts";
 import { adminAccounts, AdminEndpoint } from "./admin_endpoint.ts";
-import type { StreamLoader } from "./jetstream/mod.ts";
 import { LeaderRole } from "./leader_role.ts";
-import type { JetStream } from "./jetstream/mod.ts";
+import type { JetStream, StreamLoader } from "./jetstream/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
 import { HealthMonitor, type Place } from "./health_monitor.ts";
 import { UserBus } from "./user_bus.ts";
@@ -85,7 +85,8 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const handlers = { sessions, publisher, subscriptions };
   const router = new Router(bus, handlers);
   const keptBytes = settings.buffers?.keptPublishes;
-  const buffers = clustered ? new Failover({ bus, clock, handlers, machine, keptBytes }) : undefined;
+  const failover = clustered ? required(deps.failover, "the code for a leader change") : undefined;
+  const buffers = failover && new failover.Failover({ bus, clock, handlers, machine, keptBytes });
   const arrivals = new Arrivals();
   const expiry = new Expiry({ ...common, arrivals });
   const commands = {

@@ -5,5 +5,6 @@
  */
 export * from "./monitoring/mod.ts";
 export * from "./modes/mod.ts";
+export { loadFailover } from "./failover/mod.ts";
 export { StreamingServer } from "./server.ts";
 export type { ServerDependencies, ServerSettings } from "./server_dependencies.ts";

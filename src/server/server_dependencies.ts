@@ -17,6 +17,7 @@ import type { Partitions } from "./modes/mod.ts";
 import type { Diagnosis, DiagnosisScope } from "../protocol/diagnosis.ts";
 import type { Refusal } from "../protocol/outcomes.ts";
 import type { Broker, BrokerDependencies } from "./mqtt/mod.ts";
+import type { FailoverModule } from "./failover/mod.ts";
 
 export interface ServerSettings extends MachineSettings {
   readonly clusterId: string;
@@ -36,6 +37,8 @@ export interface ServerDependencies {
   readonly bus: MessageBus;
   /** With partitioning, the channels that this server owns. */
   readonly partitions?: Partitions;
+  /** Required in a cluster. */
+  readonly failover?: FailoverModule | undefined;
   /** Loads the code that executes admin commands; absent if they are disabled. */
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
   /** Examines this server for the `doctor` command. */

@@ -4,25 +4,14 @@
  * Must not know clocks, sockets, files, stores, consensus, or whether it runs standalone.
  */
 export {
-  admitChannelRemoval,
   admitClose,
   admitConnect,
-  admitEviction,
   admitPing,
-  admitPurge,
   admitSubscribe,
   admitUnsubscribe,
   askedStart,
   type Backlog,
   backlogOf,
-  type Condition,
-  type ConditionName,
-  conditionNameOf,
-  conditionOf,
-  type ConditionPage,
-  conditionPage,
-  CONDITIONS,
-  conditionText,
   copiedBy,
   COPY_PREFIX,
   copyKey,
@@ -30,28 +19,14 @@ export {
   type Destination,
   type Durable,
   durableOf,
-  durableRestoration,
   durablesOf,
-  findSeen,
   inboxOf,
-  isStalled,
   type Leader,
   missedBy,
   movedTo,
   namesOf,
-  nextFor,
-  refusalToStart,
-  removalToJetStream,
-  repositioning,
-  type SeenChannel,
-  shapeOf,
   sharedDurable,
-  startOf,
   startTime,
-  type SubscribeContext,
-  subscriptionRemoval,
-  type SubscriptionShape,
-  undeliveredTo,
 } from "./stan/mod.ts";
 export {
   accountState,
@@ -75,7 +50,6 @@ export {
   isAhead,
   isIndexed,
   ownerOf,
-  publishTime,
   type QueueGroup,
   rebuildProblem,
   recordOf,
@@ -89,11 +63,9 @@ export {
   type Stream,
   type StreamChannel,
   type StreamEffect,
-  type StreamLimits,
   streamsOf,
   type Subscription,
   timestampsOf,
-  type WakeKey,
 } from "./core/mod.ts";
 export {
   ackCapacity,
@@ -104,7 +76,6 @@ export {
   purgeFilterOf,
 } from "./consumers/mod.ts";
 export {
-  type Arrival,
   conditionsOfCopy,
   type Copied,
   copyMark,
@@ -134,11 +105,8 @@ export {
   type SubjectMessages,
   SubjectPatterns,
 } from "./contents/mod.ts";
-export type { FinishedMessages } from "./retention/mod.ts";
 export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
-export { isBackedUp, messageIds, streamState } from "./stream_state.ts";
-export { withPresumedAcks } from "./retention/mod.ts";
 export { DIGEST_SCHEME } from "./digest.ts";
 export * from "./machine.ts";
 export * from "./recovery/mod.ts";

@@ -1,5 +1,5 @@
 /** Converts a stream that a cluster holds in its log to the metadata records in which a standalone server stores it. */
-import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
+import { STREAM_KEY } from "../protocol/jetstream/core.ts";
 import {
   Context,
   indexOf,

@@ -10,7 +10,7 @@ import {
   readPublishConditions,
   STREAM_KEY,
   type StreamConfig,
-} from "../protocol/jetstream/mod.ts";
+} from "../protocol/jetstream/core.ts";
 import {
   type BeginDetails,
   type BeginLoad,

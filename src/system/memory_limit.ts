@@ -1,5 +1,4 @@
 /** The process's memory limit: the smaller of its control groups' limits and the machine's memory. */
-import { nodeFs } from "./node_modules.ts";
 
 let limit: number | undefined;
 
@@ -44,10 +43,10 @@ function machineMemory(): number {
   }
 }
 
-/** Returns an empty text if the file is missing. */
+/** Returns an empty text if the file is missing. `node:fs` would add 1 MB to a server that uses no files. */
 function textOf(path: string): string {
   try {
-    return nodeFs().readFileSync(path, "utf8");
+    return Deno.readTextFileSync(path);
   } catch {
     return "";
   }

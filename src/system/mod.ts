@@ -2,6 +2,8 @@
  * The production implementations of the ports: clock, randomness, files, sockets, log, web server and signals.
  * Knows Deno, `node:fs`, `node:tls` and the ports. No other folder uses the runtime's APIs.
  * Must not know what the server does with them.
+ *
+ * `http.ts` is imported directly, because only the monitoring port needs it.
  */
 export { keyPairFault } from "./certificates.ts";
 export { systemClock } from "./clock.ts";
@@ -14,7 +16,6 @@ export { machineAddresses, systemNetwork } from "./network.ts";
 export { type LogSettings, type LogSink, ServerLog, terminalSink, timeOfDay } from "./log.ts";
 export { fileSink } from "./log_file.ts";
 export { openSyslog } from "./syslog.ts";
-export { type HttpRequest, type HttpResponse, serveHttp } from "./http.ts";
 export { interrupted, onSignals } from "./signals.ts";
 export { memoryLimit } from "./memory_limit.ts";
 export { keepWithin } from "./memory_pressure.ts";

@@ -166,7 +166,7 @@ export function residentMemory(): number {
 /** Returns the process's private memory in bytes, without mapped files; the resident size if that is unknown. */
 export function ownMemory(): number {
   try {
-    const kilobytes = /^RssAnon:\s+(\d+)/m.exec(nodeFs().readFileSync("/proc/self/status", "utf8"))?.[1];
+    const kilobytes = /^RssAnon:\s+(\d+)/m.exec(Deno.readTextFileSync("/proc/self/status"))?.[1];
     return kilobytes === undefined ? residentMemory() : 1024 * Number(kilobytes);
   } catch {
     return residentMemory();

@@ -6,6 +6,17 @@ import assert from "node:assert/strict";
 
 const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
 
+/** Folders and files of `src/` that a standalone STAN server without a configuration file does not need. */
+const OPTIONAL = [
+  ...["config/language/parser.ts", "config/nats/", "config/streaming_binder.ts", "config/reload.ts"],
+  ...["raft/", "disk_stall/", "server/failover/failover.ts", "server/failover/decision_tracker.ts"],
+  ...["server/jetstream/", "protocol/jetstream/mod.ts", "compose/import_host.ts", "interop/"],
+  ...["server/admin/", "streaming/inspection.ts", "commands/operator/"],
+  ...["server/monitoring/reports.ts", "process/monitor.ts", "process/page_login.ts", "system/http.ts"],
+  ...["store/file/", "store/sql/", "store/encryption/", "nats/client/"],
+  ...["nats/embedded/tracing/", "nats/embedded/routes/routes.ts", "nats/embedded/leaves/leaves.ts"],
+];
+
 interface Dependency {
   readonly isDynamic?: boolean;
   readonly code?: { readonly specifier?: string };
@@ -41,10 +52,10 @@ Deno.test("a start with a memory store loads no optional part, and no Node modul
   const modules = [...await neededBy("cli.ts", ...parts)];
   assert.ok(modules.some((specifier) => specifier.endsWith("/src/nats/embedded/mod.ts")), "the graph was read");
   assert.deepEqual(modules.filter((specifier) => !specifier.startsWith("file:")), ["node:buffer"]);
-  const optional =
-    /\/(store\/sql|embedded\/tracing|server\/(admin|jetstream)|raft)\/|\/(reports|monitor|page_login)\.ts$/;
-  assert.deepEqual(modules.filter((specifier) => optional.test(specifier)), []);
-  assert.deepEqual(modules.filter((specifier) => /\/mqtt\//.test(specifier)).map((each) => each.split("/src/")[1]), [
-    "nats/embedded/mqtt/mod.ts",
-  ]);
+  const loaded = modules.map((specifier) => specifier.slice(specifier.lastIndexOf("/src/") + "/src/".length));
+  for (const part of OPTIONAL) {
+    assert.ok(Deno.statSync(`${root}src/${part}`), "the part still has this name");
+    assert.deepEqual(loaded.filter((path) => path.startsWith(part)), []);
+  }
+  assert.deepEqual(loaded.filter((path) => path.includes("/mqtt/")), ["nats/embedded/mqtt/mod.ts"]);
 });

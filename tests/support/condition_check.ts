@@ -3,7 +3,8 @@
  * test can call it whenever the machine is idle.
  */
 import assert from "node:assert/strict";
-import { type Condition, conditionOf, type Subscription } from "../../src/streaming/mod.ts";
+import type { Subscription } from "../../src/streaming/mod.ts";
+import { type Condition, conditionOf } from "../../src/streaming/inspection.ts";
 import type { Delivery, MachineDriver } from "./machine_driver.ts";
 import type { Ledger } from "./machine_ledger.ts";
 import { holds } from "./machine_store.ts";

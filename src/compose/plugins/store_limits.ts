@@ -3,7 +3,7 @@ import { type Options, parseDuration } from "../../config/mod.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { checkLimits, committedLimits, type StoreLimits } from "../../store/limits.ts";
 import type { ChannelLimits, ConfiguredLimits } from "../../protocol/limits.ts";
-import { recordedLimits } from "../../protocol/jetstream/mod.ts";
+import { recordedLimits } from "../../protocol/jetstream/core.ts";
 import { type MetadataDecryptor, SEALED_METADATA } from "../../protocol/sealed_metadata.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { System } from "../registry.ts";

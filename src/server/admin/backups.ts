@@ -15,16 +15,8 @@ import { runsOf } from "../../protocol/sequence_runs.ts";
 import { storedFields } from "../../protocol/stored_fields.ts";
 import { matches } from "../../protocol/subjects.ts";
 import { isLater, type Sequence } from "../../protocol/units.ts";
-import {
-  type Channel,
-  durableOf,
-  isIndexed,
-  messageIds,
-  ownerOf,
-  shapeOf,
-  streamState,
-  type Subscription,
-} from "../../streaming/mod.ts";
+import { type Channel, durableOf, isIndexed, ownerOf, type Subscription } from "../../streaming/mod.ts";
+import { messageIds, shapeOf, streamState } from "../../streaming/inspection.ts";
 import { type PinnedStream, whenUnstaged } from "../replica/mod.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import type { BackupSnapshots } from "./backup_snapshots.ts";

@@ -4,14 +4,8 @@ import { isLoading } from "../../protocol/load_operations.ts";
 import { goDuration } from "../../protocol/measures.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
-import {
-  admitChannelRemoval,
-  admitPurge,
-  type Channel,
-  findSeen,
-  isIndexed,
-  type SeenChannel,
-} from "../../streaming/mod.ts";
+import { type Channel, isIndexed } from "../../streaming/mod.ts";
+import { admitChannelRemoval, admitPurge, findSeen, type SeenChannel } from "../../streaming/inspection.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { commit } from "../publish/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";

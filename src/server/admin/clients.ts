@@ -1,6 +1,7 @@
 /** The admin commands for clients. */
 import type { ClientView } from "../../protocol/administration.ts";
-import { admitEviction, type Client } from "../../streaming/mod.ts";
+import type { Client } from "../../streaming/mod.ts";
+import { admitEviction } from "../../streaming/inspection.ts";
 import type { AdminHandlers } from "./handlers.ts";
 import { commit } from "../publish/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";

@@ -2,18 +2,14 @@
 import type { SubscriptionView } from "../../protocol/administration.ts";
 import type { Operation, Start } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome, refused } from "../../protocol/outcomes.ts";
+import { type Channel, consumerInUse, movedTo, ownerOf, type Subscription } from "../../streaming/mod.ts";
 import {
-  type Channel,
   conditionOf,
   conditionPage,
-  consumerInUse,
-  movedTo,
-  ownerOf,
   refusalToStart,
   repositioning,
-  type Subscription,
   subscriptionRemoval,
-} from "../../streaming/mod.ts";
+} from "../../streaming/inspection.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
 import { commit } from "../publish/mod.ts";

@@ -3,8 +3,15 @@
  * request handlers and the replica, and does not depend on how a leader is elected.
  */
 export { ClusterLimits } from "./cluster_limits.ts";
-export { Failover } from "./failover.ts";
+export type { Failover } from "./failover.ts";
 export type { TakeLate } from "./publish_replay.ts";
 export { repropose } from "./reproposal.ts";
 export { metaStepDown, stepDown } from "./step_down.ts";
 export { RequestBuffer } from "./request_buffer.ts";
+
+export type FailoverModule = typeof import("./failover.ts");
+
+/** Only a cluster's node needs the buffers and the record of decisions. */
+export function loadFailover(): Promise<FailoverModule> {
+  return import("./failover.ts");
+}

@@ -2,7 +2,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import { isClusterJournal, type Journal } from "../../ports/journal.ts";
 import { parseClientJson } from "../../protocol/client_json.ts";
-import { type ApiError, ApiErrors, invalidJson, JsonFields, WrongField } from "../../protocol/jetstream/mod.ts";
+import { type ApiError, ApiErrors, invalidJson, JsonFields, WrongField } from "../../protocol/jetstream/core.ts";
 
 export interface StepDownDependencies {
   readonly journal: Pick<Journal, "describe" | "handOver" | "nodeId" | "role">;

@@ -2,14 +2,8 @@
 import type { Finding, FindingCode } from "../../protocol/diagnosis.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import {
-  type Condition,
-  conditionText,
-  type Consumer,
-  isStalled,
-  ownerOf,
-  type Subscription,
-} from "../../streaming/mod.ts";
+import { type Consumer, ownerOf, type Subscription } from "../../streaming/mod.ts";
+import { type Condition, conditionText, isStalled } from "../../streaming/inspection.ts";
 import type { Monitored } from "./pages.ts";
 import { counted, placeOf } from "./wording.ts";
 

@@ -4,17 +4,8 @@ import type { ClusterPage, HealthProblems } from "../../ports/journal.ts";
 import type { ChannelStore } from "../../ports/store.ts";
 import { jsonPage, LazyList, type Page, uptimeText } from "../../protocol/json_page.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
-import {
-  type Channel,
-  type Client,
-  conditionOf,
-  conditionPage,
-  CONDITIONS,
-  type Leader,
-  ownerOf,
-  type State,
-  type Subscription,
-} from "../../streaming/mod.ts";
+import { type Channel, type Client, type Leader, ownerOf, type State, type Subscription } from "../../streaming/mod.ts";
+import { conditionOf, conditionPage, CONDITIONS } from "../../streaming/inspection.ts";
 import { byBytes } from "../../protocol/text.ts";
 import { pageOf, paging, wholeNumber } from "./paging.ts";
 import type { StartupProblem } from "./startup_problems.ts";

@@ -4,19 +4,15 @@
  */
 import type { ChannelStore } from "../../ports/store.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
+import { type Channel, type Client, isIndexed, ownerOf, type Subscription } from "../../streaming/mod.ts";
 import {
-  type Channel,
-  type Client,
   type ConditionName,
   conditionOf,
   conditionPage,
-  isIndexed,
   isStalled,
   nextFor,
-  ownerOf,
-  type Subscription,
   undeliveredTo,
-} from "../../streaming/mod.ts";
+} from "../../streaming/inspection.ts";
 import { byBytes } from "../../protocol/text.ts";
 import { diagnoseSubscription } from "./consumer_diagnosis.ts";
 import type { MessageTimes } from "./message_times.ts";

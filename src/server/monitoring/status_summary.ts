@@ -1,7 +1,8 @@
 /** The status page's totals and its headline. */
 import type { Finding, FindingCode } from "../../protocol/diagnosis.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
-import { conditionNameOf, isIndexed, isStalled } from "../../streaming/mod.ts";
+import { isIndexed } from "../../streaming/mod.ts";
+import { conditionNameOf, isStalled } from "../../streaming/inspection.ts";
 import { type Health, healthOf } from "./health.ts";
 import type { Monitored } from "./pages.ts";
 import { diagnoseAccounts, diagnoseNodes, diagnoseStorage } from "./server_diagnosis.ts";

@@ -1,5 +1,6 @@
 /** Searches the subscriptions of all channels, and counts them by condition. */
-import { type ConditionName, conditionNameOf, ownerOf, type Subscription, undeliveredTo } from "../../streaming/mod.ts";
+import { ownerOf, type Subscription } from "../../streaming/mod.ts";
+import { type ConditionName, conditionNameOf, undeliveredTo } from "../../streaming/inspection.ts";
 import { byBytes } from "../../protocol/text.ts";
 import type { Monitored } from "./pages.ts";
 

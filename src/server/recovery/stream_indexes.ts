@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
-import { deduplicatesSources, readPublishConditions, sourceKey } from "../../protocol/jetstream/mod.ts";
+import { deduplicatesSources, readPublishConditions, sourceKey } from "../../protocol/jetstream/core.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { isErased } from "../../protocol/erased_message.ts";
 import { millisFromNanos, type Nanos } from "../../protocol/units.ts";

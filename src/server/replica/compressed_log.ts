@@ -14,7 +14,7 @@ import {
 } from "../../ports/store.ts";
 import { WrappedLog } from "../../ports/wrapped_log.ts";
 import { compressFields, decompressMessage, isCompressed } from "../../protocol/compressed_message.ts";
-import { STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/mod.ts";
+import { STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/core.ts";
 import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";

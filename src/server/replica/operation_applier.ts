@@ -5,7 +5,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import { PartlyStored } from "../../ports/journal.ts";
 import { OutcomeUnknown, type StoreFailed } from "../../ports/store.ts";
-import { wantsCompression } from "../../protocol/jetstream/mod.ts";
+import { wantsCompression } from "../../protocol/jetstream/core.ts";
 import { limitsOf } from "../../protocol/limits.ts";
 import {
   type CreateChannel,

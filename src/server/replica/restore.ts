@@ -1,7 +1,7 @@
 /** Brings the message store up to a snapshot's state, with messages fetched from other nodes. */
 import type { MessageSink, MessageSource } from "../../ports/journal.ts";
 import type { MessageLog } from "../../ports/store.ts";
-import { wantsCompression } from "../../protocol/jetstream/mod.ts";
+import { wantsCompression } from "../../protocol/jetstream/core.ts";
 import { UNLIMITED } from "../../protocol/limits.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type ChannelSnapshot, removedRanges } from "../../streaming/mod.ts";

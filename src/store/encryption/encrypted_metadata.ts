@@ -11,7 +11,7 @@ import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
 import type { Random } from "../../ports/random.ts";
 import { type MetadataLog, StoreFailed } from "../../ports/store.ts";
-import { STREAM_KEY } from "../../protocol/jetstream/mod.ts";
+import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
 import { SEALED_METADATA } from "../../protocol/sealed_metadata.ts";
 import { type Cipher, derivedKey, SealBroken, type Sealer, sealerWithRandomNonce } from "./sealer.ts";
 

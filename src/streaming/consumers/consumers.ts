@@ -4,7 +4,7 @@
  * pending messages and the load balancing with the group's other members.
  */
 import { Text } from "../../protocol/errors.ts";
-import { ApiErrors, type ConsumerConfig, SECOND } from "../../protocol/jetstream/mod.ts";
+import { ApiErrors, type ConsumerConfig, SECOND } from "../../protocol/jetstream/core.ts";
 import type { DeleteConsumer, SetConsumer, Start } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import { runAtOnce, StepBudget, type Steps } from "../../protocol/steps.ts";

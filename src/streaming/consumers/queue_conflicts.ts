@@ -1,5 +1,5 @@
 /** In a work queue, at most one consumer may match each subject. The state machine checks this for new consumers. */
-import { type ApiError, ApiErrors, type ConsumerConfig } from "../../protocol/jetstream/mod.ts";
+import { type ApiError, ApiErrors, type ConsumerConfig } from "../../protocol/jetstream/core.ts";
 import type { SetConsumer } from "../../protocol/operations.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import {

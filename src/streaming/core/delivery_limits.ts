@@ -1,5 +1,5 @@
 /** Delivery limits and backoff. A consumer's configuration sets them; without a consumer, the channel's limits do. */
-import { MILLISECOND } from "../../protocol/jetstream/mod.ts";
+import { MILLISECOND } from "../../protocol/jetstream/core.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, Subscription } from "./state.ts";
 

@@ -3,7 +3,7 @@
  * deletes these records.
  */
 import type { ByteRun } from "../../protocol/bytes.ts";
-import { STREAM_KEY } from "../../protocol/jetstream/mod.ts";
+import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
 import { type ByteFilter, byteFilter } from "../../protocol/subject_filter.ts";
 import { hasWildcard } from "../../protocol/subjects.ts";
 import { decodeText } from "../../protocol/text.ts";

@@ -1,7 +1,7 @@
 /**
  * Rebuilds the index of a stream from a standalone server's store: see `checkpoints.ts` for why the result is exact.
  */
-import { STREAM_KEY } from "../../protocol/jetstream/mod.ts";
+import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
   applyScheduleRecords,

@@ -18,4 +18,3 @@ export {
   storeExhausted,
 } from "./records.ts";
 export { removeMessages } from "./removal.ts";
-export { withPresumedAcks } from "./presumed_acks.ts";

@@ -4,20 +4,6 @@
  * Must not know how a consumer dispatches.
  */
 export {
-  admitChannelRemoval,
-  admitEviction,
-  admitPurge,
-  durableRestoration,
-  findSeen,
-  refusalToStart,
-  removalToJetStream,
-  repositioning,
-  type SeenChannel,
-  shapeOf,
-  subscriptionRemoval,
-  type SubscriptionShape,
-} from "./administration.ts";
-export {
   admitClose,
   admitConnect,
   admitPing,
@@ -52,18 +38,5 @@ export {
 } from "./redelivery.ts";
 export { durableOf, sharedDurable, shareDurable } from "./shared_durables.ts";
 export { askedStart, startOf, startTime } from "./start_position.ts";
-export {
-  type Condition,
-  type ConditionName,
-  conditionNameOf,
-  conditionOf,
-  type ConditionPage,
-  conditionPage,
-  CONDITIONS,
-  conditionText,
-  isStalled,
-  type Leader,
-  nextFor,
-  undeliveredTo,
-} from "./subscription_condition.ts";
+export type { Leader } from "./subscription_condition.ts";
 export { positionBefore, revoke, subscribe, unsubscribe } from "./subscription_lifecycle.ts";

@@ -5,7 +5,7 @@
  * Invariant: the last stored message of a batch has `Nats-Batch-Commit`, and no other has. A standalone server
  * recognizes by this that a crash has cut a batch short.
  */
-import { END_OF_BATCH, LEVEL_HEADER } from "../../protocol/jetstream/mod.ts";
+import { END_OF_BATCH, LEVEL_HEADER } from "../../protocol/jetstream/core.ts";
 import type { PackedMessages } from "../../protocol/operations.ts";
 import { NO_ACK } from "../../protocol/outcomes.ts";
 import { BatchCheck } from "./batch_check.ts";

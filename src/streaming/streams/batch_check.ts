@@ -9,7 +9,7 @@ import {
   refusalOfOptions,
   refusalOfSequences,
   rollupFailed,
-} from "../../protocol/jetstream/mod.ts";
+} from "../../protocol/jetstream/core.ts";
 import type { PackedMessages } from "../../protocol/operations.ts";
 import { decodeText } from "../../protocol/text.ts";
 import type { Millis } from "../../protocol/units.ts";

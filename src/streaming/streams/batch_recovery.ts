@@ -1,5 +1,5 @@
 /** What a standalone server's metadata records prove about the end of a stream. */
-import { STREAM_KEY, type StreamConfig } from "../../protocol/jetstream/mod.ts";
+import { STREAM_KEY, type StreamConfig } from "../../protocol/jetstream/core.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { latestCheckpoint } from "../core/mod.ts";
 import { restoredUpTo } from "./mirror_positions.ts";

@@ -2,7 +2,7 @@
 import { streamLabel } from "../../protocol/channel_labels.ts";
 import { capturedBy, caseConflict, Text } from "../../protocol/errors.ts";
 import { areSameLimits, type ChannelLimits, limitsOf } from "../../protocol/limits.ts";
-import { STREAM_CHANNEL_PREFIX, streamLimits } from "../../protocol/jetstream/mod.ts";
+import { STREAM_CHANNEL_PREFIX, streamLimits } from "../../protocol/jetstream/core.ts";
 import { goDuration } from "../../protocol/measures.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import {

@@ -20,7 +20,7 @@ import {
   readPublishConditions,
   withSourceValue,
   ZERO_COUNTER,
-} from "../../protocol/jetstream/mod.ts";
+} from "../../protocol/jetstream/core.ts";
 import type { MessageParts } from "../../protocol/message_headers.ts";
 import type { DeleteMessage } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";

@@ -16,7 +16,7 @@ import {
   PublishErrors,
   readFastBatchStep,
   readRefusal,
-} from "../../protocol/jetstream/mod.ts";
+} from "../../protocol/jetstream/core.ts";
 import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
 import { type AckDetails, NO_ACK, type Unstored } from "../../protocol/outcomes.ts";
 import type { FastBatch, Stream } from "../core/mod.ts";

@@ -1,6 +1,6 @@
 /** Deleting single messages. A channel-backed stream keeps their sequences, because its store keeps their records. */
 import { Text } from "../../protocol/errors.ts";
-import { COUNTER_CHANGED } from "../../protocol/jetstream/mod.ts";
+import { COUNTER_CHANGED } from "../../protocol/jetstream/core.ts";
 import type { DeleteMessage } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";

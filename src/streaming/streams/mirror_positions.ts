@@ -9,7 +9,7 @@
  * - A source records the time, by which it recognizes a recreated origin.
  * - A source passes over it if its id is in the duplicate window.
  */
-import { ApiErrors, type CounterSource } from "../../protocol/jetstream/mod.ts";
+import { ApiErrors, type CounterSource } from "../../protocol/jetstream/core.ts";
 import { MARKS, messageKind, type PackedMessages, type RestartSource } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";

@@ -2,7 +2,7 @@
  * The first phase of a publish to a stream: see `Machine.stage`. Every node checks the preconditions of each message in
  * log order, before it is stored, and has the same result.
  */
-import { MILLISECOND } from "../../protocol/jetstream/mod.ts";
+import { MILLISECOND } from "../../protocol/jetstream/core.ts";
 import type { PackedMessages, Publish } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context, StagedPublish, StoredMessages, Stream } from "../core/mod.ts";

@@ -18,7 +18,7 @@ import {
   readScheduleHeaders,
   ScheduleErrors,
   type ScheduleHeaders,
-} from "../../protocol/jetstream/mod.ts";
+} from "../../protocol/jetstream/core.ts";
 import type { MessageParts } from "../../protocol/message_headers.ts";
 import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";

@@ -1,6 +1,6 @@
 /** One message of a publish while it is staged. */
 import { joined } from "../../protocol/bytes.ts";
-import { editHeaders, type PublishConditions, readPublishConditions } from "../../protocol/jetstream/mod.ts";
+import { editHeaders, type PublishConditions, readPublishConditions } from "../../protocol/jetstream/core.ts";
 import { MessageParts, withContent } from "../../protocol/message_headers.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import type { Millis, Offset } from "../../protocol/units.ts";

@@ -6,7 +6,7 @@ import {
   MILLISECOND,
   notStored,
   refusalToStore,
-} from "../../protocol/jetstream/mod.ts";
+} from "../../protocol/jetstream/core.ts";
 import type { PackedMessages } from "../../protocol/operations.ts";
 import type { AckDetails, Unstored } from "../../protocol/outcomes.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";

@@ -1,5 +1,5 @@
 /** What the machine does before and after every operation on a stream, whatever the operation is. */
-import { ApiErrors } from "../../protocol/jetstream/mod.ts";
+import { ApiErrors } from "../../protocol/jetstream/core.ts";
 import { isLoading } from "../../protocol/load_operations.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { type Refusal, refused } from "../../protocol/outcomes.ts";

@@ -6,7 +6,7 @@ import {
   STREAM_CHANNEL_PREFIX,
   STREAM_KEY,
   type StreamConfig,
-} from "../../protocol/jetstream/mod.ts";
+} from "../../protocol/jetstream/core.ts";
 import type { SetStream } from "../../protocol/operations.ts";
 import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { Text } from "../../protocol/errors.ts";

@@ -353,6 +353,7 @@ export async function mutateServers(
       messagesOnly: store.messagesOnly,
       openFileStore: store.openFileStore,
       Administration: admin.Administration,
+      Failover: (await server.loadFailover()).Failover,
     },
     remove: () => Deno.remove(folder, { recursive: true }),
   };

@@ -5,6 +5,7 @@ import type { MessageBus } from "../../../src/ports/message_bus.ts";
 import type { Network } from "../../../src/ports/network.ts";
 import { openRaftJournal, type RaftJournal } from "../../../src/raft/mod.ts";
 import { Administration } from "../../../src/server/admin/mod.ts";
+import { Failover } from "../../../src/server/failover/failover.ts";
 import { JetStream } from "../../../src/server/jetstream/mod.ts";
 import { type ServerSettings, StreamingServer } from "../../../src/server/mod.ts";
 import { committedLimits, messagesOnly, openFileStore, type OpenFileStoreOptions } from "../../../src/store/mod.ts";
@@ -25,9 +26,17 @@ export interface ServerCode {
   readonly messagesOnly: typeof messagesOnly;
   readonly openFileStore: typeof openFileStore;
   readonly Administration: typeof Administration;
+  readonly Failover: typeof Failover;
 }
 
-const PRODUCTION: ServerCode = { openRaftJournal, StreamingServer, messagesOnly, openFileStore, Administration };
+const PRODUCTION: ServerCode = {
+  openRaftJournal,
+  StreamingServer,
+  messagesOnly,
+  openFileStore,
+  Administration,
+  Failover,
+};
 
 /** Overrides of a node's defaults. */
 export interface NodeOptions {
@@ -142,6 +151,7 @@ export class SimulatedNode {
         },
         store,
         administration: () => code,
+        failover: code,
         ...(this.options.jetstream === true
           ? { jetstream: (parts) => new JetStream({ ...parts, domain: "", clusterName: "" }) }
           : {}),

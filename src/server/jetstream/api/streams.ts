@@ -19,13 +19,8 @@ import { isRefusal } from "../../../protocol/outcomes.ts";
 import { foldCase, overlap } from "../../../protocol/subjects.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import { UNLIMITED_ACCOUNT } from "../../../protocol/jetstream/account_limits.ts";
-import {
-  admitChannelRemoval,
-  type Machine,
-  needsIndex,
-  refusalToCapture,
-  type StreamChannel,
-} from "../../../streaming/mod.ts";
+import { type Machine, needsIndex, refusalToCapture, type StreamChannel } from "../../../streaming/mod.ts";
+import { admitChannelRemoval } from "../../../streaming/inspection.ts";
 import type { Outbound, Recorder } from "../../replica/mod.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { limitsOf } from "../limits/account_quota.ts";

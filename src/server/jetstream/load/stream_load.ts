@@ -28,7 +28,8 @@ import {
 import type { Operation } from "../../../protocol/operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
-import { type StreamChannel, withPresumedAcks } from "../../../streaming/mod.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
+import { withPresumedAcks } from "../../../streaming/inspection.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { errorOf } from "../errors.ts";
 import { admittedConsumers, problemOf, storedConsumers } from "./load_checks.ts";
