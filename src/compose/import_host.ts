@@ -4,7 +4,7 @@
  * is done before any client is admitted, so it runs once.
  */
 import type { Options } from "../config/mod.ts";
-import type { LocalSource, Progress } from "../interop/nats_import/mod.ts";
+import type { ImportTarget, LocalSource, Progress } from "../interop/nats_import/mod.ts";
 import { FileFailed } from "../ports/files.ts";
 import { NotCommitted } from "../ports/journal.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
@@ -13,7 +13,6 @@ import { StartFailed } from "../protocol/errors.ts";
 import { type ImportStatus, importSubjects, readImportStatus } from "../protocol/import_status.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { StreamingServer } from "../server/mod.ts";
-import { importTarget } from "./import_target.ts";
 import type { Report } from "./jetstream_host.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import {
@@ -28,6 +27,9 @@ import {
 } from "./nats_server_store.ts";
 import type { Nats, System } from "./registry.ts";
 import { allSupport, Feature } from "../protocol/features.ts";
+import { accountOfChannel } from "../protocol/jetstream/account_channels.ts";
+import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/core.ts";
+import { required } from "../protocol/assert.ts";
 
 const SOURCE = "import";
 const ASK = "To import them, start with -js_import on; -js_import off ends this warning";
@@ -249,4 +251,31 @@ export class ImportHost {
       throw stopped instanceof ImportStopped ? new StartFailed(stopped.message, 1, { cause }) : cause;
     }
   }
+}
+
+/** `account` is the name of the streaming account. */
+function importTarget(server: StreamingServer, account: string, storageLimit: number): ImportTarget {
+  const { machine, recorder } = server;
+  // The embedded NATS server, which an import needs, always has the service.
+  const jetstream = required(server.jetstream, "JetStream");
+  return {
+    async existing() {
+      const streams = [...machine.state.streams.values()].map(({ name: channel, stream, last }) => ({
+        ...{ account: accountOfChannel(channel) || account, name: stream.config.name },
+        ...{ created: stream.created, last },
+      }));
+      for (const owner of new Set(streams.map(({ account }) => account))) {
+        await jetstream.loaderOf(owner).deleteAbandoned();
+      }
+      // A crash at the beginning of a load can leave an unused channel, which the loader replaces.
+      const channels = [...machine.state.channels.values()].filter(({ name, stream, subscriptions }) =>
+        stream === undefined && !name.startsWith(STREAM_CHANNEL_PREFIX) &&
+        (subscriptions.size > 0 || (recorder.channels.get(name)?.messages.count ?? 0) > 0)
+      );
+      return { account, channels: channels.map(({ name }) => name), streams, storageLimit };
+    },
+    serves: (name) => jetstream.isEnabled(name),
+    refusalOf: (name, config) => jetstream.loaderOf(name).refusalOf(config)?.description,
+    load: async (name, stream) => (await jetstream.loaderOf(name).load(stream))?.description,
+  };
 }

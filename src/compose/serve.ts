@@ -7,7 +7,7 @@ import type { MessageBus } from "../ports/message_bus.ts";
 import type { Seal } from "../ports/seal.ts";
 import type { Store } from "../ports/store.ts";
 import { bufferSizes } from "../protocol/buffer_sizes.ts";
-import { StartFailed } from "../protocol/errors.ts";
+import { messageOf, StartFailed } from "../protocol/errors.ts";
 import type { Page } from "../protocol/json_page.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
@@ -236,7 +236,7 @@ class Serving implements RunningServer {
       onConflict,
     });
     ft.becomeActive().then((active) => active ? this.#serve(bus, store, nats) : undefined)
-      .catch((error: unknown) => this.#fail(error instanceof Error ? error.message : String(error), 1));
+      .catch((error: unknown) => this.#fail(messageOf(error), 1));
   }
 
   async #checkPartitions(nats: Nats): Promise<void> {

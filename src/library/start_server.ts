@@ -11,7 +11,7 @@ import {
 import { parseCommandLine } from "../config/with_files.ts";
 import { type Log, silentLog } from "../ports/log.ts";
 import { hostOf, openServerLog, ProcessFiles } from "../process/mod.ts";
-import { StartFailed } from "../protocol/errors.ts";
+import { messageOf, StartFailed } from "../protocol/errors.ts";
 import { type Registry, type RunningServer, serve, STORES } from "../compose/mod.ts";
 import { builtIns } from "../compose/built_ins.ts";
 import { environment, readText } from "../system/mod.ts";
@@ -170,7 +170,7 @@ async function openLog(options: Options, logger: Log | undefined): Promise<Logs>
   const { nats } = options;
   if (logger === undefined && (nats.logFile !== "" || syslogTarget(nats) !== undefined)) {
     return await openServerLog(options).catch((cause: unknown) => {
-      throw new StartFailed(cause instanceof Error ? cause.message : String(cause), 1, { cause });
+      throw new StartFailed(messageOf(cause), 1, { cause });
     });
   }
   const log = logger ?? silentLog;

@@ -5,6 +5,7 @@ import type { ServerLog } from "../system/mod.ts";
 import { logSettings } from "./logging.ts";
 import type { ProcessFiles } from "./process_files.ts";
 import type { Awaitable } from "../protocol/units.ts";
+import { messageOf } from "../protocol/errors.ts";
 
 /** The last log line of a successful reload. */
 const RELOADED = "Reloaded server configuration";
@@ -51,7 +52,7 @@ export class Reloader {
       this.#log.nats.error(result.line);
       return result.line;
     } catch (error) {
-      const reason = `Reload: ${error instanceof Error ? error.message : error}`;
+      const reason = `Reload: ${messageOf(error)}`;
       this.#log.streaming.error(reason);
       return reason;
     }

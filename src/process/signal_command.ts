@@ -1,6 +1,7 @@
 /** `-sl`: signals a running server. */
 import type { SignalRequest } from "../config/mod.ts";
 import { processesNamed, sendSignal } from "../system/mod.ts";
+import { messageOf } from "../protocol/errors.ts";
 
 /** The process name of a running server. */
 const PROGRAM = "nats-streaming-server";
@@ -24,7 +25,7 @@ function send(pid: number, signal: SignalRequest["signal"]): string | undefined 
     sendSignal(pid, signal);
     return undefined;
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = messageOf(error);
     return /ESRCH|no such process/i.test(text) ? "no such process" : text;
   }
 }

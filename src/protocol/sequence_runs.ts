@@ -22,3 +22,8 @@ export function sequencesIn(runs: readonly Sequence[]): Sequence[] {
   }
   return sequences;
 }
+
+/** Returns the distinct sequences in ascending order. */
+export function ascending(sequences: readonly Sequence[]): Sequence[] {
+  return [...new Set(sequences)].sort((a, b) => a - b);
+}

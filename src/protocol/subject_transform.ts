@@ -4,6 +4,7 @@
  */
 import type { ByteText, PlainText } from "./byte_text.ts";
 import { hasWildcard } from "./subjects.ts";
+import { fnv1a } from "./text.ts";
 
 /** One token of a destination: a literal, or a function of the source's tokens. */
 type Part = string | ((wildcards: readonly string[], subject: string) => string);
@@ -146,7 +147,7 @@ function partOf(token: string, wildcards: number, used: number[], rules: Transfo
   }
   if (!token.startsWith("{{") || !token.endsWith("}}")) return token;
   const partitions = rules === "stream" ? WHOLE_PARTITION.exec(token)?.[1] : undefined;
-  if (partitions !== undefined) return (_, subject) => String(hash(subject) % Number(partitions));
+  if (partitions !== undefined) return (_, subject) => String(fnv1a(subject) % Number(partitions));
   const call = /^\{\{\s*(\w+)\s*\((.*)\)\s*\}\}$/.exec(token);
   const make = FUNCTIONS.get(call?.[1]?.toLowerCase() ?? "");
   if (call?.[1]?.toLowerCase() === "wildcard" && call[2]?.includes(",")) {
@@ -200,7 +201,7 @@ function partition(given: Arguments): Part {
   const partitions = given.whole(0, 1);
   const indexes = [given.wildcard(1)];
   for (let i = 2; i < given.count; i++) indexes.push(given.wildcard(i));
-  return (tokens) => String(hash(indexes.map((index) => tokens[index]).join("")) % partitions);
+  return (tokens) => String(fnv1a(indexes.map((index) => tokens[index]).join("")) % partitions);
 }
 
 /** The functions of destinations, by their names in lower case. */
@@ -223,11 +224,4 @@ function slices(token: string, head: number, size: number): string {
   const pieces = head > 0 ? [token.slice(0, head)] : [];
   for (let at = head; at < token.length; at += size) pieces.push(token.slice(at, at + size));
   return pieces.join(".");
-}
-
-/** FNV-1a with 32 bits. */
-function hash(text: string): number {
-  let value = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) value = Math.imul(value ^ text.charCodeAt(i), 0x01000193);
-  return value >>> 0;
 }

@@ -6,6 +6,7 @@ import type { Cancel, Clock } from "../ports/clock.ts";
 import type { DeliveryNews, ReportedSubscription } from "../ports/journal.ts";
 import type { DeliveryFact } from "../protocol/operations.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
+import { ascending } from "../protocol/sequence_runs.ts";
 
 /** A report with this many deliveries and acks is sent after the shorter delay. */
 const MANY = 100;
@@ -141,10 +142,6 @@ export class DeliveryReports {
     }
     return change;
   }
-}
-
-function ascending(sequences: readonly Sequence[]): Sequence[] {
-  return [...new Set(sequences)].sort((a, b) => a - b);
 }
 
 /** Appends the facts that describe the subscription's change. */

@@ -60,7 +60,6 @@ export class RaftJournal implements ClusterJournal {
   /** This many batches are replicated concurrently before further ones grow larger instead. */
   readonly commitsAtOnce = 12;
   readonly logPath: string;
-  readonly #ports: RaftPorts;
   readonly #proposals = new Proposals();
   readonly #reports: DeliveryReports;
   readonly #cluster: Cluster;
@@ -70,7 +69,6 @@ export class RaftJournal implements ClusterJournal {
   constructor(options: CheckedOptions, ports: RaftPorts, directory: RaftDirectory) {
     this.nodeId = directory.member.nodeId;
     this.logPath = directory.logPath;
-    this.#ports = ports;
     this.#reports = new DeliveryReports(ports.clock, (facts) => this.#propose(facts));
     this.#cluster = new Cluster(options, ports, directory, this.#proposals, {
       follow: () => this.#reports.drop(),

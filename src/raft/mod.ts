@@ -8,6 +8,4 @@
  */
 export { openForcedMembership, openStoppedNode, type StoppedNode } from "./start/mod.ts";
 export { openRaftJournal, RaftJournal } from "./journal.ts";
-export type { RaftPorts } from "./ports.ts";
-export type { RaftJournalStatus } from "./status.ts";
 export { checkOptions, type RaftOptions } from "./raft_options.ts";

@@ -2,24 +2,23 @@
  * One streaming server. It recovers its store, assembles and starts its components, and stops them in reverse order.
  */
 import type { Journal } from "../ports/journal.ts";
-import type { LimitedLog } from "../ports/limited_log.ts";
 import type { Histogram } from "../protocol/histogram.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable, Millis, Nanos } from "../protocol/units.ts";
 import { type Leader, Machine } from "../streaming/mod.ts";
-import { assemble } from "./assembly.ts";
-import { type ClusterLimits, type Failover, metaStepDown } from "./failover/mod.ts";
-import { Losses, type MessageReader, Recorder, type Removals, type Replica, Timers } from "./replica/mod.ts";
+import { assemble, type Assembled } from "./assembly.ts";
+import { metaStepDown } from "./failover/mod.ts";
+import { Losses, type MessageReader, Recorder, type Removals, Timers } from "./replica/mod.ts";
 import { beforeFirstPublish, isBeyondCluster } from "./first_publish.ts";
 import type { JetStream } from "./jetstream/mod.ts";
-import type { LeaderRole } from "./leader_role.ts";
 import type { Deliverer } from "./stan/mod.ts";
 import type { Publisher, RefusalCounts } from "./publish/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
 import type { HealthMonitor } from "./health_monitor.ts";
 import { initialState, recordAccount, recoverStore, type StoreRecovery } from "./recovery/mod.ts";
 import type { Broker } from "./mqtt/mod.ts";
+import { messageOf } from "../protocol/errors.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
@@ -38,16 +37,9 @@ export class StreamingServer {
   /** `undefined` without an MQTT port. */
   readonly mqtt: Broker | undefined;
   readonly #deps: ServerDependencies;
-  readonly #timers: Timers;
+  readonly #parts: Assembled;
   readonly #housekeeping: Timers;
-  readonly #leaderRole: LeaderRole;
-  readonly #replica: Replica;
-  readonly #buffers: Failover | undefined;
-  readonly #jetstream: JetStream | undefined;
-  readonly #clusterLimits: ClusterLimits | undefined;
-  readonly #refusals: LimitedLog;
   readonly #losses: Losses;
-  readonly #health: HealthMonitor;
   #info: ServerInfo;
   #stopped: Promise<void> | undefined;
 
@@ -70,7 +62,6 @@ export class StreamingServer {
     this.startTime = found.startTime;
     this.#info = found.info;
     this.journal = journal;
-    this.#timers = new Timers(clock);
     this.#housekeeping = new Timers(clock);
     const { clustered } = settings;
     this.recorder = new Recorder(store, { clock, log, clustered, fence: deps.fence, onFatal: deps.onFatal });
@@ -83,11 +74,11 @@ export class StreamingServer {
     const { machine, recorder } = this;
     this.#losses = new Losses(recorder.channels, found.recovered?.losses);
     for (const text of this.#losses.texts) log.error(text);
-    const assembled = assemble(deps, {
+    const assembled = this.#parts = assemble(deps, {
       machine,
       recorder,
       journal,
-      timers: this.#timers,
+      timers: new Timers(clock),
       nuid: found.nuid,
       serverId: found.serverId,
       info: () => this.#info,
@@ -97,15 +88,8 @@ export class StreamingServer {
     });
     this.publisher = assembled.publisher;
     this.deliverer = assembled.deliverer;
-    this.#leaderRole = assembled.leaderRole;
-    this.#replica = assembled.replica;
-    this.#buffers = assembled.buffers;
-    this.#jetstream = assembled.jetstream;
     this.mqtt = assembled.mqtt;
-    this.#clusterLimits = assembled.clusterLimits;
     this.reader = assembled.reader;
-    this.#refusals = assembled.refusals;
-    this.#health = assembled.health;
     bus.onBatchEnd(() => this.#batchEnded());
   }
 
@@ -114,8 +98,8 @@ export class StreamingServer {
     this.#deps.store.reserve?.restore();
     this.#maintainLater();
     this.#checkHealth();
-    this.#buffers?.listen(this.#info);
-    if (this.#deps.settings.clustered) this.#jetstream?.listen();
+    this.#parts.buffers?.listen(this.#info);
+    if (this.#deps.settings.clustered) this.#parts.jetstream?.listen();
     const { clustered } = this.#deps.settings;
     if (!clustered && this.#info.nodeId !== "" && this.#info.mode !== "apart") {
       beforeFirstPublish(this.journal, () => this.#updateInfo({ mode: "apart" }));
@@ -125,7 +109,7 @@ export class StreamingServer {
       const leave = () => this.#updateInfo({ mode: "apart", nodeId: "" });
       beforeFirstPublish(this.journal, leave, (operation) => isBeyondCluster(this.machine.state, operation));
     }
-    await this.journal.start(this.#replica);
+    await this.journal.start(this.#parts.replica);
     // The messages that were stored in standalone mode now belong to the cluster.
     if (clustered && this.#info.mode === "apart") await this.#updateInfo({ mode: "clustered" });
   }
@@ -176,12 +160,12 @@ export class StreamingServer {
 
   /** This server's health problems and disk space. */
   get health(): Pick<HealthMonitor, "present" | "places"> {
-    return this.#health;
+    return this.#parts.health;
   }
 
   /** JetStream, for client admission and monitoring; `undefined` if it is disabled. */
   get jetstream(): Pick<JetStream, "page" | "inspector" | "ready" | "isEnabled" | "loaderOf"> | undefined {
-    return this.#jetstream;
+    return this.#parts.jetstream;
   }
 
   /** The values that only the metrics page shows. */
@@ -199,16 +183,16 @@ export class StreamingServer {
     this.mqtt?.follow();
     this.publisher.flush();
     // An ack that is not committed costs a redelivery. In a cluster the next leader has received it too.
-    if (!this.#deps.settings.clustered && this.#jetstream !== undefined) {
+    if (!this.#deps.settings.clustered && this.#parts.jetstream !== undefined) {
       this.deliverer.batchEnded();
-      await this.#jetstream.flushAcks();
+      await this.#parts.jetstream.flushAcks();
     }
     await this.journal.stop();
-    this.#buffers?.stop();
-    this.#jetstream?.stop();
-    this.#leaderRole.follow();
+    this.#parts.buffers?.stop();
+    this.#parts.jetstream?.stop();
+    this.#parts.leaderRole.follow();
     this.#housekeeping.clear();
-    this.#refusals.close();
+    this.#parts.refusals.close();
     this.reader.close();
     await this.recorder.policy.close();
     await this.#deps.store.close();
@@ -232,7 +216,7 @@ export class StreamingServer {
 
   #checkHealth(): void {
     this.#housekeeping.set("health", this.#deps.clock.now() + HEALTH_INTERVAL, async () => {
-      await this.#health.look();
+      await this.#parts.health.look();
       if (this.#stopped === undefined) this.#checkHealth();
     });
   }
@@ -244,14 +228,14 @@ export class StreamingServer {
         await store.maintain(clock.now());
         store.reserve?.restore();
         this.reader.maintain(clock.now());
-        this.#replica.maintain();
+        this.#parts.replica.maintain();
         this.publisher.maintain();
-        this.#buffers?.maintain();
-        this.#jetstream?.maintain();
+        this.#parts.buffers?.maintain();
+        this.#parts.jetstream?.maintain();
         this.mqtt?.maintain();
-        this.#clusterLimits?.compare();
+        this.#parts.clusterLimits?.compare();
       } catch (error) {
-        this.#deps.onFatal(error instanceof Error ? error.message : String(error));
+        this.#deps.onFatal(messageOf(error));
       }
       if (this.#stopped === undefined) this.#maintainLater();
     });

@@ -83,7 +83,6 @@ export {
   firstRefusalOfBatch,
   goneAt,
   isOfInterest,
-  isRetained,
   lastOriginTime,
   type Micros,
   microsFromNanos,

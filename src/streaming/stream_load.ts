@@ -57,7 +57,6 @@ import {
   enableSchedules,
   encodeStreamRecord,
   goneAt,
-  isRetained,
   loadCounter,
   loadSchedule,
   logStream,
@@ -209,7 +208,7 @@ function restoreDetails(context: Context, channel: StreamChannel, stream: Stream
   applyScheduleRecords(stream, schedules);
   for (let i = 0; i < schedules.length; i += 2) stream.schedules?.unrecorded?.add(schedules[i] ?? 0);
   recordSchedules(context, channel);
-  retainExhausted(context, channel, exhausted.filter((sequence) => isRetained(stream, sequence)));
+  retainExhausted(context, channel, exhausted.filter((sequence) => stream.contents.retains(sequence)));
 }
 
 function retainExhausted(context: Context, { name, incarnation, stream }: Channel, sequences: readonly number[]): void {
@@ -254,7 +253,7 @@ function addConsumer(context: Context, channel: Channel, record: ConsumerRecord,
 
 function restoreDeliveries(context: Context, consumer: Consumer, record: ConsumerRecord, now: Millis): void {
   const { sub, sub: { channel }, group } = consumer;
-  const isHeld = (sequence: number) => sequence <= group.lastSent && isRetained(channel.stream, sequence);
+  const isHeld = (sequence: number) => sequence <= group.lastSent && channel.stream.contents.retains(sequence);
   // With ordering by key, even a pending message that has left the stream stands for the undelivered ones of its key.
   const isByKey = record.queued !== undefined && ordersByKey(consumer);
   const pending = record.pending.filter(([sequence]) => isByKey ? sequence <= group.lastSent : isHeld(sequence));

@@ -1,5 +1,6 @@
 /** Runs other programs. */
 import type { CommandResult, Commands } from "../ports/commands.ts";
+import { messageOf } from "../protocol/errors.ts";
 
 /** This many bytes of a program's output are kept. */
 const MAX_OUTPUT = 64 * 1024;
@@ -16,7 +17,7 @@ async function run(program: string, args: readonly string[]): Promise<CommandRes
     const [stdout, stderr, status] = await Promise.all([textOf(child.stdout), textOf(child.stderr), child.status]);
     return { output: stdout + stderr, error: status.success ? undefined : failure(status) };
   } catch (error) {
-    return { output: "", error: error instanceof Error ? error.message : String(error) };
+    return { output: "", error: messageOf(error) };
   }
 }
 

@@ -13,7 +13,6 @@ import {
 import type { Millis, Offset } from "../protocol/units.ts";
 import { byBytes } from "../protocol/text.ts";
 import { type DiskCall, diskCalls } from "./disk_calls.ts";
-import { isEntryName } from "./entry_names.ts";
 import { openFileLimits } from "./file_limit.ts";
 import { lockFile } from "./file_lock.ts";
 import { nodeFs } from "./node_modules.ts";
@@ -370,4 +369,16 @@ function failed(action: string, path: string, cause: unknown): FileFailed {
   const { code, message } = cause as { code?: unknown; message?: string };
   const failure = failures.get(String(code)) ?? "other";
   return new FileFailed(failure, path, `cannot ${action} ${path}: ${message ?? cause}`, { cause });
+}
+
+/** Separators, wildcards, the mark of a data stream and control characters. A final dot or space is dropped. */
+// deno-lint-ignore no-control-regex
+const WINDOWS_SPECIAL = /[\\:*?"<>|\x01-\x1f]|[. ]$/;
+/** Before Windows 11, these are devices in every directory and with any extension. */
+const WINDOWS_DEVICE = /^(con|prn|aux|nul|conin\$|conout\$|clock\$|(com|lpt)[0-9¹²³]) *(\.|$)/i;
+
+/** Whether `system` takes `name` for the name of one directory entry. */
+export function isEntryName(name: string, system: string = Deno.build.os): boolean {
+  if (name === "" || name === "." || name === ".." || /[/\0]/.test(name)) return false;
+  return system !== "windows" || !(WINDOWS_SPECIAL.test(name) || WINDOWS_DEVICE.test(name));
 }

@@ -4,9 +4,9 @@
  * Knows nats-server's directory layout, stream configurations, and a message bus between the nodes of a cluster.
  * Must not know the journal, the store or the options: it sees the server as an {@link ImportTarget}.
  */
-export { ClusterImport, type ImportOutcome } from "./cluster_import.ts";
+export { ClusterImport } from "./cluster_import.ts";
 export { fingerprintOf } from "./directory.ts";
 export { checkPlan, ImportStopped, type ImportTarget, runImport } from "./import_run.ts";
-export { type ImportSettings, LocalSource, type Source } from "./inventory.ts";
-export { type ExistingData, type Plan, planImport } from "./plan.ts";
+export { LocalSource } from "./inventory.ts";
+export { planImport } from "./plan.ts";
 export { Progress } from "./progress.ts";

@@ -3,8 +3,8 @@
  * Knows the NATS client protocol, `@nats-io/nats-core`, and the ports.
  * Must not know what the messages mean, or the embedded server.
  */
-export { type ClientBusPorts, connectBus } from "./client_bus.ts";
-export { NatsFailed, type NatsFailureCode } from "./errors.ts";
+export { connectBus } from "./client_bus.ts";
+export { NatsFailed } from "./errors.ts";
 export { connectClient } from "./full_client.ts";
 export type { NatsConnection } from "./library.ts";
 export { type ClientBusOptions, keyAuthentication } from "./client_bus_options.ts";

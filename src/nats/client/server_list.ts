@@ -5,7 +5,8 @@
  * discovered servers, and expects the first server's name in all certificates.
  */
 import { isIP, type ServerInfo, Servers, type ServersChanged } from "./library.ts";
-import { hostAndPort, type Login, parseServerUrl, type ServerUrl } from "./server_url.ts";
+import { type Login, parseServerUrl, type ServerUrl } from "./server_url.ts";
+import { hostPort } from "../../protocol/addresses.ts";
 
 /** One server, in the library's terms. */
 export class KnownServer {
@@ -29,7 +30,7 @@ export class KnownServer {
   lastConnect = 0;
 
   constructor(url: ServerUrl, teller?: KnownServer) {
-    this.src = this.listen = hostAndPort(url);
+    this.src = this.listen = hostPort(url.host, url.port);
     this.hostname = url.host;
     this.port = url.port;
     this.login = url.login ?? teller?.login;

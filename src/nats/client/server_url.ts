@@ -61,11 +61,6 @@ export function parseServerUrl(text: string): ServerUrl {
   }
 }
 
-/** `host:port` as URLs have it. */
-export function hostAndPort({ host, port }: Pick<ServerUrl, "host" | "port">): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-}
-
 /** As in the Go client, a user without a password is a token; `user:@` has an empty one. */
 function loginIn(url: string): Login | undefined {
   const authority = /^[^:]*:\/\/([^/?#]*)@/.exec(url)?.[1];

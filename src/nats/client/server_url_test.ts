@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { hostAndPort, parseServerUrl, redactedUrl, serverUrls } from "./server_url.ts";
+import { parseServerUrl, redactedUrl, serverUrls } from "./server_url.ts";
+import { hostPort } from "../../protocol/addresses.ts";
 
 Deno.test("serverUrls() takes one URL of any scheme, or a list as it is", () => {
   assert.deepEqual(serverUrls("nats://a:4222"), ["nats://a:4222"]);
@@ -40,7 +41,10 @@ Deno.test("parseServerUrl() normalizes the host and fills in the default port", 
     "[0:0::1]:7": "[::1]:7",
     "10.0.0.1:4222": "10.0.0.1:4222",
   };
-  for (const [text, name] of Object.entries(cases)) assert.equal(hostAndPort(parseServerUrl(text)), name);
+  for (const [text, name] of Object.entries(cases)) {
+    const { host, port } = parseServerUrl(text);
+    assert.equal(hostPort(host, port), name);
+  }
   assert.deepEqual(parseServerUrl("TLS://[::1]"), { host: "::1", port: 4222, secure: true });
 });
 

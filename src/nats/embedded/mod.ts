@@ -5,28 +5,20 @@
  */
 export type {
   AccountOptions,
-  AccountResolver,
   AccountStore,
   AuthorizationOptions,
-  ClientTlsOptions,
   ClusterOptions,
   EmbeddedNatsOptions,
   LeafNodeOptions,
   LeafPortOptions,
   LeafRemoteOptions,
-  NkeyUserOptions,
   OperatorOptions,
   PermissionRules,
-  ResponseRules,
   RouteTlsOptions,
-  SubjectRules,
   TlsRules,
-  UserOptions,
-  WebSocketPortOptions,
 } from "./embedded_nats_options.ts";
 export type { OwnLogin } from "./security/mod.ts";
 export { NatsServer } from "./nats_server.ts";
-export type { NatsServerPorts } from "./server_component.ts";
 export { MqttPortFailed, startNatsServer, unusedNatsServer } from "./startup.ts";
 export { LeafPortFailed } from "./leaves/mod.ts";
 export { RoutePortFailed } from "./routes/mod.ts";

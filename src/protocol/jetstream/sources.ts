@@ -6,6 +6,7 @@ import { type ApiError, ApiErrors, invalidStream } from "./api_error.ts";
 import { JsonFields, WrongField } from "./json_fields.ts";
 import { isLiteralSubject, isName, isSubject } from "./names.ts";
 import { readRule, ruleProblem, type SubjectRule } from "./stream_additions.ts";
+import { fnv1a } from "../text.ts";
 
 const SOURCES_MAX = 10_000;
 /** The overlap check is quadratic in this number. */
@@ -172,14 +173,7 @@ export function sourceKey(origin: StreamSource): string {
   const { name, external, consumer, filter_subject, subject_transforms: transforms } = origin;
   const place = (external?.api ?? "") + (consumer === undefined ? "" : ` consumer ${consumer.name}`);
   const filter = filter_subject ?? (transforms === undefined ? "" : JSON.stringify(transforms));
-  return place === "" && filter === "" ? name : `${name}:${checksum(`${place} ${filter}`).toString(36)}`;
-}
-
-/** FNV-1a. */
-export function checksum(text: string): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
-  return hash >>> 0;
+  return place === "" && filter === "" ? name : `${name}:${fnv1a(`${place} ${filter}`).toString(36)}`;
 }
 
 /** The header of a sourced message that holds the origin's key and the origin sequence. */

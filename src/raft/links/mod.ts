@@ -12,5 +12,4 @@
  * - A broken or silent link only makes a node probe its leader over NATS.
  * - Releases without links make no offer and are not dialled.
  */
-export { DirectLinks, type LinkPorts } from "./direct_links.ts";
-export { LinkOffer } from "./link_offer.ts";
+export { DirectLinks } from "./direct_links.ts";

@@ -20,6 +20,7 @@
  */
 import { fromHalves } from "../../protocol/units.ts";
 import { crc32c, payloadChecksum } from "../wire/mod.ts";
+import { readU32, writeU32 } from "../../protocol/bytes.ts";
 
 export const SEGMENT_HEADER = 48;
 export const RECORD_HEADER = 40;
@@ -55,35 +56,24 @@ export interface WalRecord {
   chain: number;
 }
 
-function putU32(into: Uint8Array, at: number, value: number): void {
-  into[at] = value;
-  into[at + 1] = value >>> 8;
-  into[at + 2] = value >>> 16;
-  into[at + 3] = value >>> 24;
-}
-
-function getU32(bytes: Uint8Array, at: number): number {
-  return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
-}
-
 function putU53(into: Uint8Array, at: number, value: number): void {
-  putU32(into, at, value >>> 0);
-  putU32(into, at + 4, Math.floor(value / 0x100000000));
+  writeU32(into, at, value >>> 0);
+  writeU32(into, at + 4, Math.floor(value / 0x100000000));
 }
 
 function getU53(bytes: Uint8Array, at: number): number {
-  return fromHalves(getU32(bytes, at), getU32(bytes, at + 4));
+  return fromHalves(readU32(bytes, at), readU32(bytes, at + 4));
 }
 
 export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   const bytes = new Uint8Array(SEGMENT_HEADER);
   bytes.set(MAGIC, 0);
-  putU32(bytes, 8, FORMAT);
-  putU32(bytes, 12, header.number);
+  writeU32(bytes, 8, FORMAT);
+  writeU32(bytes, 12, header.number);
   bytes.set(header.identity, 16);
-  putU32(bytes, 32, header.chain);
-  putU32(bytes, 36, header.hasWatermark === true ? 1 : 0);
-  putU32(bytes, 44, crc32c(bytes, 0, 44));
+  writeU32(bytes, 32, header.chain);
+  writeU32(bytes, 36, header.hasWatermark === true ? 1 : 0);
+  writeU32(bytes, 44, crc32c(bytes, 0, 44));
   return bytes;
 }
 
@@ -91,10 +81,10 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
 export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | string {
   if (bytes.length < SEGMENT_HEADER) return "segment header cut off";
   if (!MAGIC.every((byte, i) => bytes[i] === byte)) return "not a log segment";
-  if (getU32(bytes, 8) !== FORMAT) return `log format ${getU32(bytes, 8)}, this server reads ${FORMAT}`;
-  if (getU32(bytes, 44) !== crc32c(bytes, 0, 44)) return "segment header corrupt";
-  const header = { number: getU32(bytes, 12), identity: bytes.slice(16, 32), chain: getU32(bytes, 32) };
-  return getU32(bytes, 36) === 1 ? { ...header, hasWatermark: true } : header;
+  if (readU32(bytes, 8) !== FORMAT) return `log format ${readU32(bytes, 8)}, this server reads ${FORMAT}`;
+  if (readU32(bytes, 44) !== crc32c(bytes, 0, 44)) return "segment header corrupt";
+  const header = { number: readU32(bytes, 12), identity: bytes.slice(16, 32), chain: readU32(bytes, 32) };
+  return readU32(bytes, 36) === 1 ? { ...header, hasWatermark: true } : header;
 }
 
 /** Returns the size of a record with this payload. */
@@ -115,14 +105,14 @@ export function writeRecord(
   into[at + 1] = 0xa5;
   into[at + 2] = VERSION;
   into[at + 3] = record.type;
-  putU32(into, at + 4, payload.length);
+  writeU32(into, at + 4, payload.length);
   putU53(into, at + 8, record.index);
   putU53(into, at + 16, record.term);
-  putU32(into, at + 24, record.synced);
-  putU32(into, at + 28, payloadCrc);
-  putU32(into, at + 32, crc32c(into, at, at + 32));
+  writeU32(into, at + 24, record.synced);
+  writeU32(into, at + 28, payloadCrc);
+  writeU32(into, at + 32, crc32c(into, at, at + 32));
   const next = chained(chain, into, at);
-  putU32(into, at + 36, next);
+  writeU32(into, at + 36, next);
   into.set(payload, at + RECORD_HEADER);
   into.fill(0, at + RECORD_HEADER + payload.length, at + recordSize(payload.length));
   return next;
@@ -131,7 +121,7 @@ export function writeRecord(
 const link = new Uint8Array(4);
 
 function chained(chain: number, bytes: Uint8Array, at: number): number {
-  putU32(link, 0, chain);
+  writeU32(link, 0, chain);
   return crc32c(bytes, at + 32, at + 36, crc32c(link));
 }
 
@@ -143,25 +133,25 @@ export function readRecord(bytes: Uint8Array, at: number, end: number, into: Wal
   if (at + RECORD_HEADER > end) return false;
   const version = bytes[at + 2]!;
   if (bytes[at] !== 0x52 || bytes[at + 1] !== 0xa5 || version < 1 || version > VERSION) return false;
-  if (getU32(bytes, at + 32) !== crc32c(bytes, at, at + 32)) return false;
-  const length = getU32(bytes, at + 4);
+  if (readU32(bytes, at + 32) !== crc32c(bytes, at, at + 32)) return false;
+  const length = readU32(bytes, at + 4);
   const start = at + RECORD_HEADER;
   if (length > MAX_PAYLOAD || at + recordSize(length) > end) return false;
   const payload = bytes.subarray(start, start + length);
-  if (getU32(bytes, at + 28) !== (version === 1 ? crc32c(payload) : payloadChecksum(payload))) return false;
+  if (readU32(bytes, at + 28) !== (version === 1 ? crc32c(payload) : payloadChecksum(payload))) return false;
   into.type = bytes[at + 3]!;
   into.index = getU53(bytes, at + 8);
   into.term = getU53(bytes, at + 16);
-  into.synced = getU32(bytes, at + 24);
+  into.synced = readU32(bytes, at + 24);
   into.start = start;
   into.length = length;
-  into.chain = getU32(bytes, at + 36);
+  into.chain = readU32(bytes, at + 36);
   return true;
 }
 
 /** Whether the record at `at` was written right after one that ended in `chain`. */
 export function chainFits(bytes: Uint8Array, at: number, chain: number): boolean {
-  return chained(chain, bytes, at) === getU32(bytes, at + 36);
+  return chained(chain, bytes, at) === readU32(bytes, at + 36);
 }
 
 const found: WalRecord = { type: 0, index: 0, term: 0, synced: 0, start: 0, length: 0, chain: 0 };

@@ -7,4 +7,4 @@ export { Clocks } from "./clocks.ts";
 export { Divergence } from "./divergence.ts";
 export { LeaderProbe } from "./leader_probe.ts";
 export { MembershipWatch } from "./membership_watch.ts";
-export { evenVotersWarning, Notices } from "./notices.ts";
+export { Notices } from "./notices.ts";

@@ -16,5 +16,5 @@ export {
   nodeToken,
   removeSubject,
 } from "./subjects.ts";
-export { type DirectPath, type LinkedProcess, Transport } from "./transport.ts";
+export { type LinkedProcess, Transport } from "./transport.ts";
 export { entryFrom, entryKind, entryPayload, kindNumber, readMark, writeMark } from "./wire_format.ts";

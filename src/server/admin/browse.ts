@@ -11,7 +11,7 @@ import { keyOfSubject } from "../../protocol/jetstream/kv.ts";
 import { byteFilter } from "../../protocol/subject_filter.ts";
 import { hasWildcard, matches } from "../../protocol/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
-import { type Channel, isRetained } from "../../streaming/mod.ts";
+import type { Channel } from "../../streaming/mod.ts";
 import { findChannel } from "./channels.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
@@ -90,7 +90,7 @@ function newestOfChannel({ recorder }: AdminDependencies, channel: Channel, filt
   const first = Math.max(recorder.channels.get(name)?.messages.first ?? 0, channel.expiredBefore, 1);
   const sequences: Sequence[] = [];
   for (let at = matches(filter, name) ? to : 0; at >= first && sequences.length <= ROWS; at--) {
-    if (stream === undefined || isRetained(stream, at)) sequences.push(at);
+    if (stream === undefined || stream.contents.retains(at)) sequences.push(at);
   }
   return pageOfSequences(sequences);
 }
@@ -171,7 +171,9 @@ async function readRows({ reader }: AdminDependencies, channel: Channel, found: 
   const counts: number[] = [];
   for (const { sequence, count } of found.rows) {
     await reader.read(channel.name, sequence, sequence, 1, (stored, buffer, start, end) => {
-      if (stored !== sequence || (channel.stream !== undefined && !isRetained(channel.stream, sequence))) return false;
+      if (stored !== sequence || (channel.stream !== undefined && !channel.stream.contents.retains(sequence))) {
+        return false;
+      }
       const message = MsgWithHeaders.decode(buffer, start, end);
       const { data, headers } = message;
       const encoded = MsgWithHeaders.encode({

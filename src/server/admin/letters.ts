@@ -7,7 +7,7 @@ import type { Operation, Publish } from "../../protocol/operations.ts";
 import { isRefusal, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { type Channel, isIndexed, isRetained, rebuildProblem } from "../../streaming/mod.ts";
+import { type Channel, isIndexed, rebuildProblem } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import { commit } from "../publish/mod.ts";
 import { findChannel } from "./channels.ts";
@@ -77,7 +77,7 @@ async function lettersOf(
   const letters: Returning[] = [];
   if (first > upTo) return letters;
   await deps.reader.read(channel.name, first, upTo, BYTES_AT_ONCE, (sequence, buffer, start, end) => {
-    if (channel.stream !== undefined && !isRetained(channel.stream, sequence)) return true;
+    if (channel.stream !== undefined && !channel.stream.contents.retains(sequence)) return true;
     const letter = returning(deps, channel, sequence, buffer.subarray(start, end));
     if (typeof letter === "string") {
       problem = `message ${sequence} of channel ${JSON.stringify(channel.name)} ${letter}`;

@@ -7,7 +7,7 @@ import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import type { Random } from "../../ports/random.ts";
 import { type Store, StoreFailed } from "../../ports/store.ts";
-import { StartFailed } from "../../protocol/errors.ts";
+import { messageOf, StartFailed } from "../../protocol/errors.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { allFaultToleranceSubjects, faultToleranceSubject } from "../../protocol/subjects.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
@@ -122,7 +122,7 @@ export class FaultTolerance {
       if (await store.tryLock()) return true;
       this.#print("ft: unable to get store lock at this time, going back to standby");
     } catch (error) {
-      log.error(`ft: error attempting to get the store lock: ${error instanceof Error ? error.message : error}`);
+      log.error(`ft: error attempting to get the store lock: ${messageOf(error)}`);
     }
     return false;
   }

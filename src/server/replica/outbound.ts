@@ -14,6 +14,7 @@ import { LeaseQueue } from "./lease_queue.ts";
 import type { Recorder } from "./recorder.ts";
 import type { Timers } from "./timers.ts";
 import { doInSlices } from "../../ports/time_slices.ts";
+import { messageOf } from "../../protocol/errors.ts";
 
 /** The handlers of the effects that are implemented elsewhere. */
 export interface Performers {
@@ -228,7 +229,7 @@ export class Outbound {
     try {
       this.#performers!.onStreams(effect);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       this.#log.error(`The stream in channel "${effect.channel}" cannot be served: ${reason}. Update or delete it`);
     }
   }

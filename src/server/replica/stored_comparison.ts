@@ -8,7 +8,7 @@ import { MsgProto } from "../../protocol/client_messages.ts";
 import { isErased } from "../../protocol/erased_message.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
-import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
+import { andThen, type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { isPlaceholder, readWithPlaceholders } from "./placeholders.ts";
 import { splitStored } from "./stored_message.ts";
 
@@ -60,11 +60,11 @@ export function firstDifference(messages: MessageLog, committed: Committed): Awa
     return true;
   };
   const different = (corrupt: Sequence | undefined): Awaitable<Sequence | undefined> => {
-    if (corrupt !== undefined && repair(corrupt)) return after(readWhole(messages, next, to, compare), different);
+    if (corrupt !== undefined && repair(corrupt)) return andThen(readWhole(messages, next, to, compare), different);
     return next <= to ? next : undefined;
   };
-  const decide = (isNewer: boolean) => isNewer ? first : after(readWhole(messages, first, to, compare), different);
-  return after(isNewer(messages, first, time), decide);
+  const decide = (isNewer: boolean) => isNewer ? first : andThen(readWhole(messages, first, to, compare), different);
+  return andThen(isNewer(messages, first, time), decide);
 }
 
 /** Whether `sequence` was evicted and `time` is later than any evicted message's, so the messages must differ. */
@@ -78,7 +78,7 @@ function isNewer(messages: MessageLog, sequence: Sequence, time: Nanos): Awaitab
     youngest = splitStored(buffer, start, end).timestamp;
     return true;
   });
-  return after(read, decide);
+  return andThen(read, decide);
 }
 
 /** Returns the first unreadable sequence, if any. Messages from there on are not visited. */
@@ -109,9 +109,4 @@ function readWhole(
     }
   };
   return read(from);
-}
-
-/** Calls `next` with the result, synchronously if it is available. */
-function after<T, U>(result: Awaitable<T>, next: (result: T) => Awaitable<U>): Awaitable<U> {
-  return isLater(result) ? result.then(next) : next(result);
 }

@@ -12,7 +12,7 @@ import { withoutHeaders } from "../../protocol/message_headers.ts";
 import { AckOffsets } from "../../protocol/publish_request.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { writeVarint } from "../../protocol/varint.ts";
-import { DELIVERY_BATCH, type Effect, isRetained, type Machine, type Subscription } from "../../streaming/mod.ts";
+import { DELIVERY_BATCH, type Effect, type Machine, type Subscription } from "../../streaming/mod.ts";
 import {
   type MessageReader,
   type Outbound,
@@ -267,7 +267,7 @@ export class Deliverer {
       const next = this.#reader.read(name, from, to, this.#readBytes, (sequence, buffer, start, end) => {
         for (; expected < sequence; expected++) gone.push(expected);
         // A stream may have removed messages that the store still holds.
-        if (stream !== undefined && !isRetained(stream, sequence)) return true;
+        if (stream !== undefined && !stream.contents.retains(sequence)) return true;
         const count = effect.counts?.[at + (sequence - from)];
         // The message was acknowledged or reassigned to another member after it was selected.
         if (count !== undefined && !effect.subscription.pending.has(sequence)) {

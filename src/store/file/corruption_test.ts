@@ -11,7 +11,8 @@ import { type messagesOf, put, start } from "../../../tests/support/store_messag
 import { Place } from "../../../tests/support/store_place.ts";
 import { inspectClients, inspectMessages, inspectSubscriptions } from "../../../tests/support/store_inspection.ts";
 import { type Corruption, inspectServer, listChannels } from "./inspect.ts";
-import { HEADER_SIZE, MAX_TYPED_PAYLOAD, readU32, VERSION_SIZE } from "./format/record.ts";
+import { HEADER_SIZE, MAX_TYPED_PAYLOAD, VERSION_SIZE } from "./format/record.ts";
+import { readU32 } from "../../protocol/bytes.ts";
 import { ownMemory } from "../../../tests/support/own_memory.ts";
 import { rounds } from "../../../tests/support/series.ts";
 

@@ -19,8 +19,6 @@ const CRC_REMEDY = `If the store was written with another -file_crc_poly, start 
 export class ServerRecord {
   readonly #handle: FileHandle;
   readonly #context: FileContext;
-  /** What was wrong when it was read. */
-  #corruption: Corruption | undefined;
   #isUnreadable = false;
 
   constructor(context: FileContext) {

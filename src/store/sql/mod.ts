@@ -10,5 +10,5 @@ export { postgresDialect } from "./postgres_dialect.ts";
 export { parsePostgresSource } from "./postgres_source.ts";
 export type { DatabaseSource, TlsSource } from "./source.ts";
 export { recoverNode } from "./recovery.ts";
-export { openSqlStore, type SqlStoreOptions, type SqlStorePorts } from "./sql_store.ts";
+export { openSqlStore, type SqlStorePorts } from "./sql_store.ts";
 export { prepareTables } from "./tables.ts";

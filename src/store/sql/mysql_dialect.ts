@@ -1,7 +1,7 @@
 /** The statements for MySQL and MariaDB. Tables and columns are those of the Go server; only data may be longer. */
 import type { Statement } from "../../ports/database.ts";
 import { type Dialect, sequenceList } from "./dialect.ts";
-import { hex } from "./hex.ts";
+import { hexOf } from "../../protocol/bytes.ts";
 import type { RowBatch } from "./row_batch.ts";
 
 const tables = [
@@ -62,7 +62,7 @@ export const mysqlDialect: Dialect = {
       const size = batch.sizes[i]!;
       if (size + ROW_TEXT > bytesLeft || rows.length === MOST_VALUES) finish();
       const data = batch.dataOf(i);
-      const value = isSmall ? `x'${hex(data)}'` : "?";
+      const value = isSmall ? `x'${hexOf(data)}'` : "?";
       rows.push(`(${batch.channels[i]},${batch.sequences[i]},${batch.times[i]},${size},${value})`);
       if (!isSmall) values.push(data);
       bytesLeft -= size + ROW_TEXT;
@@ -86,7 +86,7 @@ export const mysqlDialect: Dialect = {
     ),
   putSubscriptions(rows) {
     const values = rows.map(({ channel, id, lastSent, record }) =>
-      `(${channel},${id},${lastSent},${record === undefined ? "NULL,TRUE" : `x'${hex(record)}',FALSE`})`
+      `(${channel},${id},${lastSent},${record === undefined ? "NULL,TRUE" : `x'${hexOf(record)}',FALSE`})`
     );
     return { text: `REPLACE INTO Subscriptions (id, subid, lastsent, proto, deleted) VALUES ${values.join()}` };
   },

@@ -2,7 +2,7 @@
 import type { Statement } from "../../ports/database.ts";
 import { copiedRows } from "./copied_rows.ts";
 import { type Dialect, sequenceList } from "./dialect.ts";
-import { hex } from "./hex.ts";
+import { hexOf } from "../../protocol/bytes.ts";
 import type { RowBatch } from "./row_batch.ts";
 
 const tables = [
@@ -58,7 +58,7 @@ export const postgresDialect: Dialect = {
     ),
   putSubscriptions(rows) {
     const values = rows.map(({ channel, id, lastSent, record }) =>
-      `(${channel},${id},${lastSent},${record === undefined ? "NULL,TRUE" : `'\\x${hex(record)}',FALSE`})`
+      `(${channel},${id},${lastSent},${record === undefined ? "NULL,TRUE" : `'\\x${hexOf(record)}',FALSE`})`
     );
     return {
       text: `INSERT INTO Subscriptions (id, subid, lastsent, proto, deleted) VALUES ${values.join()} ON CONFLICT ` +

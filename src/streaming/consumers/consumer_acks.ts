@@ -14,7 +14,6 @@ import {
 } from "../core/mod.ts";
 import { acknowledge, holderOf, overdue } from "../stan/mod.ts";
 import { awaitAck } from "./dispatch.ts";
-import { isRetained } from "../streams/mod.ts";
 
 /** What an ack subject says about the delivery that it belongs to. */
 export interface AckedDelivery {
@@ -72,7 +71,7 @@ function messagesUpTo(consumer: Consumer, last: Sequence): Sequence[] {
   const count = Math.max(0, Math.min(last - after, UNREPORTED_MAX + 1));
   const sequences = selectionOf(consumer)?.after(after, count) ??
     Array.from({ length: count }, (_, i) => after + 1 + i);
-  return sequences.filter((sequence) => sequence <= last && isRetained(stream, sequence));
+  return sequences.filter((sequence) => sequence <= last && stream.contents.retains(sequence));
 }
 
 /**

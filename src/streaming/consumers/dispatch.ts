@@ -27,7 +27,6 @@ import {
   selectionOf,
   setDeadline,
 } from "../core/mod.ts";
-import { isRetained } from "../streams/mod.ts";
 import { countUp, offerQueued, proposeAck } from "../stan/mod.ts";
 import { queueByKey, resumeKeyOrder } from "./key_dispatch.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
@@ -75,7 +74,7 @@ function newMessages(consumer: Consumer, limit: number): Sequence[] {
   if (selected !== undefined) return selected.filter((sequence) => sequence <= last);
   const sequences: Sequence[] = [];
   for (let sequence = after + 1; sequence <= last && sequences.length < limit; sequence++) {
-    if (isRetained(stream, sequence)) sequences.push(sequence);
+    if (stream.contents.retains(sequence)) sequences.push(sequence);
   }
   return sequences;
 }
@@ -86,7 +85,7 @@ function newMessages(consumer: Consumer, limit: number): Sequence[] {
  */
 export function priorDeliveries(consumer: Consumer, sequence: Sequence): number | undefined {
   const { group, sub, dispatch } = consumer;
-  if (!isRetained(sub.channel.stream, sequence) || sequence < sub.channel.expiredBefore) return undefined;
+  if (!sub.channel.stream.contents.retains(sequence) || sequence < sub.channel.expiredBefore) return undefined;
   if (sequence > group.lastSent) return 0;
   if (!dispatch.redeliveryQueue.has(sequence)) return undefined;
   return awaitsFirstDelivery(consumer, sequence) ? 0 : (group.redeliveries.get(sequence) ?? 0) + 1;

@@ -20,7 +20,6 @@ import {
   type Rollup,
   type StreamChannel,
 } from "../core/mod.ts";
-import { isRetained } from "../streams/mod.ts";
 import { forgetRedeliveries, release, storeRecord } from "../stan/mod.ts";
 
 /** The records of this many cursors take about a millisecond. */
@@ -45,7 +44,7 @@ export function releaseRemoved(context: Context, operation: Operation): void {
   const first = stream.contents.isComplete ? stream.contents.first || channel.last + 1 : channel.expiredBefore;
   for (const consumer of consumers.values()) {
     releaseBefore(context, consumer, first);
-    if (deleted !== undefined && !isRetained(stream, deleted)) evict(context, consumer, deleted);
+    if (deleted !== undefined && !stream.contents.retains(deleted)) evict(context, consumer, deleted);
   }
 }
 
@@ -53,7 +52,7 @@ export function releaseRemoved(context: Context, operation: Operation): void {
 export function releaseSome(context: Context, channel: StreamChannel): void {
   const removals = consumerIndexOf(channel)?.takeRemovals(RELEASED_AT_ONCE) ?? [];
   for (const [consumer, sequence] of removals) {
-    if (channel.consumers.get(consumer.name) === consumer && !isRetained(channel.stream, sequence)) {
+    if (channel.consumers.get(consumer.name) === consumer && !channel.stream.contents.retains(sequence)) {
       evict(context, consumer, sequence);
     }
   }
@@ -140,7 +139,7 @@ export function* releaseAllRemoved(context: Context, consumer: Consumer, budget 
   if (!stream.contents.knowsSequences) return;
   for (const tracked of [...consumer.group.members.map(({ pending }) => pending), consumer.dispatch.undeliverable]) {
     for (const sequence of tracked.keys()) {
-      if (!isRetained(stream, sequence)) evict(context, consumer, sequence);
+      if (!stream.contents.retains(sequence)) evict(context, consumer, sequence);
       if (budget.spend()) yield;
     }
   }

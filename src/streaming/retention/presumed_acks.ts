@@ -7,6 +7,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import { SubjectPatterns } from "../contents/mod.ts";
 import { type Channel, filtersOf, hasIndex, type IndexedChannel, startOf } from "../core/mod.ts";
 import { isWorkQueue } from "./evidence.ts";
+import { ascending } from "../../protocol/sequence_runs.ts";
 
 /** `hasFloors`: the ack floors are stored ones. Without them a work queue delivers again what it still has. */
 export function withPresumedAcks(
@@ -69,8 +70,4 @@ function presumedExhausted(
     }
   }
   return found;
-}
-
-function ascending(sequences: readonly Sequence[]): Sequence[] {
-  return [...new Set(sequences)].sort((a, b) => a - b);
 }

@@ -17,11 +17,11 @@ import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { refusalToCreate } from "../streams/mod.ts";
-import { connIdKey } from "./clients.ts";
 import { refusalOfMoved } from "./moved.ts";
 import { startOf } from "./start_position.ts";
 import { type Client, hasIndex, type State } from "../core/mod.ts";
 import { refusalToAttach, refusalToEnd } from "./subscription_lifecycle.ts";
+import { latin1 } from "../../protocol/bytes.ts";
 
 const CLIENT_ID = /^[a-zA-Z0-9_-]+$/;
 /** The shortest ack wait that a client may ask for, in seconds; {@link Text.invalidAckWait} names it. */
@@ -120,6 +120,6 @@ export function admitClose(state: State, request: CloseRequest | undefined): Dis
 
 /** Finds the client that sent a ping. The caller drops empty and undecodable pings without a reply. */
 export function admitPing(state: State, request: Ping): { readonly kind: "known"; readonly client: Client } | Refusal {
-  const client = state.clientsByConnId.get(connIdKey(request.connId));
+  const client = state.clientsByConnId.get(latin1(request.connId));
   return client === undefined ? refused(Text.unknownConnection) : { kind: "known", client };
 }

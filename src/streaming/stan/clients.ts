@@ -12,11 +12,6 @@ const DONE: Outcome = { kind: "done" };
 /** The delay before the next heartbeat to a client that pings although it missed heartbeats. Milliseconds. */
 const HEARTBEAT_RETRY = 1;
 
-/** Returns the key for `clientsByConnId`. */
-export function connIdKey(connId: Uint8Array): string {
-  return latin1(connId);
-}
-
 export function newClient(info: ClientInfo): Client {
   return {
     id: info.id,
@@ -34,7 +29,7 @@ export function newClient(info: ClientInfo): Client {
 
 export function addClient(state: State, client: Client): void {
   state.clients.set(client.id, client);
-  if (client.connId.length > 0) state.clientsByConnId.set(connIdKey(client.connId), client);
+  if (client.connId.length > 0) state.clientsByConnId.set(latin1(client.connId), client);
 }
 
 export function connect(context: Context, operation: Connect, now: Millis): Outcome {
@@ -74,7 +69,7 @@ function removeClient(context: Context, client: Client, now: Millis): void {
   const { state } = context;
   for (const subscription of [...client.subscriptions]) close(context, subscription, now);
   state.clients.delete(client.id);
-  const key = connIdKey(client.connId);
+  const key = latin1(client.connId);
   if (state.clientsByConnId.get(key) === client) state.clientsByConnId.delete(key);
   context.emit({ kind: "forget client", clientId: client.id });
   context.debug(() => `[Client:${client.id}] Closed (Inbox=${client.heartbeatInbox})`);

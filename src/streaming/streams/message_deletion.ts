@@ -43,11 +43,6 @@ export function deleteMessage(context: Context, operation: DeleteMessage): Outco
   return { kind: "done" };
 }
 
-/** Whether the stream still has a message that its store has. */
-export function isRetained({ contents }: Stream, sequence: Sequence): boolean {
-  return contents.retains(sequence);
-}
-
 /** Removes the messages below `first` from a channel-backed stream, together with the deleted sequences among them. */
 export function forgetDeleted(context: Context, channel: Channel, first: Sequence): void {
   const { stream } = channel;

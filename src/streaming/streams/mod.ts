@@ -23,7 +23,7 @@ export {
 export { needsIndex } from "./index_building.ts";
 export { removedRanges } from "./index_snapshot.ts";
 export { isOfInterest, retainArrival } from "./arrivals.ts";
-export { deleteMessage, forgetDeleted, isRetained, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
+export { deleteMessage, forgetDeleted, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
 export {
   type Copied,
   copyMark,

@@ -15,13 +15,5 @@ export {
 export { Delivery, type Interested } from "./delivery.ts";
 export { RaftGuard } from "./raft_guard.ts";
 export { RecentSubject } from "./recent_subject.ts";
-export {
-  leafClustersAt,
-  listenersAt,
-  MEMBER,
-  type Origin,
-  ownListenersAt,
-  type Relation,
-  type ServerLink,
-} from "./server_link.ts";
+export { leafClustersAt, listenersAt, MEMBER, type Origin, type Relation, type ServerLink } from "./server_link.ts";
 export type { Carrier, Crossing, ServiceCrossing, Trace, TracedArrival, TracedPublish } from "./trace.ts";

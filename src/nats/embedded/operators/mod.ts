@@ -4,7 +4,6 @@
  * Must not know sessions, sockets or messages.
  */
 export { calloutRights, Callouts, inCalloutAccount } from "./callouts.ts";
-export type { ClaimedAccountsHost } from "./claimed_accounts.ts";
 export type { AccountExchange, AccountLoader, ClaimedAccounts } from "./operator_mode.ts";
 
 export type OperatorMode = typeof import("./operator_mode.ts");

@@ -9,7 +9,7 @@ import type { LoadedMessage, SourcesState } from "../../../protocol/jetstream/mo
 import { MessageParts } from "../../../protocol/message_headers.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { VarintReader } from "../../../protocol/varint.ts";
-import { isRetained, type StreamChannel } from "../../../streaming/mod.ts";
+import type { StreamChannel } from "../../../streaming/mod.ts";
 import { natsSourceHeaders, natsSourcesState } from "../mirror/source_positions.ts";
 import type { StreamDependencies } from "../api/streams.ts";
 import { TransferAborted } from "./transfer_wait.ts";
@@ -88,7 +88,7 @@ export class SnapshotMessages {
   }
 
   #messageOf(sequence: Sequence, buffer: Uint8Array, start: number, end: number): LoadedMessage | undefined {
-    if (!(this.#live?.has(sequence) ?? isRetained(this.#channel.stream, sequence))) return undefined;
+    if (!(this.#live?.has(sequence) ?? this.#channel.stream.contents.retains(sequence))) return undefined;
     const found = this.#found;
     found.find(buffer, start, end);
     if (found.subjectStart === found.subjectEnd || isErased(buffer, found.subjectEnd, end)) return undefined;

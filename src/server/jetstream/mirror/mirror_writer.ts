@@ -16,7 +16,6 @@ import {
   sourceKey,
   type StreamSource,
 } from "../../../protocol/jetstream/mod.ts";
-import { checksum } from "../../../protocol/jetstream/sources.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Publish } from "../../../protocol/operations.ts";
 import type { Outcome } from "../../../protocol/outcomes.ts";
@@ -37,6 +36,7 @@ import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } f
 import { resumedOrigin } from "./source_positions.ts";
 import { allSupport, Feature, supports } from "../../../protocol/features.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
+import { fnv1a } from "../../../protocol/text.ts";
 
 const MESSAGES_PER_COMMIT = 1_000;
 /** Backoff while the stream is full or the journal is busy. */
@@ -264,7 +264,7 @@ export function consumerIdentities(
   const common = `${prefix}_${created.toString(36)}_`;
   const names = new Map(inherited.map(({ key, consumer }) => [key, consumer]));
   return (origin) => {
-    const id = checksum(`${domain} ${config.name} ${sourceKey(origin)}`).toString(36);
+    const id = fnv1a(`${domain} ${config.name} ${sourceKey(origin)}`).toString(36);
     // A consumer that the user created is not renamed, but a new deliver subject needs a new writer.
     const suffix = origin.consumer === undefined ? "" : ` ${origin.consumer.deliver_subject}`;
     return { name: (names.get(sourceKey(origin)) ?? common + id) + suffix, metadata };

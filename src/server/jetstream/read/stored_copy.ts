@@ -3,7 +3,7 @@ import { MessageParts } from "../../../protocol/message_headers.ts";
 import { decodeText } from "../../../protocol/text.ts";
 import { type Awaitable, isLater, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import { VarintReader } from "../../../protocol/varint.ts";
-import { type Channel, isRetained } from "../../../streaming/mod.ts";
+import type { Channel } from "../../../streaming/mod.ts";
 import type { MessageReader, Recorder } from "../../replica/mod.ts";
 
 const NONE = new Uint8Array(0);
@@ -38,7 +38,7 @@ export function readStored(
   let found: StoredCopy | undefined;
   for (let at = Math.max(from, messages.first, 1); at <= last && found === undefined;) {
     const next = stores.reader.read(name, at, last, 1, (sequence, buffer, start, end) => {
-      if (stream !== undefined && !isRetained(stream, sequence)) return true;
+      if (stream !== undefined && !stream.contents.retains(sequence)) return true;
       found = copyOf(sequence, buffer, start, end);
       return false;
     });

@@ -27,12 +27,10 @@ export {
   hex32,
   MAX_PAYLOAD,
   MAX_TYPED_PAYLOAD,
-  readU32,
   RecordScanner,
   VERSION_SIZE,
   versionBytes,
   versionProblem,
   writeHeader,
-  writeU32,
 } from "./record.ts";
 export { nextRecord, payloadUntil } from "./record_search.ts";

@@ -10,6 +10,7 @@
 import type { OpenFile } from "../../../ports/files.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import type { Checksum } from "./checksum.ts";
+import { readU32, writeU32 } from "../../../protocol/bytes.ts";
 
 /** Bytes of the version that every file begins with. */
 export const VERSION_SIZE = 4;
@@ -30,17 +31,6 @@ export function versionProblem(bytes: Uint8Array, length: number): string | unde
   if (length < VERSION_SIZE) return `unable to verify file version: ${length === 0 ? "EOF" : "unexpected EOF"}`;
   const version = readU32(bytes, 0);
   return version === 1 ? undefined : `unsupported file version: ${version} (supports [1..1])`;
-}
-
-export function readU32(bytes: Uint8Array, at: Offset): number {
-  return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
-}
-
-export function writeU32(into: Uint8Array, at: Offset, value: number): void {
-  into[at] = value;
-  into[at + 1] = value >>> 8;
-  into[at + 2] = value >>> 16;
-  into[at + 3] = value >>> 24;
 }
 
 /** Writes the header of a record whose payload of `size` bytes is already in place. `type` 0: untyped. */

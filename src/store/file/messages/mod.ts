@@ -3,7 +3,6 @@
  * Knows the data and index files of a slice, and the marker files beside them.
  * Must not know what a start after a crash finds, or other channels.
  */
-export type { Gap } from "./gap_marker.ts";
 export { readEntries } from "./index_reader.ts";
 export { MessageHead } from "./message_head.ts";
 export { FileMessageLog } from "./message_log.ts";

@@ -11,9 +11,9 @@ import {
   entrySequence,
   HEADER_SIZE,
   MAX_PAYLOAD,
-  readU32,
   SIZE,
 } from "../format/mod.ts";
+import { readU32 } from "../../../protocol/bytes.ts";
 import type { Entries } from "./index_reader.ts";
 import { MessageHead } from "./message_head.ts";
 import { type Slice, SliceBlock } from "./slice.ts";

@@ -4,11 +4,11 @@
  *
  *     msgs.summary.idx: 0 u32 version   4 pieces, each: 0 u32 length   4 u32 CRC of the bytes   8 bytes
  */
-import { FileFailed } from "../../../ports/files.ts";
-import { type MessageSummary, StoreFailed } from "../../../ports/store.ts";
+import type { MessageSummary } from "../../../ports/store.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import { type FileContext, join } from "../context.ts";
 import { VERSION_SIZE } from "../format/mod.ts";
+import { isFileError } from "./first_marker.ts";
 
 const NAME = "msgs.summary.idx";
 const HEAD_SIZE = 8;
@@ -83,9 +83,4 @@ export class SummaryFile implements MessageSummary {
     if (options.sync) files.syncDirectory(this.#directory);
     this.#isThere = false;
   }
-}
-
-/** Whether the error is an I/O failure or a corrupt file. */
-function isFileError(error: unknown): error is FileFailed | StoreFailed {
-  return error instanceof FileFailed || error instanceof StoreFailed;
 }

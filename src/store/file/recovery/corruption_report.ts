@@ -1,7 +1,8 @@
 /** Log lines that describe a corrupt file to the operator. */
 import type { Log } from "../../../ports/log.ts";
 import type { Offset } from "../../../protocol/units.ts";
-import { HEADER_SIZE, hex32, MAX_PAYLOAD, type RecordScanner, writeU32 } from "../format/mod.ts";
+import { HEADER_SIZE, hex32, MAX_PAYLOAD, type RecordScanner } from "../format/mod.ts";
+import { writeU32 } from "../../../protocol/bytes.ts";
 
 const BYTES_PER_LINE = 20;
 /** Only the beginning of a large record is shown. */

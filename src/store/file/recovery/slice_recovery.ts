@@ -14,7 +14,6 @@ import {
   entrySequence,
   HEADER_SIZE,
   isZeroEntry,
-  readU32,
   RecordScanner,
   sealEntry,
   SIZE,
@@ -22,6 +21,7 @@ import {
   TIME_LOW,
   VERSION_SIZE,
 } from "../format/mod.ts";
+import { readU32 } from "../../../protocol/bytes.ts";
 import type { FileContext } from "../context.ts";
 import { MessageHead, OVERHEAD, type Slice } from "../messages/mod.ts";
 import { type CorruptMessage, findMessages } from "./message_search.ts";

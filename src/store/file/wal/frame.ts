@@ -9,7 +9,8 @@
  */
 import type { OpenFile } from "../../../ports/files.ts";
 import type { Offset } from "../../../protocol/units.ts";
-import { Checksum, readU32 } from "../format/mod.ts";
+import { Checksum } from "../format/mod.ts";
+import { readU32 } from "../../../protocol/bytes.ts";
 
 export const FRAME_HEADER_SIZE = 20;
 const ENTRY_HEADER_SIZE = 20;
