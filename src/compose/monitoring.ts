@@ -1,7 +1,7 @@
 /** Serves one server's monitoring pages, including those of the embedded NATS server, from start-up to shutdown. */
 import { BUILD, type Options, RELEASE, VERSION } from "../config/mod.ts";
 import type { Diagnosis, DiagnosisScope } from "../protocol/diagnosis.ts";
-import { OPERATIONS_VERSION, versionOf } from "../protocol/features.ts";
+import { isUpgradePending } from "../protocol/features.ts";
 import type { Refusal } from "../protocol/outcomes.ts";
 import { jsonPage, jsonPieces, type Page } from "../protocol/json_page.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
@@ -210,7 +210,7 @@ export class Monitoring {
       ...(isClustered ? { role: server.journal.role, nodeId: server.journal.nodeId } : {}),
       ...(cluster === undefined ? {} : { cluster }),
       leader: server?.leader ?? "unknown",
-      isUpgradePending: server?.leader === "here" && versionOf(server.journal) < OPERATIONS_VERSION,
+      isUpgradePending: server?.leader === "here" && isUpgradePending(server.journal),
       now: clock.wall(),
       monotonic: clock.now(),
       startTime,

@@ -95,3 +95,8 @@ export function appliesTo(
 export function isBehind({ version }: { readonly version: number }, journal: Members): boolean {
   return version < versionOf(journal);
 }
+
+/** Whether a member lacks a feature of this build. */
+export function isUpgradePending(journal: Members): boolean {
+  return versionOf(journal) < OPERATIONS_VERSION;
+}

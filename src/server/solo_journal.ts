@@ -16,6 +16,7 @@ import type { Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
 import { TurnQueue } from "../ports/time_slices.ts";
+import { required } from "../protocol/assert.ts";
 
 /** Limits the messages that are applied together. A larger commit is applied alone. */
 const MAX_BATCH_BYTES = 4 * 1024 * 1024;
@@ -125,7 +126,7 @@ export class SoloJournal implements BaseJournal {
     if (this.#stopped) throw new NotCommitted("stopped", "server is shutting down");
     let outcomes: Awaitable<readonly Outcome[]>;
     try {
-      outcomes = this.#replica!.apply(operations, this.#index++);
+      outcomes = required(this.#replica, "the replica").apply(operations, this.#index++);
     } catch (error) {
       return this.#outcomesOf(error);
     }

@@ -9,6 +9,7 @@ import { commit, commitBarrier } from "../publish/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { placeDurable } from "./restorations.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
+import { required } from "../../protocol/assert.ts";
 
 /** The attempts to migrate a durable while its clients reconnect. */
 const TRIES = 5;
@@ -50,7 +51,9 @@ function obstacleToMove(members: readonly Subscription[], consumer: Destination,
   if (sub !== undefined) {
     return {
       kind: "refused",
-      text: `JetStream clients use it here, as consumer "${sub.consumer!.name}": delete that`,
+      text: `JetStream clients use it here, as consumer "${
+        required(sub.consumer, "the subscription's consumer").name
+      }": delete that`,
     };
   }
   if (!one.isDurable) return { kind: "refused", text: "it is not durable: there is no place to be kept" };

@@ -46,7 +46,7 @@ export function subscriptionCommands(deps: AdminDependencies): AdminHandlers {
           const inUse = subscriptions.find(({ consumer }) =>
             consumer?.group.members.some((member) => !subscriptions.includes(member))
           );
-          if (inUse !== undefined) return refused(consumerInUse(inUse.consumer!));
+          if (inUse?.consumer !== undefined) return refused(consumerInUse(inUse.consumer));
           const consumersLast = subscriptions.toSorted((a, b) => Number(isConsumerSub(a)) - Number(isConsumerSub(b)));
           return consumersLast.flatMap((each) => subscriptionRemoval(state, each, newInbox(deps)));
         },

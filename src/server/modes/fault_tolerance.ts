@@ -13,6 +13,7 @@ import { allFaultToleranceSubjects, faultToleranceSubject } from "../../protocol
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import { decodeHeartbeat, encodeHeartbeat } from "./ft_heartbeat.ts";
 import { StoreOwnership } from "./store_ownership.ts";
+import { required } from "../../protocol/assert.ts";
 
 const HEARTBEAT_INTERVAL: Millis = 1000;
 const HEARTBEAT_TIMEOUT: Millis = 1250;
@@ -140,7 +141,11 @@ export class FaultTolerance {
   async #beat(): Promise<void> {
     const { bus, log, clock, serverId } = this.#deps;
     if (this.#stopped || !await this.#stillOwns() || this.#stopped) return;
-    const message = encodeHeartbeat({ serverId, activation: this.#activation!, store: this.#ownership.identity });
+    const message = encodeHeartbeat({
+      serverId,
+      activation: required(this.#activation, "the time of activation"),
+      store: this.#ownership.identity,
+    });
     if (!bus.publish(this.#subject, message)) {
       log.error("Unable to send FT heartbeat: nats: outbound buffer limit exceeded");
     }
@@ -172,7 +177,7 @@ export class FaultTolerance {
     if (other !== group && this.#activation === undefined) return this.#refuseGroup(other, heartbeat.serverId);
     this.#lastHeard = clock.now();
     this.#storeHeard = heartbeat.store;
-    if (this.#activation !== undefined) this.#resolve(heartbeat.serverId, heartbeat.activation);
+    if (this.#activation !== undefined) this.#resolve(this.#activation, heartbeat.serverId, heartbeat.activation);
   }
 
   /** Two groups of one cluster id would both serve the same clients. */
@@ -187,9 +192,8 @@ export class FaultTolerance {
   }
 
   /** Resolves a conflict of two active servers: the one that became active later stops, or on a tie the greater id. */
-  async #resolve(other: string, activation: Nanos): Promise<void> {
+  async #resolve(own: Nanos, other: string, activation: Nanos): Promise<void> {
     const { log, onConflict, serverId, store } = this.#deps;
-    const own = this.#activation!;
     const text = `ft: serverID "${other}" claims to be active`;
     if (store.confirmLock !== undefined) {
       // The holder of the lock stays active, whichever server was first.

@@ -8,6 +8,7 @@ import type { Monitored } from "./pages.ts";
 import { highestFirst, sortedPage } from "./paging.ts";
 import type { RateOf } from "./rates.ts";
 import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } from "./status_query.ts";
+import { required } from "../../protocol/assert.ts";
 
 /** What the status page reads from the JetStream service. */
 export interface JetStreamState {
@@ -86,8 +87,8 @@ export function streamDetails(server: Monitored, name: string, rateOf: RateOf): 
 function rowOf(server: Monitored, channel: StreamChannel, rateOf: RateOf, listed: number): object {
   const config = configOf(channel);
   const { name, subjects, retention, max_msgs, max_bytes, max_age, max_msgs_per_subject } = config;
-  const contents = server.jetstream!.contents(channel);
-  const sources = server.jetstream!.sources(channel);
+  const contents = required(server.jetstream, "JetStream").contents(channel);
+  const sources = required(server.jetstream, "JetStream").sources(channel);
   return {
     ...{ name, kind: kindOf(config), retention, max_msgs, max_bytes, max_age, max_msgs_per_subject },
     account: channel.stream.account || undefined,

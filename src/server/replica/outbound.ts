@@ -15,6 +15,7 @@ import type { Recorder } from "./recorder.ts";
 import type { Timers } from "./timers.ts";
 import { doInSlices } from "../../ports/time_slices.ts";
 import { messageOf } from "../../protocol/errors.ts";
+import { required } from "../../protocol/assert.ts";
 
 /** The handlers of the effects that are implemented elsewhere. */
 export interface Performers {
@@ -143,11 +144,11 @@ export class Outbound {
    */
   *releaseHeld(): Steps {
     const budget = new StepBudget();
-    for (const effect of this.#held!.splice(0)) {
+    for (const effect of required(this.#held, "the list of held effects").splice(0)) {
       this.#performAsLeader(effect);
       if (budget.spend(costOf(effect))) yield;
     }
-    const rest = this.#held!;
+    const rest = required(this.#held, "the list of held effects");
     for (let i = 0; i < rest.length; i++) this.#performAsLeader(rest[i]!);
     this.#held = undefined;
     this.#timers.resume();
@@ -180,12 +181,12 @@ export class Outbound {
       case "store client": {
         const { id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut } = effect.client;
         this.#recorder.setClient(id, { id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut });
-        this.#performers!.clientsChanged();
+        this.#connected.clientsChanged();
         return true;
       }
       case "forget client":
         this.#recorder.setClient(effect.clientId, undefined);
-        this.#performers!.clientsChanged();
+        this.#connected.clientsChanged();
         return true;
       case "store subscription":
         this.#storeSubscription(effect);
@@ -227,7 +228,7 @@ export class Outbound {
    */
   #streamChanged(effect: Extract<Effect, { kind: "stream changed" }>): void {
     try {
-      this.#performers!.onStreams(effect);
+      this.#connected.onStreams(effect);
     } catch (error) {
       const reason = messageOf(error);
       this.#log.error(`The stream in channel "${effect.channel}" cannot be served: ${reason}. Update or delete it`);
@@ -278,8 +279,12 @@ export class Outbound {
     this.#journal.report(subscription, { sent, acknowledged, redeliveries, delivered });
   }
 
+  get #connected(): Performers {
+    return required(this.#performers, "the performer of effects");
+  }
+
   #performAsLeader(effect: Effect): void {
-    const performers = this.#performers!;
+    const performers = this.#connected;
     switch (effect.kind) {
       case "listen":
         this.#listen(effect.subscription);
@@ -324,7 +329,7 @@ export class Outbound {
 
   #listen(subscription: Subscription): void {
     this.#unlisten(subscription);
-    const performers = this.#performers!;
+    const performers = this.#connected;
     const listening = this.#bus.subscribe(subscription.ackInbox, (message) => {
       if (this.#listening.get(subscription) !== listening) return;
       performers.acknowledged(subscription, message.buffer, message.payloadStart, message.payloadEnd);
@@ -335,7 +340,7 @@ export class Outbound {
   /** By subscription, not by inbox: a resumed durable has a new inbox while the old one still listens. */
   #unlisten(subscription: Subscription): void {
     const listening = this.#listening.get(subscription);
-    if (this.#listening.delete(subscription)) this.#obsolete.push(listening!);
+    if (listening !== undefined && this.#listening.delete(subscription)) this.#obsolete.push(listening);
   }
 
   #unsubscribeObsolete(): void {

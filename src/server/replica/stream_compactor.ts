@@ -80,11 +80,11 @@ export class StreamCompactor {
     const { contents, ids, config } = channel.stream;
     const messages = recorder.channels.get(channel.name)?.messages;
     const footprint = messages?.footprint ?? 0;
-    if (footprint < SLACK_AT_REST || !contents.isComplete) return false;
-    const history = this.#histories.get(messages!) ?? { footprint, residue: 0, delay: 0 };
-    this.#histories.set(messages!, history);
+    if (messages === undefined || footprint < SLACK_AT_REST || !contents.isComplete) return false;
+    const history = this.#histories.get(messages) ?? { footprint, residue: 0, delay: 0 };
+    this.#histories.set(messages, history);
     const isUnderLoad = footprint - history.footprint >= LOAD_MIN;
-    const dead = deadBytes(channel, messages!);
+    const dead = deadBytes(channel, messages);
     history.footprint = footprint;
     history.residue = Math.min(history.residue, dead);
     if (history.delay-- > 0) return false;

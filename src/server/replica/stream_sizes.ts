@@ -27,9 +27,9 @@ export function measureStreams(deps: Dependencies, names: Iterable<string>): Awa
   const { machine: { state, isClustered } } = deps;
   const channels = [...names].map((name) => state.channels.get(name)).filter((channel): channel is StreamChannel => {
     const stream = channel?.stream;
-    if (!(stream?.contents instanceof ChannelContents)) return false;
+    if (channel === undefined || !(stream?.contents instanceof ChannelContents)) return false;
     // Without fsync, a checkpoint can outlive the messages that it describes.
-    const needsCheckpoint = !isClustered && (stream.checkpoints.latest?.last ?? Infinity) > channel!.last;
+    const needsCheckpoint = !isClustered && (stream.checkpoints.latest?.last ?? Infinity) > channel.last;
     return !stream.contents.isComplete || needsCheckpoint;
   });
   if (channels.length > 0) return measureAll(deps, channels);

@@ -30,6 +30,7 @@ import {
   refusedConnect,
   replyTo,
 } from "../publish/mod.ts";
+import { required } from "../../protocol/assert.ts";
 
 /** How long the existing client with the same id may take to reply. */
 const DUPLICATE_CHECK_TIMEOUT: Millis = 500;
@@ -77,7 +78,7 @@ export class Sessions {
     this.#connecting.add(clientId);
     this.#register(admitted)
       .then((failure) => {
-        if (failure === undefined) respond(this.#welcome(request!));
+        if (failure === undefined) respond(this.#welcome(required(request, "the admitted request")));
         else if (failure !== "elsewhere") this.#refused(reply, request, failure.text);
       })
       .finally(() => this.#connecting.delete(clientId));
@@ -89,15 +90,15 @@ export class Sessions {
   connectedBefore(message: Inbound): void {
     const request = decoded(ConnectRequest, message);
     const client = this.#deps.machine.state.clients.get(request?.clientId ?? "");
-    if (client === undefined || client.heartbeatInbox !== request!.heartbeatInbox) return;
-    this.#deps.outbound.sendReply(replyTo(message), ConnectResponse.encode(this.#welcome(request!)));
+    if (request === undefined || client?.heartbeatInbox !== request.heartbeatInbox) return;
+    this.#deps.outbound.sendReply(replyTo(message), ConnectResponse.encode(this.#welcome(request)));
   }
 
   ping(message: Inbound): void {
-    if (message.payloadEnd === message.payloadStart || message.replyEnd === message.replyStart) return;
+    const reply = replyTo(message);
+    if (message.payloadEnd === message.payloadStart || reply === undefined) return;
     const request = decoded(Ping, message);
     if (request === undefined) return;
-    const reply = replyTo(message)!;
     // The ping is queued, because a client that lost pings with the old leader should not lose another.
     this.#deps.outbound.replyWhenLeased(() => this.#replyToPing(request, reply));
   }
@@ -191,7 +192,7 @@ export class Sessions {
     outbound.replyWhenLeased(() => {
       // The registered client may be the same one, retrying after a lost reply.
       if (error !== Text.clientIdRegistered) refusals.error(() => refusedConnect(request, error));
-      else if (log.debugging) log.debug(`[Client:${request!.clientId}] Connect failed; already connected`);
+      else if (log.debugging) log.debug(`[Client:${request?.clientId}] Connect failed; already connected`);
       this.#refuse(reply, ConnectResponse.encode({ error }));
     });
   }

@@ -83,7 +83,7 @@ export class Subscriptions {
     const request = decoded(SubscriptionRequest, message);
     const channel = this.#deps.machine.state.channels.get(request?.subject ?? "");
     for (const { inbox, clientId, ackInbox } of channel?.byAckInbox.values() ?? []) {
-      if (inbox !== request!.inbox || clientId !== request!.clientId) continue;
+      if (inbox !== request?.inbox || clientId !== request.clientId) continue;
       return this.#deps.outbound.sendReply(replyTo(message), SubscriptionResponse.encode({ ackInbox }));
     }
   }
@@ -143,7 +143,7 @@ export class Subscriptions {
     const { channel } = subscribe;
     const obstacle = machine.state.channels.has(channel) ? undefined : recorder.obstacleTo(channel);
     if (obstacle !== undefined) return this.#refuseNow(refuse, obstacle);
-    const told = log.debugging ? { ...subscribe, asked: askedStart(request!, clock.wall()) } : subscribe;
+    const told = log.debugging && request ? { ...subscribe, asked: askedStart(request, clock.wall()) } : subscribe;
     const outcomes = await this.#commit(channel, [{ kind: "create channel", channel }, told]);
     const refusal = outcomes.find(isRefusal);
     if (refusal !== undefined) return refuse(refusal.text);
@@ -176,12 +176,12 @@ export class Subscriptions {
   /** Looks up the requested start position in the channel's store. */
   async #bounds(request: SubscriptionRequest | undefined): Promise<{ first: Sequence; sequenceAtTime: Sequence }> {
     const { machine, recorder, clock } = this.#deps;
-    const messages = request === undefined ? undefined : recorder.channels.get(request.subject)?.messages;
-    if (messages === undefined) return { first: 0, sequenceAtTime: 0 };
+    const messages = request && recorder.channels.get(request.subject)?.messages;
+    if (request === undefined || messages === undefined) return { first: 0, sequenceAtTime: 0 };
     // A subscription that is committed after the deletion belongs to a new channel, where this `first` is invalid.
-    const isGoing = machine.state.channels.get(request!.subject)?.deleting === true;
+    const isGoing = machine.state.channels.get(request.subject)?.deleting === true;
     const first = isGoing ? 0 : messages.first;
-    const time = startTime(request!, clock.wall());
+    const time = startTime(request, clock.wall());
     return { first, sequenceAtTime: time === undefined ? 0 : await messages.sequenceAt(time, clock.wall()) };
   }
 

@@ -30,6 +30,7 @@ import {
 import { countUp, offerQueued, proposeAck } from "../stan/mod.ts";
 import { queueByKey, resumeKeyOrder } from "./key_dispatch.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
+import { required } from "../../protocol/assert.ts";
 
 /**
  * At most `limit` messages to offer next, in order: queued redeliveries, then new ones. `first`: the store's first
@@ -122,7 +123,7 @@ export function markSent(context: Context, consumer: Consumer, sequence: Sequenc
 
 /** The message is recorded as pending already. */
 function markFirstByKey(context: Context, consumer: Consumer, sequence: Sequence, now: Millis): void {
-  consumer.dispatch.keys!.unsent.delete(sequence);
+  required(consumer.dispatch.keys, "the consumer's keys").unsent.delete(sequence);
   consumer.numbers.set(sequence, consumer.delivered);
   awaitAck(context, consumer, sequence, now);
   // A report of its redelivery count makes the followers start its ack wait again.

@@ -8,13 +8,14 @@ import {
   type Context,
   cursorOf,
   DELIVERY_BATCH,
+  indexedSelectionOf,
   indexOf,
   KeyOrder,
   pendingInOrder,
   reserve,
-  selectionOf,
 } from "../core/mod.ts";
 import { releaseAllRemoved, releaseMessage } from "./removed_messages.ts";
+import { required } from "../../protocol/assert.ts";
 
 /** The most messages that the cursor passes in one dispatch pass. */
 const PASSED_MAX = 8 * DELIVERY_BATCH;
@@ -24,10 +25,10 @@ export function resumeKeyOrder(context: Context, consumer: Consumer): void {
   const { sub, group, dispatch, config } = consumer;
   const stream = sub.channel.stream;
   if (!context.leading || !awaitsKeys(consumer) || !indexOf(stream).isComplete) return;
-  const selection = selectionOf(consumer)!;
+  const selection = indexedSelectionOf(consumer);
   const keys = new KeyOrder({
     index: indexOf(stream),
-    positions: config.order_by!,
+    positions: required(config.order_by, "order_by"),
     wants: (subject) => selection.wants(subject),
     cursor: () => group.lastSent,
   }, dispatch.takeover !== undefined);
@@ -53,7 +54,7 @@ export function queueByKey(context: Context, consumer: Consumer, keys: KeyOrder,
     if (passed >= PASSED_MAX) return context.askDispatch(consumer);
     // The search grows while it finds only held messages.
     const count = Math.max(Math.min(wanted - queue.size, sub.maxInFlight - sub.pending.size), passed);
-    const sequences = selectionOf(consumer)!.after(cursorOf(consumer), count);
+    const sequences = indexedSelectionOf(consumer).after(cursorOf(consumer), count);
     for (const sequence of sequences) {
       // The index also holds messages that are not durable yet.
       if (isSatisfied() || sequence > channel.last) return;

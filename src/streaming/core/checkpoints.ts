@@ -22,7 +22,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { recordSchedules } from "./schedule_records.ts";
 import type { Stream, StreamChannel } from "./state.ts";
-import { assert } from "../../protocol/assert.ts";
+import { assert, required } from "../../protocol/assert.ts";
 
 const PREFIX = "removed/";
 const CONTINUED = "+";
@@ -132,7 +132,7 @@ function beginRestating(log: CheckpointLog): void {
 /** Returns the gaps between the next `most` messages as runs, by their first and last sequences. */
 function restate({ stream, last }: StreamChannel, most: number): Sequence[] {
   const { index, checkpoints } = stream;
-  const restating = checkpoints.restating!;
+  const restating = required(checkpoints.restating, "the checkpoint in progress");
   const runs: Sequence[] = [];
   let next = Math.max(restating.from, index?.first || last + 1);
   let left = most;

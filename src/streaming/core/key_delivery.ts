@@ -3,6 +3,7 @@ import type { ByteRun } from "../../protocol/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { type Consumer, isIndexed } from "./state.ts";
+import { required } from "../../protocol/assert.ts";
 
 export function ordersByKey({ config, sub }: Consumer): boolean {
   return config.order_by !== undefined && isIndexed(sub.channel);
@@ -36,7 +37,7 @@ export function reserve(context: Context, { sub, dispatch }: Consumer, sequence:
 
 /** Must precede the record that a pending message is released. */
 export function releaseKey(context: Context, consumer: Consumer, sequence: Sequence): void {
-  const keys = consumer.dispatch.keys!;
+  const keys = required(consumer.dispatch.keys, "the consumer's keys");
   const neededCommit = keys.needsCommit;
   reserve(context, consumer, keys.release(sequence));
   // The dispatch pass begins the commit, and the end of a commit begins the next one.

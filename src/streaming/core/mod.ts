@@ -58,6 +58,7 @@ export {
   excludesAll,
   filtersOf,
   firstUndelivered,
+  indexedSelectionOf,
   isForNone,
   selectInAdvance,
   type Selection,

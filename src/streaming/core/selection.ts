@@ -7,6 +7,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import { ConsumerIndex } from "./consumer_index.ts";
 import { type Channel, type Consumer, indexOf, type Stream, type StreamChannel } from "./state.ts";
 import { countSubjects, type Subject, SubjectIndex, SubjectPatterns } from "../contents/mod.ts";
+import { required } from "../../protocol/assert.ts";
 
 /** The number of consumers whose selections one operation may have to create. */
 const UNSELECTED_MAX = 100;
@@ -75,7 +76,7 @@ export function countUndelivered(
   consumer: Consumer | undefined,
 ): number {
   const selection = consumer && selectionOf(consumer);
-  if (selection !== undefined) return selection.countAfter(lastSent) + (consumer!.dispatch.keys?.undelivered ?? 0);
+  if (selection !== undefined) return selection.countAfter(lastSent) + (consumer?.dispatch.keys?.undelivered ?? 0);
   return Math.max(0, channel.last - Math.max(lastSent + 1, first) + 1);
 }
 
@@ -312,3 +313,8 @@ function countAbove(ascending: readonly Sequence[], sequence: Sequence): number 
 }
 
 const NOTHING = new Selection(new SubjectIndex(), [], 0);
+
+/** For the rules that only a consumer of an indexed stream can ask for. */
+export function indexedSelectionOf(consumer: Consumer): Selection {
+  return required(selectionOf(consumer), "the consumer's selection");
+}

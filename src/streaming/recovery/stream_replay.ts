@@ -34,6 +34,7 @@ import {
 import type { SubjectIndex } from "../contents/mod.ts";
 import { followRetention, legacyAcks, storeAcks, storeExhausted } from "../retention/mod.ts";
 import { copyKey, retainOriginal } from "../stan/mod.ts";
+import { required } from "../../protocol/assert.ts";
 
 export class Replay {
   /** The stream was written by a release without checkpoints: retention is replayed for all of its messages. */
@@ -56,7 +57,7 @@ export class Replay {
   /** `first`: the store's first message. With a summary, only the messages after it are to be given to {@link take}. */
   constructor(context: Context, channel: StreamChannel, first: Sequence, summary: StreamSummary | undefined) {
     const stream = this.#stream = channel.stream;
-    const { isTorn, legacy } = this.#recorded = stream.recorded!;
+    const { isTorn, legacy } = this.#recorded = required(stream.recorded, "the stream's records");
     const { latest } = stream.checkpoints;
     const { last: checkpointed = 0 } = latest ?? {};
     const { last: summarized = 0 } = summary ?? {};

@@ -51,8 +51,7 @@ export interface SubscribeContext {
 }
 
 /** The checks of a subscribe request that need no state. `undefined` when it passes. */
-function fieldProblem(request: SubscriptionRequest | undefined): Refusal | undefined {
-  if (request === undefined) return refused(Text.invalidSubscribeRequest);
+function fieldProblem(request: SubscriptionRequest): Refusal | undefined {
   if (request.clientId === "") return refused(Text.clientIdMissing);
   if (request.ackWaitInSecs < ACK_WAIT_MIN) return refused(Text.invalidAckWait);
   if (request.maxInFlight < 1) return refused(Text.invalidMaxInFlight);
@@ -71,9 +70,10 @@ export function admitSubscribe(
   request: SubscriptionRequest | undefined,
   context: SubscribeContext,
 ): Subscribe | Refusal {
+  if (request === undefined) return refused(Text.invalidSubscribeRequest);
   const problem = fieldProblem(request);
   if (problem !== undefined) return problem;
-  const { clientId, subject: channel, queueGroup, inbox, maxInFlight, ackWaitInSecs, durableName } = request!;
+  const { clientId, subject: channel, queueGroup, inbox, maxInFlight, ackWaitInSecs, durableName } = request;
   if (!state.clients.has(clientId)) return refused(Text.unknownClientId);
   const refusal = refusalToCreate(state, channel);
   if (refusal !== undefined) return refusal;
@@ -88,7 +88,7 @@ export function admitSubscribe(
     maxInFlight,
     ackWaitInSecs,
     durableName,
-    start: startOf(request!, context.first, context.sequenceAtTime),
+    start: startOf(request, context.first, context.sequenceAtTime),
     replaceDurable: context.replaceDurable,
   };
   const existing = state.channels.get(channel);

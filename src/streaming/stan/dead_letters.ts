@@ -161,6 +161,6 @@ function learnDelivered(known: Subscription | undefined, group: Subscription["gr
   const between = selected?.filter((each) => each < sequence) ??
     Array.from({ length: count }, (_, i) => position.lastSent + 1 + i);
   if (group !== undefined) return learnSent(group, known, [...between, sequence], [sequence]);
-  for (const each of between) known!.pending.set(each, 0);
-  known!.lastSent = sequence;
+  for (const each of between) known?.pending.set(each, 0);
+  position.lastSent = sequence;
 }

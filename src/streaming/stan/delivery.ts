@@ -12,6 +12,7 @@ import {
   type Context,
   DELIVERY_BATCH,
   FIRST_RETRY,
+  indexedSelectionOf,
   indexOf,
   isFull,
   isIndexed,
@@ -19,7 +20,6 @@ import {
   keepDelivered,
   type QueueGroup,
   recordDeadline,
-  selectionOf,
   type Subscription,
 } from "../core/mod.ts";
 import { askIfCapacity, forgetRedeliveries, proposeAck, release } from "./pending.ts";
@@ -196,5 +196,5 @@ export function acknowledge(context: Context, subscription: Subscription, sequen
 
 function isSelected(consumer: Consumer, sequence: Sequence): boolean {
   const subject = indexOf(consumer.sub.channel.stream).subjectAt(sequence);
-  return subject !== undefined && selectionOf(consumer)!.takes(sequence, subject);
+  return subject !== undefined && indexedSelectionOf(consumer).takes(sequence, subject);
 }

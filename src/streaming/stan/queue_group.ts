@@ -24,6 +24,7 @@ import {
   takeOffline,
   takeOver,
 } from "../core/mod.ts";
+import { required } from "../../protocol/assert.ts";
 
 /** How long after a member left its messages are redelivered to others. Milliseconds. */
 const TRANSFER_DELAY = 100;
@@ -115,7 +116,7 @@ export function leave(
   now: Millis,
 ): void {
   const { channel } = member;
-  const group = member.group!;
+  const group = required(member.group, "the member's group");
   takeOffline(context, member, client);
   const place = group.members.indexOf(member);
   const last = group.members.pop()!;

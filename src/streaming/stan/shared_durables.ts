@@ -19,8 +19,8 @@ export function sharedDurable({ clientId, durableName }: Pick<Subscribe, "client
 
 /** Returns the durable that a group name stands for, or `undefined` for an ordinary group. */
 export function durableOf(group: string): Pick<Subscribe, "clientId" | "durableName"> | undefined {
-  const [, clientId, durableName] = SHARED_DURABLE.exec(group) ?? [];
-  return clientId === undefined ? undefined : { clientId, durableName: durableName! };
+  const [, clientId, durableName = ""] = SHARED_DURABLE.exec(group) ?? [];
+  return clientId === undefined ? undefined : { clientId, durableName };
 }
 
 /** Returns the group that a request joins, or `undefined` for a subscription outside any group. */
@@ -45,12 +45,12 @@ export function shareDurable(context: Context, channel: Channel, name: string): 
   const named = durableOf(name);
   const key = named && durableKey(named.clientId, channel.name, named.durableName);
   const durable = key === undefined ? undefined : channel.durables.get(key);
-  if (durable === undefined) return undefined;
+  if (key === undefined || durable === undefined) return undefined;
   const group = newGroup(name, durable.lastSent);
   group.missed = durable.missed;
   for (const [sequence, count] of durable.redeliveries) group.redeliveries.set(sequence, count);
   durable.redeliveries.clear();
-  channel.durables.delete(key!);
+  channel.durables.delete(key);
   channel.groups.set(name, group);
   durable.group = group;
   durable.durableName = "";

@@ -26,6 +26,7 @@ import type { DeleteMessage } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { indexOf, type Stream } from "../core/mod.ts";
 import { contentOf, type Destination, rewritten, type StagedMessage } from "./staged_message.ts";
+import { required } from "../../protocol/assert.ts";
 
 /** The entries of removed messages are dropped once they outnumber the others by this many. */
 const STALE_SLACK = 1_024;
@@ -39,7 +40,7 @@ export interface Counted {
 /** Returns the counter of the message's subject; `undefined` if the subject's last message holds none. */
 export function counterOf(stream: Stream, { arrival }: StagedMessage): Counter | undefined {
   const { counters } = stream;
-  const last = indexOf(stream).subject(arrival!.subject)?.last;
+  const last = indexOf(stream).subject(required(arrival, "the counter's subject").subject)?.last;
   return last === undefined ? ZERO_COUNTER : counters.get(last);
 }
 

@@ -44,7 +44,7 @@ export { purge } from "./purge.ts";
 export { isLeftByRestore, markRestore, recoverRestoreMark } from "./restore_marks.ts";
 export { type Arrival, goneAt, limit, NEVER, sizeOf, take, trim } from "./retention.ts";
 export { concatenation, fieldOf, type Pieces, type Writing } from "./snapshot_pieces.ts";
-export { addSchedule, enableSchedules, firingMark, loadSchedule, scheduleOf } from "./schedules.ts";
+export { addSchedule, enableSchedules, firingMark, loadSchedule, scheduleOf, schedulesOf } from "./schedules.ts";
 export { afterStreamChange, beforeStreamChange, measured, refusalBySeal } from "./stream_changes.ts";
 export { restoreStreamFrom, StreamSnapshot, writeStream } from "./stream_snapshot.ts";
 export { readSummary, resume, type StreamSummary, summaryOf } from "./stream_summary.ts";

@@ -17,11 +17,11 @@ import { Staging } from "./staging.ts";
 /** Stages a publish whose first message would get the sequence after `last`, and returns the messages to store. */
 export function stage(context: Context, publish: Publish, last: Sequence): StoredMessages {
   const channel = context.state.channels.get(publish.channel);
-  const stream = channel?.stream;
-  if (stream === undefined) return publish.messages;
+  if (channel?.stream === undefined) return publish.messages;
+  const { stream } = channel;
   const { messages, time } = publish;
   if (stream.staged === 0) beginStaging(stream);
-  const staging = new Staging(channel!, messages, last, Number(time / BigInt(MILLISECOND)));
+  const staging = new Staging(channel, messages, last, Number(time / BigInt(MILLISECOND)));
   const stageAll = () => {
     for (let i = 0; i < messages.count;) i += stageNext(staging, messages, i);
   };
@@ -62,7 +62,7 @@ function stageNext(staging: Staging, messages: PackedMessages, i: number): numbe
 /** Removes and returns the result of a staged publish. */
 export function takeStaged(context: Context, publish: Publish): StagedPublish | undefined {
   const stagedPublish = context.stagedPublishes.get(publish);
-  if (context.stagedPublishes.delete(publish)) stagedPublish!.stream.staged--;
+  if (stagedPublish !== undefined && context.stagedPublishes.delete(publish)) stagedPublish.stream.staged--;
   return stagedPublish;
 }
 

@@ -12,13 +12,12 @@ import { ChannelContents, type SubjectIndex, SubjectPatterns } from "../contents
 export function purge(context: Context, operation: Purge): Outcome {
   const { channel: name, incarnation, filter, before, keep, advances } = operation;
   const channel = context.state.channels.get(name);
-  if (advances === true && channel?.stream !== undefined && channel.incarnation === incarnation) {
-    return advance(context, channel, before);
-  }
-  const index = channel?.stream?.index;
-  if (index === undefined || channel!.incarnation !== incarnation) {
+  if (channel?.stream === undefined || channel.incarnation !== incarnation) {
     return refused(ApiErrors.streamNotFound.description);
   }
+  if (advances === true) return advance(context, channel, before);
+  const { index } = channel.stream;
+  if (index === undefined) return refused(ApiErrors.streamNotFound.description);
   const { size } = index;
   const end = before === 0 ? Infinity : before;
   if (filter === ">" && keep === 0) index.removeBefore(end);
@@ -28,7 +27,7 @@ export function purge(context: Context, operation: Purge): Outcome {
   }
   const count = size - index.size;
   // Evicting at once frees a full disk, but would be half of a filtered purge.
-  if (count > 0) trim(context, channel!, filter === ">");
+  if (count > 0) trim(context, channel, filter === ">");
   return { kind: "purged", count };
 }
 

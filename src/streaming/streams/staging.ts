@@ -20,6 +20,7 @@ import { refusalToFire, refusalToSchedule } from "./schedules.ts";
 import { packKept, type StagedMessage, UNCONDITIONAL } from "./staged_message.ts";
 import { endFor } from "./stream_end.ts";
 import { Feature, supports } from "../../protocol/features.ts";
+import { required } from "../../protocol/assert.ts";
 
 export class Staging {
   readonly channel: StreamChannel;
@@ -149,7 +150,7 @@ export class Staging {
     this.#last++;
     if (bytes !== this.#messages.bytes) this.describe(place, { fields: bytes });
     if (counter !== undefined) {
-      this.set(counters, contents.subject(arrival!.subject)?.last ?? 0, undefined);
+      this.set(counters, contents.subject(required(arrival, "the counter's subject").subject)?.last ?? 0, undefined);
       this.set(counters, this.#last, counter);
       this.describe(place, { value: counter.value });
     }
@@ -182,8 +183,8 @@ export class Staging {
 
   #exceededLimit(arrival: Arrival | undefined): ApiError | undefined {
     const lack = arrival && exceededLimit(this.stream, arrival);
-    if (lack === undefined) return undefined;
-    return supports(this.stream, Feature.replicatedLimits) && !isOfInterest(this.channel, arrival!.subject)
+    if (arrival === undefined || lack === undefined) return undefined;
+    return supports(this.stream, Feature.replicatedLimits) && !isOfInterest(this.channel, arrival.subject)
       ? undefined
       : notStored(lack);
   }

@@ -136,7 +136,7 @@ function* checkSubjects(
   yield* findInSteps(subjects, (subject) => void captured.set(subject, name));
   const overlaps = yield* taken.someOverlapping(captured, (owner) => owner !== name);
   if (overlaps) return refused(ApiErrors.subjectOverlap.description);
-  const isOwnPlain = state.channels.has(own) && state.channels.get(own)!.stream === undefined;
+  const isOwnPlain = state.channels.has(own) && state.channels.get(own)?.stream === undefined;
   if (isAccountChannel(own) || state.channels.size === state.streams.size + Number(isOwnPlain)) return captured;
   for (const { name: channel, stream } of state.channels.values()) {
     if (stream !== undefined || channel === own || channel.startsWith(STREAM_CHANNEL_PREFIX)) continue;

@@ -2,7 +2,7 @@
 import type { Clock } from "../../../ports/clock.ts";
 import { type ConsumerConfig, type LoadedConsumerState, MILLISECOND } from "../../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
-import { ackFloorOf, cursorOf, indexOf, selectionOf, type StreamChannel } from "../../../streaming/mod.ts";
+import { ackFloorOf, cursorOf, indexedSelectionOf, indexOf, type StreamChannel } from "../../../streaming/mod.ts";
 import { consumersOf } from "../api/consumers.ts";
 import type { ShownConsumer } from "../api/shared_groups.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
@@ -93,6 +93,7 @@ function exhaustedBy({ stream, consumers }: StreamChannel, { name, config }: Sho
   if (consumer === undefined || config.max_deliver <= 0) return [];
   const own = stream.config.retention === "interest" ? consumer.committedAcks?.exhausted : undefined;
   return [...own ?? stream.exhausted].filter((sequence) =>
-    stream.contents.retains(sequence) && selectionOf(consumer)!.takes(sequence, indexOf(stream).subjectAt(sequence)!)
+    stream.contents.retains(sequence) &&
+    indexedSelectionOf(consumer).takes(sequence, indexOf(stream).subjectAt(sequence)!)
   );
 }

@@ -4,6 +4,7 @@ import { NotCommitted } from "../../../ports/journal.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Consumer } from "../../../streaming/mod.ts";
 import type { AckProposer } from "./ack_proposer.ts";
+import { required } from "../../../protocol/assert.ts";
 
 /** The wait before a failed commit is repeated. */
 const RETRY: Millis = 250;
@@ -32,7 +33,7 @@ export class KeyCommits {
   }
 
   async #commit(): Promise<void> {
-    const keys = this.#consumer.dispatch.keys!;
+    const keys = required(this.#consumer.dispatch.keys, "the consumer's keys");
     const batch = keys.beginCommit();
     this.#isInFlight = true;
     try {

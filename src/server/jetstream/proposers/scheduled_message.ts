@@ -16,6 +16,7 @@ import { goneAt, indexOf, type Machine, NEVER, type StreamChannel } from "../../
 import { SubjectRewriting } from "../publish/republishing.ts";
 import { type MessageStores, readStored, type StoredCopy } from "../read/stored_copy.ts";
 import { appliesTo, Feature } from "../../../protocol/features.ts";
+import { required } from "../../../protocol/assert.ts";
 
 export interface ScheduledMessage {
   /** The sequence of its schedule. */
@@ -71,7 +72,7 @@ export async function scheduledMessage(
   const source = headers.source ? indexOf(channel.stream).subject(headers.source) : undefined;
   const content = source === undefined ? own : await read(stores, channel, source.lastUpTo(channel.last));
   if ("retryAfter" in content) return content;
-  const schedule = schedules!.get(sequence);
+  const schedule = required(schedules, "the stream's schedules").get(sequence);
   if (schedule === undefined) return CHANGED;
   const { bytes, start, end } = indexOf(channel.stream).subjectAt(sequence)!.bytes;
   const due = nextDueTime(pattern, schedule.due, now);

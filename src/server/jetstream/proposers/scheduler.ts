@@ -12,7 +12,7 @@ import type { Publish } from "../../../protocol/operations.ts";
 import type { Outcome } from "../../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
-import { asStream, type Channel, firingMark, type StreamChannel } from "../../../streaming/mod.ts";
+import { asStream, type Channel, firingMark, schedulesOf, type StreamChannel } from "../../../streaming/mod.ts";
 import type { Timers } from "../../replica/mod.ts";
 import { commit, type StreamWrite } from "../../publish/mod.ts";
 import { type ScheduledMessage, scheduledMessage } from "./scheduled_message.ts";
@@ -165,7 +165,7 @@ export class Scheduler {
   async #prepare(channel: StreamChannel, now: Millis, budget: Budget, write: StreamWrite): Promise<Firing> {
     const stream = channel.stream;
     const messages: ScheduledMessage[] = [];
-    for (const sequence of stream.schedules!.due(now, budget.schedules)) {
+    for (const sequence of schedulesOf(stream).due(now, budget.schedules)) {
       if (budget.bytes <= 0) break;
       budget.schedules--;
       const message = await scheduledMessage(this.#deps, channel, sequence, now).catch(storeProblem);
@@ -192,7 +192,7 @@ export class Scheduler {
   }
 
   #postpone({ stream }: StreamChannel, sequence: Sequence, until: Millis, problem: string | undefined): void {
-    stream.schedules!.postpone(sequence, until);
+    schedulesOf(stream).postpone(sequence, until);
     if (problem === undefined || !this.#isLeading) return;
     this.#log ??= new LimitedLog(this.#deps.log, this.#deps.clock, "schedules that cannot fire");
     this.#log.error(() =>
