@@ -1,7 +1,4 @@
-/**
- * What admin commands, backups and monitoring pages ask of the state. It is imported directly, because a server needs none
- * of it to run.
- */
+/** What admin commands, backups and monitoring pages ask of the state. */
 export {
   admitChannelRemoval,
   admitEviction,

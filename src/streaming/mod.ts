@@ -2,6 +2,8 @@
  * What the server decides: who is connected, which messages go to whom, and when again.
  * Knows the protocol's words; state goes in and comes out as plain data and effects.
  * Must not know clocks, sockets, files, stores, consensus, or whether it runs standalone.
+ *
+ * `inspection.ts` is imported directly, because a running server seldom needs it.
  */
 export {
   admitClose,

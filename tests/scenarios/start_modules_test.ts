@@ -1,6 +1,6 @@
 /**
- * The modules that are loaded before options are parsed. Each of the runtime's Node modules adds a tenth or more to the
- * start-up time, so optional ones are loaded on demand.
+ * The modules that an idle STAN server has loaded. Its memory grows with them, and each of the runtime's Node modules adds
+ * a tenth or more to the start-up time, so optional ones are loaded on demand.
  */
 import assert from "node:assert/strict";
 

@@ -1,7 +1,7 @@
 /**
  * Multi-server modes without Raft: fault tolerance, partitioning, and the detection of a duplicate server.
  * Knows the ports and the protocol.
- * Must not know the other rooms: it is done before there is a server, or beside it.
+ * Must not know the other folders of the server: it runs before there is a server, or beside it.
  */
 export { refuseDuplicateServer, watchForDuplicateServer } from "./duplicate_server.ts";
 export type { FaultTolerance } from "./fault_tolerance.ts";
