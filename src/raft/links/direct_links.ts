@@ -132,10 +132,10 @@ export class DirectLinks {
     return this.#peers.get(to)?.outgoing?.send(message) ?? false;
   }
 
-  /** Returns the process that {@link send} reaches, if it takes read frames. */
-  readerAt(nodeId: string): Offering | undefined {
+  /** Returns the process that {@link send} reaches, and its offer. */
+  processAt(nodeId: string): (Offering & { readonly offer: LinkOffer }) | undefined {
     const peer = this.#peers.get(nodeId);
-    return peer?.outgoing !== undefined && peer.offer.reads ? peer : undefined;
+    return peer?.outgoing === undefined ? undefined : peer;
   }
 
   push(): void {
@@ -171,7 +171,8 @@ export class DirectLinks {
     const { encrypted, secret } = this.#deps;
     const sealed = encrypted || secret !== "";
     return LinkOffer.encode({
-      ...{ version: LINK_VERSION, key: this.#key.offered, port, hosts: hosts.join(","), sealed, reads: true },
+      ...{ version: LINK_VERSION, key: this.#key.offered, port, hosts: hosts.join(","), sealed },
+      ...{ reads: true, appends: true },
     });
   }
 

@@ -19,6 +19,8 @@ export const LinkOffer = message({
   sealed: bool(5),
   /** Whether the node takes read frames. Releases up to 1.4.0 do not. */
   reads: bool(6),
+  /** Whether the node takes append frames. Releases up to 1.4.0 do not. */
+  appends: bool(7),
 });
 export type LinkOffer = Message<typeof LinkOffer>;
 

@@ -8,10 +8,11 @@ import type { BusReply, BusSubscription, Inbound, MessageBus, SubjectBytes } fro
 import type { Millis } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import type { Message } from "../core/mod.ts";
+import { decodeAppendFrame, encodeAppendFrame, isAppendFrame, LinkAddressing } from "./append_frames.ts";
 import { cutIntoChunks, isChunk, Reassembly } from "./chunks.ts";
 import { decodeReadFrame, encodeReadFrame, READ_FRAME_BYTES, type ReadFrame } from "./read_frames.ts";
 import { type Lane, nodeSubject } from "./subjects.ts";
-import { decodeMessage, encodeMessage, encodeParts, NO_BOOT } from "./wire_format.ts";
+import { decodeMessage, encodeMessage, encodeParts, type Envelope, NO_BOOT } from "./wire_format.ts";
 
 export interface TransportEvents {
   /** A valid message for this node has arrived. */
@@ -31,12 +32,17 @@ export interface LinkedProcess {
   readonly boot: string;
 }
 
+export interface TakenFrames {
+  readonly reads: boolean;
+  readonly appends: boolean;
+}
+
 /** An optional direct path to other nodes. */
 export interface DirectPath {
   /** Queues a message, given in parts, for the next {@link push}. Returns false if there is no path. */
   send(to: string, message: readonly Uint8Array[]): boolean;
-  /** Returns the process that messages for this node reach, if there is a path and the process takes read frames. */
-  readerAt(nodeId: string): LinkedProcess | undefined;
+  /** Returns the process that messages for this node reach, if there is a path. It says which frames it takes. */
+  processAt(nodeId: string): (LinkedProcess & { readonly offer: TakenFrames }) | undefined;
   push(): void;
 }
 
@@ -61,6 +67,13 @@ interface Peer {
   maxPayload: number;
   /** The time of the node's last heartbeat, vote or reply over NATS. */
   heardAt: Millis;
+  /**
+   * The last whole message that went to the node on a link, and the process that it went to. Each heartbeat and each
+   * reply to one clears this, so a process that has missed the message drops frames only until then.
+   */
+  sentOnLink: { readonly addressing: LinkAddressing; readonly process: LinkedProcess } | undefined;
+  /** The last whole message that came from the node on a link. */
+  receivedOnLink: LinkAddressing | undefined;
 }
 
 /** The space below NATS's `max_payload` that is reserved for subjects and headers. */
@@ -118,13 +131,13 @@ export class Transport {
   /** Sends a message. One that cannot be sent now is dropped, as NATS itself may do. */
   send(message: Message): void {
     if (this.#closed) return;
-    const { clusterId, boot, control, bulk, directPath } = this.#options;
+    const { boot, control, bulk } = this.#options;
     const peer = this.#peer(message.to);
     const onControl = CONTROL_MESSAGES.has(message.kind);
+    if (onControl) peer.sentOnLink = undefined;
+    else if (this.#sendOnLink(message, peer)) return;
     const bus = onControl ? control : bulk;
-    const envelope = { clusterId, fromBoot: boot, toBoot: peer.boot, maxPayload: bus.maxPayload };
-    if (!onControl && this.#isHeard(peer) && directPath?.send(message.to, encodeParts(message, envelope))) return;
-    const bytes = encodeMessage(message, envelope);
+    const bytes = encodeMessage(message, this.#envelopeFor(peer, bus));
     const subject = peer.subjects[onControl ? "c" : "d"];
     const limit = Math.min(bus.maxPayload, peer.maxPayload) - REPLY_OVERHEAD_BYTES;
     if (bytes.length <= limit) return void bus.publish(subject, bytes);
@@ -134,9 +147,27 @@ export class Transport {
     }
   }
 
+  #sendOnLink(message: Message, peer: Peer): boolean {
+    const { directPath, bulk, clock, silence } = this.#options;
+    const process = directPath?.processAt(message.to);
+    if (directPath === undefined || process === undefined || clock.now() - peer.heardAt > silence) return false;
+    const sent = peer.sentOnLink;
+    if (sent?.process === process && sent.addressing.covers(message, peer.boot)) {
+      return directPath.send(process.nodeId, encodeAppendFrame(message, sent.addressing));
+    }
+    const envelope = this.#envelopeFor(peer, bulk);
+    if (!directPath.send(process.nodeId, encodeParts(message, envelope))) return false;
+    if (process.offer.appends) peer.sentOnLink = { addressing: new LinkAddressing(envelope, message), process };
+    return true;
+  }
+
+  #envelopeFor(peer: Peer, { maxPayload }: MessageBus): Envelope {
+    return { clusterId: this.#options.clusterId, fromBoot: this.#options.boot, toBoot: peer.boot, maxPayload };
+  }
+
   /** Whether {@link sendReadFrame} can reach this node. */
   takesReadFrames(id: string): boolean {
-    return this.#options.directPath?.readerAt(id) !== undefined;
+    return this.#options.directPath?.processAt(id)?.offer.reads === true;
   }
 
   /**
@@ -145,8 +176,8 @@ export class Transport {
    */
   sendReadFrame(to: string, frame: ReadFrame, boot?: string): boolean {
     const { directPath } = this.#options;
-    const reader = directPath?.readerAt(to);
-    if (this.#closed || reader === undefined || (boot !== undefined && boot !== reader.boot)) return false;
+    const reader = directPath?.processAt(to);
+    if (this.#closed || reader?.offer.reads !== true || (boot !== undefined && boot !== reader.boot)) return false;
     return directPath?.send(to, [encodeReadFrame(frame)]) === true;
   }
 
@@ -160,7 +191,7 @@ export class Transport {
   /** Handles a message from a direct link, and takes ownership of `bytes`. */
   receive(bytes: Uint8Array, from: LinkedProcess): void {
     if (this.#closed) return;
-    if (bytes.length !== READ_FRAME_BYTES) return this.#take(bytes);
+    if (bytes.length !== READ_FRAME_BYTES) return this.#take(bytes, this.#peer(from.nodeId));
     let frame: ReadFrame;
     try {
       frame = decodeReadFrame(bytes);
@@ -205,21 +236,27 @@ export class Transport {
     this.#take(inbound.buffer.slice(inbound.payloadStart, inbound.payloadEnd));
   }
 
-  #take(bytes: Uint8Array): void {
+  /** `linked` is the node on whose link the bytes have arrived. */
+  #take(bytes: Uint8Array, linked?: Peer): void {
     try {
+      if (linked !== undefined && isAppendFrame(bytes)) {
+        const addressing = linked.receivedOnLink;
+        if (addressing === undefined) throw new Malformed("frame before the first message of its link", 0);
+        return this.#accept(decodeAppendFrame(bytes, addressing), addressing.envelope);
+      }
       const whole = isChunk(bytes) ? this.#reassembly.take(bytes) : bytes;
-      if (whole !== undefined) this.#accept(whole);
+      if (whole === undefined) return;
+      const { message, envelope } = decodeMessage(whole, this.#options.clusterId);
+      if (linked !== undefined && linked.receivedOnLink?.isOf(envelope, message) !== true) {
+        linked.receivedOnLink = new LinkAddressing(envelope, message);
+      }
+      this.#accept(message, envelope);
     } catch (error) {
       this.#options.events.dropped(error instanceof Error ? error.message : String(error));
     }
   }
 
-  #isHeard({ heardAt }: Peer): boolean {
-    return this.#options.clock.now() - heardAt <= this.#options.silence;
-  }
-
-  #accept(bytes: Uint8Array): void {
-    const { message, envelope } = decodeMessage(bytes, this.#options.clusterId);
+  #accept(message: Message, envelope: Envelope): void {
     if (message.to !== this.#options.nodeId) {
       return this.#options.events.dropped(`message for node ${JSON.stringify(message.to)}`);
     }
@@ -245,6 +282,8 @@ export class Transport {
         boot: NO_BOOT,
         maxPayload: Number.MAX_SAFE_INTEGER,
         heardAt: -Infinity,
+        sentOnLink: undefined,
+        receivedOnLink: undefined,
       };
       this.#peers.set(id, peer);
     }

@@ -43,7 +43,7 @@ const KINDS = [
 
 const REASONS = ["granted", "leader known", "log older", "voted", "not same cluster", "distrusted", "blank"] as const;
 /** Releases up to 1.4.0 read `low` as `ok`. */
-const DISKS = ["ok", "slow", "full", "low"] as const;
+export const DISKS = ["ok", "slow", "full", "low"] as const;
 const ENTRY_KINDS = [
   "operations",
   "facts",
@@ -361,13 +361,25 @@ function readAppend(r: ByteReader, header: Header, bytes: Uint8Array, end: numbe
     const kind = r.byte();
     const term = r.number();
     const length = r.number();
-    const sum = r.u32();
-    if (at + length > bytes.length) throw new Malformed("entry cut off", at);
-    const payload = bytes.subarray(at, at + length);
-    if (payloadChecksum(payload) !== sum) throw new Malformed("checksum of an entry", at);
-    rememberChecksum(payload, sum);
-    entries.push(entryFrom(kind, prevIndex + i, term, payload));
+    entries.push(readEntry(bytes, at, length, r.u32(), kind, prevIndex + i, term));
     at += length;
   }
   return { kind: "append", ...header, sequence, prevIndex, prevTerm, commit, comparison, entries };
+}
+
+/** Returns the entry whose payload is `bytes[at, at + length)` and has the checksum `sum`. Throws Malformed. */
+export function readEntry(
+  bytes: Uint8Array,
+  at: number,
+  length: number,
+  sum: number,
+  kind: number,
+  index: number,
+  term: number,
+): Entry {
+  if (at + length > bytes.length) throw new Malformed("entry cut off", at);
+  const payload = bytes.subarray(at, at + length);
+  if (payloadChecksum(payload) !== sum) throw new Malformed("checksum of an entry", at);
+  rememberChecksum(payload, sum);
+  return entryFrom(kind, index, term, payload);
 }
