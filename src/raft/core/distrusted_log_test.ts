@@ -152,6 +152,7 @@ Deno.test("acknowledgements from before a log loss no longer count", () => {
   const [a, b, c] = form(["a", "b", "c"]) as [Node, Node, Node];
   // c acknowledges an entry that the leader's own disk does not have yet; then c loses it.
   a.raft.propose("operations", [bytes(1)]);
+  assert.ok(a.raft.hasReady);
   const ready = a.raft.takeReady();
   for (const { message } of ready.messages) if (message.to === "c") c.raft.step(message);
   c.perform();

@@ -18,7 +18,10 @@ import type { CampaignKind, Grant } from "./role.ts";
 import { isOfSameCluster } from "./cluster_identity.ts";
 import { type ProposalResult, type RaftStatus, statusOf, type TransferResult } from "./status.ts";
 
-/** After any inputs, call `takeReady` and perform its work. Further inputs need not wait for that work to finish. */
+/**
+ * After any inputs, call `takeReady` and perform its work while `hasReady`. Further inputs need not wait for that work to
+ * finish.
+ */
 export class Raft {
   readonly #state: NodeState;
   readonly #applyQueue: ApplyQueue;
@@ -293,15 +296,15 @@ export class Raft {
     return this.#state.distrustLog || this.#state.requiredEnd !== undefined;
   }
 
-  /** Whether `takeReady` has work. */
+  /** Whether `takeReady` has work. A leader decides here which entries to send. */
   get hasReady(): boolean {
     this.#state.role.flushProposals();
     return this.#applyQueue.canHandOut || this.#state.outbox.hasReady(this.#state.log);
   }
 
+  /** Returns the work that {@link hasReady} has found. Inputs since then may be left for the next one. */
   takeReady(): Ready {
-    const { role, log, outbox, limits } = this.#state;
-    role.flushProposals();
+    const { log, outbox, limits } = this.#state;
     const committed = this.#applyQueue.handOut();
     const ready = outbox.take(log, committed);
     log.shrinkCache(limits.cacheBytes);
@@ -347,6 +350,11 @@ export class Raft {
   /** Under light load, a waiting client benefits from every step that is taken at once instead of being batched. */
   get isLightlyLoadedLeader(): boolean {
     return this.#leader?.isCalm ?? false;
+  }
+
+  /** Whether every written entry is known to be committed. New entries then have no others to share a round with. */
+  get isPipelineEmpty(): boolean {
+    return this.#state.log.written <= this.#state.log.commit;
   }
 
   /** Whether there are entries that this node does not know to be committed. */

@@ -44,6 +44,7 @@ const APPEND_DELAY = 3;
 const SLOW_SYNC_LIMIT = 3;
 /** If the last turn is at least this old, the next one need not wait for the end of the event loop's turn. */
 const TURN_INTERVAL: Millis = 0.5;
+const READIES_PER_TURN = 64;
 /** One obsolete segment is deleted every so many ticks. */
 const CLEANUP_TICKS = 5;
 /** After this many idle ticks, about ten seconds, the entry caches are released. */
@@ -128,8 +129,8 @@ export class RaftNode {
       stored: (ticket) => {
         this.raft.stored(ticket);
         this.#reportIdentity();
-        this.schedule();
-        this.#endWait();
+        if (!this.#turning && this.raft.isLightlyLoadedLeader) this.turn();
+        else this.schedule();
       },
       disk: (state) => {
         if (state === "ok") this.#slowSyncs = 0;
@@ -151,7 +152,7 @@ export class RaftNode {
       applied: deps.summary.snapshot?.index ?? 0,
       distrustLog: directory.member.distrusted,
       random: deps.random,
-      now: this.#ticks(),
+      now: ticksAt(clock.now()),
     });
   }
 
@@ -165,10 +166,11 @@ export class RaftNode {
   /** Steps a message. Messages before {@link start} are dropped. */
   receive(message: Message): void {
     if (this.#stopped || this.#applier === undefined) return;
-    if (message.from === this.raft.leader) this.leaderContactAt = this.#deps.clock.now();
+    const now = this.#deps.clock.now();
+    if (message.from === this.raft.leader) this.leaderContactAt = now;
     if (ELECTION_MESSAGES.has(message.kind)) this.#ticker.alert();
     try {
-      this.raft.tick(this.#ticks());
+      this.raft.tick(ticksAt(now));
       this.raft.step(message);
     } catch (error) {
       return this.#deps.events.failed(error);
@@ -199,8 +201,9 @@ export class RaftNode {
 
   afterLongEntry(took: Millis): void {
     if (this.#stopped) return;
-    this.leaderMayBeBusyUntil = this.#deps.clock.now() + took;
-    this.raft.appliedSlowly(Math.ceil(took / TICK_INTERVAL), this.#ticks());
+    const now = this.#deps.clock.now();
+    this.leaderMayBeBusyUntil = now + took;
+    this.raft.appliedSlowly(Math.ceil(took / TICK_INTERVAL), ticksAt(now));
   }
 
   /** Durably records that entry `index` is committed, unless the disk is full. Throws FileFailed. */
@@ -299,20 +302,19 @@ export class RaftNode {
     this.#nextTurn.schedule();
   }
 
-  /** Ends a batch of inputs. The turn runs at once unless one has just run; then further inputs may share its fsync. */
+  /**
+   * Ends a batch of inputs. The turn runs at once, unless one has just run and its entries are in flight; then further
+   * inputs may share the next fsync.
+   */
   endBatch(): void {
-    if (this.#nextTurn.isDue && this.#deps.clock.now() - this.#turnedAt >= TURN_INTERVAL) this.turn();
+    if (!this.#nextTurn.isDue) return;
+    if (this.raft.isPipelineEmpty || this.#deps.clock.now() - this.#turnedAt >= TURN_INTERVAL) this.turn();
   }
 
-  /** As {@link endBatch}, for replies from other nodes. */
+  /** As {@link endBatch}, for replies from other nodes. Under light load a client is waiting for exactly this input. */
   endReplies(): void {
-    this.#endWait();
-    this.endBatch();
-  }
-
-  /** Under light load a client is waiting for exactly this input, so the turn runs at once. */
-  #endWait(): void {
     if (this.#nextTurn.isDue && this.raft.isLightlyLoadedLeader) this.turn();
+    else this.endBatch();
   }
 
   /** Performs the core's pending work now. */
@@ -320,14 +322,9 @@ export class RaftNode {
     this.#nextTurn.cancel();
     if (this.#stopped || this.#turning) return;
     this.#turning = true;
+    let isDone: boolean;
     try {
-      const begun = this.#deps.clock.now();
-      for (let rounds = 0; this.raft.hasReady && rounds < 64 && !this.#stopped; rounds++) {
-        const ready = this.raft.takeReady();
-        this.#perform(ready);
-        // Reading a lagging follower's whole window from the log would stall clients.
-        if (ready.fetches.length > 0 && this.#deps.clock.now() - begun >= SLICE_TIME) break;
-      }
+      isDone = this.#performAll();
       this.#reportIdentity();
       this.#persistTrust();
     } catch (error) {
@@ -339,7 +336,21 @@ export class RaftNode {
     this.#turnedAt = this.#deps.clock.now();
     if (this.#stopped) return;
     this.#deps.events.turned(this.raft.leading);
-    if (this.raft.hasReady) this.schedule();
+    if (!isDone) this.schedule();
+  }
+
+  /** Returns false if work may be left for another turn. */
+  #performAll(): boolean {
+    let readingSince: Millis | undefined;
+    for (let rounds = 0; this.raft.hasReady; rounds++) {
+      if (rounds === READIES_PER_TURN || this.#stopped) return false;
+      const ready = this.raft.takeReady();
+      if (ready.fetches.length > 0) readingSince ??= this.#deps.clock.now();
+      this.#perform(ready);
+      // Reading a lagging follower's whole window from the log would stall clients.
+      if (readingSince !== undefined && this.#deps.clock.now() - readingSince >= SLICE_TIME) return false;
+    }
+    return true;
   }
 
   /** Stops after syncing the log. */
@@ -443,8 +454,8 @@ export class RaftNode {
   }
 
   #tick(): Activity {
-    const { directory, events } = this.#deps;
-    this.raft.tick(this.#ticks());
+    const { directory, events, clock } = this.#deps;
+    this.raft.tick(ticksAt(clock.now()));
     try {
       this.#writer.maintain(this.#commit);
       if (++this.#tickCount % CLEANUP_TICKS === 0) directory.wal.tidy();
@@ -477,10 +488,10 @@ export class RaftNode {
     const isHeard = clock.now() - this.leaderContactAt < 3 * options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT;
     return isHeard ? "idle" : "leaderless";
   }
+}
 
-  #ticks(): number {
-    return Math.floor(this.#deps.clock.now() / TICK_INTERVAL);
-  }
+function ticksAt(now: Millis): number {
+  return Math.floor(now / TICK_INTERVAL);
 }
 
 function ticksOf(options: CheckedOptions) {
