@@ -18,7 +18,7 @@ export class DeadlineHeap {
   /** A binary min-heap over (deadline, sequence), in two parallel arrays. */
   readonly #deadlines: Millis[] = [];
   readonly #sequences: Sequence[] = [];
-  /** The index that is checked for a stale entry next. */
+  /** The index that was checked for a stale entry last. */
   #checked = 0;
 
   constructor(pending: ReadonlyMap<Sequence, Millis>) {
@@ -32,8 +32,8 @@ export class DeadlineHeap {
 
   /** Precondition: `pending` already maps `sequence` to `deadline`. */
   add(sequence: Sequence, deadline: Millis): void {
-    if (this.size > 2 * this.#pending.size + STALE_MAX) this.#dropStale();
-    this.#push(sequence, deadline);
+    if (this.#deadlines.length > 2 * this.#pending.size + STALE_MAX) this.#dropStale();
+    this.#place(this.#deadlines.length, sequence, deadline);
   }
 
   clear(): void {
@@ -65,50 +65,47 @@ export class DeadlineHeap {
     return this.#pending.get(this.#sequences[i]!) === this.#deadlines[i];
   }
 
-  /** Checks a few entries per call, and resumes where it has stopped. Duplicates of a live entry stay. */
+  /**
+   * Checks a few entries per call, and resumes where it has stopped. Duplicates of a live entry stay. It goes from the
+   * leaves to the root, because most removals then move next to nothing, and one at the root moves a whole path.
+   */
   #dropStale(): void {
-    for (let left = CHECKED_PER_ADD; left > 0 && this.size > 0; left--) {
-      if (this.#checked >= this.size) this.#checked = 0;
-      if (this.#isLive(this.#checked)) this.#checked++;
-      else this.#removeAt(this.#checked);
-    }
-  }
-
-  #push(sequence: Sequence, deadline: Millis): void {
-    this.#deadlines.push(deadline);
-    this.#sequences.push(sequence);
-    this.#siftUp(this.size - 1);
-  }
-
-  #siftUp(i: number): void {
-    for (let parent = (i - 1) >> 1; i > 0 && this.#precedes(i, parent); i = parent, parent = (i - 1) >> 1) {
-      this.#swap(i, parent);
+    const deadlines = this.#deadlines;
+    for (let left = CHECKED_PER_ADD; left > 0 && deadlines.length > 0; left--) {
+      const i = this.#checked = (Math.min(this.#checked, deadlines.length) || deadlines.length) - 1;
+      if (!this.#isLive(i)) this.#removeAt(i);
     }
   }
 
   #removeAt(i: number): void {
-    this.#swap(i, this.size - 1);
-    this.#deadlines.pop();
-    this.#sequences.pop();
-    if (i < this.size) this.#siftUp(i);
-    for (let child = 2 * i + 1; child < this.size; i = child, child = 2 * i + 1) {
-      if (child + 1 < this.size && this.#precedes(child + 1, child)) child++;
-      if (!this.#precedes(child, i)) return;
-      this.#swap(i, child);
+    const deadline = this.#deadlines.pop()!;
+    const sequence = this.#sequences.pop()!;
+    if (i < this.#deadlines.length) this.#place(i, sequence, deadline);
+  }
+
+  /** Fills the free index `i` with an entry, which moves up or down to where it belongs. */
+  #place(i: number, sequence: Sequence, deadline: Millis): void {
+    const deadlines = this.#deadlines;
+    const sequences = this.#sequences;
+    for (let parent = (i - 1) >> 1; i > 0 && !this.#precedes(parent, sequence, deadline); parent = (i - 1) >> 1) {
+      deadlines[i] = deadlines[parent]!;
+      sequences[i] = sequences[parent]!;
+      i = parent;
     }
+    for (let child = 2 * i + 1; child < deadlines.length; child = 2 * i + 1) {
+      if (child + 1 < deadlines.length && !this.#precedes(child, sequences[child + 1]!, deadlines[child + 1]!)) child++;
+      if (!this.#precedes(child, sequence, deadline)) break;
+      deadlines[i] = deadlines[child]!;
+      sequences[i] = sequences[child]!;
+      i = child;
+    }
+    deadlines[i] = deadline;
+    sequences[i] = sequence;
   }
 
-  #precedes(i: number, j: number): boolean {
-    const difference = this.#deadlines[i]! - this.#deadlines[j]!;
-    return difference < 0 || (difference === 0 && this.#sequences[i]! < this.#sequences[j]!);
-  }
-
-  #swap(i: number, j: number): void {
-    const deadline = this.#deadlines[i]!;
-    const sequence = this.#sequences[i]!;
-    this.#deadlines[i] = this.#deadlines[j]!;
-    this.#sequences[i] = this.#sequences[j]!;
-    this.#deadlines[j] = deadline;
-    this.#sequences[j] = sequence;
+  /** Whether the entry at `i` may come before this one. */
+  #precedes(i: number, sequence: Sequence, deadline: Millis): boolean {
+    const own = this.#deadlines[i]!;
+    return own < deadline || (own === deadline && this.#sequences[i]! <= sequence);
   }
 }
