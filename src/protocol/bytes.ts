@@ -73,6 +73,12 @@ export function writeDecimal(value: number, into: Uint8Array, at: Offset): Offse
   return at + digits;
 }
 
+/** Writes the last `count` decimal digits of an integer below 2^31, with leading zeros. Returns the offset after them. */
+export function writeDigits(value: number, count: number, into: Uint8Array, at: Offset): Offset {
+  for (let i = at + count - 1, rest = value | 0; i >= at; i--, rest = rest / 10 | 0) into[i] = 0x30 + rest % 10;
+  return at + count;
+}
+
 /** Concatenates byte arrays. */
 export function joined(pieces: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));

@@ -10,12 +10,14 @@
  *
  *     $JS.ACK.<domain>._.<stream>.<consumer>.<deliveries>.<sequence>.<number>.<timestamp>.<pending>.<token>
  */
-import { latin1, writeDecimal } from "../../../protocol/bytes.ts";
+import { latin1, writeDecimal, writeDigits } from "../../../protocol/bytes.ts";
+import { encodeText } from "../../../protocol/text.ts";
 import type { Nanos, Offset, Sequence } from "../../../protocol/units.ts";
 
 const PREFIX = "$JS.ACK.";
 const DOT = 0x2e;
 const ZERO = 0x30;
+const SECOND: Nanos = 1_000_000_000n;
 /** The tokens after the prefix, in the default and in the scoped form. */
 const TOKENS = 7;
 const SCOPED_TOKENS = 10;
@@ -50,6 +52,9 @@ export interface AckNumbers {
 /** Writes reply subjects into one reused buffer. */
 export class AckSubjectWriter {
   #buffer = new Uint8Array(512);
+  /** The last timestamp without its nanoseconds, and its digits. Converting a whole bigint to text is slow. */
+  #second: Nanos = 0n;
+  #secondDigits = "";
 
   /** The result is valid until the next call. */
   write(prefix: Uint8Array, { deliveries, sequence, number, timestamp, pending }: AckNumbers): Uint8Array {
@@ -64,10 +69,21 @@ export class AckSubjectWriter {
     into[at++] = DOT;
     at = writeDecimal(number, into, at);
     into[at++] = DOT;
-    const digits = String(timestamp);
-    for (let i = 0; i < digits.length; i++) into[at++] = digits.charCodeAt(i);
+    at = this.#writeTimestamp(timestamp, at);
     into[at++] = DOT;
     return into.subarray(0, writeDecimal(pending, into, at));
+  }
+
+  #writeTimestamp(timestamp: Nanos, at: Offset): Offset {
+    const into = this.#buffer;
+    if (timestamp < SECOND) return encodeText(String(timestamp), into, at);
+    let nanos = Number(timestamp - this.#second);
+    if (nanos < 0 || nanos >= 1e9) {
+      nanos = Number(timestamp % SECOND);
+      this.#second = timestamp - BigInt(nanos);
+      this.#secondDigits = String(timestamp / SECOND);
+    }
+    return writeDigits(nanos, 9, into, encodeText(this.#secondDigits, into, at));
   }
 }
 

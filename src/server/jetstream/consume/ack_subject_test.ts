@@ -54,3 +54,22 @@ Deno.test("an ack payload is a keyword, for some followed by a delay, a reason o
   assert.deepEqual(readAck('+NXT {"batch":5}'), { kind: "next", request: '{"batch":5}' });
   assert.equal(readAck("hello"), undefined);
 });
+
+Deno.test("an ack subject has the timestamp in decimal, whatever the previous one was", () => {
+  const writer = new AckSubjectWriter();
+  const second = 1_700_000_000_000_000_000n;
+  for (
+    const timestamp of [
+      0n,
+      1_000_000_000n,
+      second + 5n,
+      second + 999_999_999n,
+      second + 1_000_000_000n,
+      second - 1n,
+      7n,
+    ]
+  ) {
+    const subject = writer.write(ackPrefix("s", "c"), { deliveries: 1, sequence: 2, number: 3, timestamp, pending: 4 });
+    assert.equal(new TextDecoder().decode(subject), `$JS.ACK.s.c.1.2.3.${timestamp}.4`);
+  }
+});

@@ -117,9 +117,10 @@ export class Acks {
     }
     const ack = ackIn(message);
     if (ack === undefined || this.#isForeign(consumer, message)) return;
+    const now = clock.now();
     if (ack.kind === "nak" || ack.kind === "progress") services.used(consumer);
-    else services.acknowledged(consumer);
-    const wasDelivered = machine.learnDelivered(consumer, this.#subject, clock.now());
+    else services.acknowledged(consumer, now);
+    const wasDelivered = machine.learnDelivered(consumer, this.#subject, now);
     if (wasDelivered) this.#apply(consumer, ack);
     deliverer.performSoon();
     if (reply === undefined) return;

@@ -91,9 +91,9 @@ export class ConsumerService {
     const sequences = machine.nextDeliveries(this.consumer, limit, log.first);
     const offer = (sequence: Sequence, prior: number, stored: Uint8Array, start: Offset, end: Offset) => {
       this.#deps.message.set(this.#envelope, sequence, stored, start, end, prior, log);
-      return this.#offer(end - start);
+      return this.#offer(end - start, pass.now);
     };
-    const pass = new DispatchPass(this.#deps, this.consumer, sequences, offer);
+    const pass: DispatchPass = new DispatchPass(this.#deps, this.consumer, sequences, offer);
     const end = pass.run();
     const isCutShort = sequences.length === limit && limit > 0;
     if (!isLater(end)) return this.#endPass(end, pass.bytes, isCutShort);
@@ -106,11 +106,11 @@ export class ConsumerService {
     return now < this.#notBefore || this.#pauseLeft() > 0 ? 0 : this.receivers.demand;
   }
 
-  #offer(storedSize: number): boolean {
+  #offer(storedSize: number, recently: Millis): boolean {
     const { machine, deliverer, message, clock } = this.#deps;
     const { consumer } = this;
-    const now = clock.now();
     const paced = isPaced(consumer.config);
+    const now = paced ? clock.now() : recently;
     if (paced && (this.#notBefore = this.#pacer.dueAt(consumer.config, message)) > now) return false;
     if (!this.receivers.send(message, now)) return false;
     machine.markSent(consumer, message.sequence, now);

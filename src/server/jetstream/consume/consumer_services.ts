@@ -143,9 +143,9 @@ export class ConsumerServices {
     this.#serviceOf(consumer).activeAt = this.#deps.clock.now();
   }
 
-  acknowledged(consumer: Consumer): void {
+  acknowledged(consumer: Consumer, now: Millis = this.#deps.clock.now()): void {
     const service = this.#serviceOf(consumer);
-    service.activeAt = service.ackedAt = this.#deps.clock.now();
+    service.activeAt = service.ackedAt = now;
   }
 
   /** The consumer was reset, so it has no last delivery and no last ack. */

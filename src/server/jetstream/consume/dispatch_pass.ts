@@ -46,6 +46,11 @@ export class DispatchPass {
   /** The end of the time slice. */
   #until: Millis = 0;
   #sent = 0;
+  /** Whether a read is running that has not returned to the event loop, and has found the pass current. */
+  #isChecked = false;
+  #isReading = false;
+  /** The time as of the last check. Reading the clock costs a tenth of a delivery. */
+  now: Millis = 0;
 
   /** `sequences`: what {@link Machine.nextDeliveries} has just returned. */
   constructor(deps: PassDependencies, consumer: Consumer, sequences: readonly Sequence[], offer: Offer) {
@@ -59,9 +64,10 @@ export class DispatchPass {
   /** Synchronous unless the store is not. */
   run(): Awaitable<PassEnd> {
     const { clock, maxBytes } = this.#deps;
-    this.#until = clock.now() + TIME_MAX;
+    this.now = clock.now();
+    this.#until = this.now + TIME_MAX;
     for (let reads = 1; this.#end === undefined && this.#next < this.#sequences.length; reads++) {
-      if (this.bytes >= maxBytes || (reads % READS_PER_CHECK === 0 && clock.now() > this.#until)) {
+      if (this.bytes >= maxBytes || (reads % READS_PER_CHECK === 0 && this.#isOutOfTime())) {
         return { kind: "interrupted" };
       }
       const read = this.#readRun();
@@ -84,20 +90,33 @@ export class DispatchPass {
       this.#skipTo(sequence, runEnd) && this.#send(sequence, stored, start, end);
     try {
       const { name } = this.#consumer.sub.channel;
+      this.#isReading = true;
       const next = reader.read(name, sequences[this.#next]!, sequences[last]!, maxBytes - this.bytes, visit);
       if (isLater(next)) return next.then((at) => void this.#skipTo(at, runEnd), (error) => this.#fail(error));
       this.#skipTo(next, runEnd);
     } catch (error) {
       this.#fail(error);
+    } finally {
+      this.#isReading = this.#isChecked = false;
     }
+  }
+
+  #isOutOfTime(): boolean {
+    this.now = this.#deps.clock.now();
+    this.#isChecked = false;
+    return this.now > this.#until;
   }
 
   /** Skips the messages of the run below `sequence`, which the store lacks. Returns whether the pass may continue. */
   #skipTo(sequence: Sequence, runEnd: number): boolean {
     if (this.#end !== undefined) return false;
-    if (!this.#isCurrent()) {
-      this.#end = { kind: "interrupted" };
-      return false;
+    if (!this.#isChecked) {
+      if (!this.#isCurrent()) {
+        this.#end = { kind: "interrupted" };
+        return false;
+      }
+      this.now = this.#deps.clock.now();
+      this.#isChecked = this.#isReading;
     }
     while (this.#next < runEnd && this.#sequences[this.#next]! < sequence) {
       this.#deps.machine.skipMissing(this.#consumer, this.#sequences[this.#next++]!);
@@ -106,7 +125,7 @@ export class DispatchPass {
   }
 
   #send(sequence: Sequence, stored: Uint8Array, start: Offset, end: Offset): boolean {
-    if (++this.#sent % MESSAGES_PER_CHECK === 0 && this.#deps.clock.now() > this.#until) {
+    if (++this.#sent % MESSAGES_PER_CHECK === 0 && this.#isOutOfTime()) {
       this.#end = { kind: "interrupted" };
       return false;
     }
