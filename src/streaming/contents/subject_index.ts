@@ -5,6 +5,7 @@
 import type { ByteRun } from "../../protocol/bytes.ts";
 import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
 import { hasWildcard } from "../../protocol/subjects.ts";
+import { encodeText } from "../../protocol/text.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { IndexWatcher } from "./index_watcher.ts";
 import { MessageExpiries } from "./message_ttl.ts";
@@ -110,7 +111,7 @@ export class SubjectIndex implements StreamContents {
   }
 
   subject(name: string | ByteRun): Subject | undefined {
-    const id = this.table.find(runOf(name));
+    const id = this.table.find(passingRunOf(name));
     return id === 0 ? undefined : new Subject(this, id);
   }
 
@@ -379,6 +380,14 @@ export class SubjectIndex implements StreamContents {
 
 const ALL = new SubjectPatterns([]);
 const encoder = new TextEncoder();
+
+const nameBytes = new Uint8Array(768);
+
+/** As {@link runOf}, valid until the next call. Encoding into a new array would cost more than the lookup. */
+function passingRunOf(name: string | ByteRun): ByteRun {
+  if (typeof name !== "string" || 3 * name.length > nameBytes.length) return runOf(name);
+  return { bytes: nameBytes, start: 0, end: encodeText(name, nameBytes, 0) };
+}
 
 function runOf(name: string | ByteRun): ByteRun {
   if (typeof name !== "string") return name;

@@ -7,7 +7,7 @@ import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./
 import { contentsOf } from "../read/contents.ts";
 import { getDirectly } from "../read/direct_gets.ts";
 import { FollowerGets } from "../read/follower_gets.ts";
-import { apiTime, type MessageStores, readStored, type StoredCopy } from "../read/stored_copy.ts";
+import { apiTime, copyOf, type MessageStores, readStored, type StoredCopy } from "../read/stored_copy.ts";
 import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
 import { findMessage, isContradictory, readGetRequest, selectsNothing } from "../read/wanted_message.ts";
 import { counterBefore, type StreamChannel } from "../../../streaming/mod.ts";
@@ -26,7 +26,7 @@ export function messageOperations(deps: StreamDependencies): ApiOperations {
         const isBatch = wanted.batch > 0 || wanted.maxBytes > 0 || wanted.multiLast.length > 0;
         if (isBatch || selectsNothing(wanted) || isContradictory(wanted)) return ApiErrors.badRequest;
         return onStream(deps, request, async (channel) => {
-          const message = await findMessage(deps, channel, wanted);
+          const message = await findMessage(deps, channel, wanted, copyOf);
           return message === undefined ? ApiErrors.noMessageFound : { message: jsonOf(message, wanted.omitsHeaders) };
         });
       },

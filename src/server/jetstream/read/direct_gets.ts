@@ -1,13 +1,12 @@
 /** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
-import type { MessageBus } from "../../../ports/message_bus.ts";
 import { JsonFields, SUBJECTS_MAX } from "../../../protocol/jetstream/mod.ts";
 import { andThen, type Awaitable, type Sequence } from "../../../protocol/units.ts";
 import { type Machine, type StreamChannel, SubjectPatterns } from "../../../streaming/mod.ts";
-import { sendWithAddedHeaders } from "./added_headers.ts";
+import { replyingWithMessage } from "./get_reply.ts";
 import { type ApiRequest, fieldsOf } from "../api/api.ts";
 import { matchingSubjects, prepareCount } from "./message_search.ts";
 import { sendStatus } from "../statuses.ts";
-import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
+import { type StoredUse, useStored } from "./stored_copy.ts";
 import { findStream, type StreamDependencies } from "../api/streams.ts";
 import {
   findMessage,
@@ -29,7 +28,6 @@ const BATCH_BYTES_MAX = 32 * 1024 * 1024;
 /** Other work runs during a longer batch, but not during a `multi_last` reply. */
 const SLICE = MULTI_LAST_MAX;
 
-const NONE = new Uint8Array(0);
 /** A KV get has no payload: its subject names the key. */
 const EMPTY_REQUEST = readGetRequest(new JsonFields({}));
 
@@ -56,9 +54,9 @@ export function getDirectly(deps: StreamDependencies, request: ApiRequest): Awai
       typeof batch === "string" ? sendStatus(bus, reply, batch) : sendBatch(deps, channel, reply, wanted, batch)
     );
   }
-  return andThen(findMessage(deps, channel, wanted), (message) => {
-    if (message === undefined) return sendStatus(bus, reply, "404 Message Not Found");
-    sendMessage(bus, reply, channel, message, wanted.omitsHeaders ? undefined : "");
+  const send = replyingWithMessage(bus, reply, channel.stream.config.name, wanted.omitsHeaders ? undefined : "");
+  return andThen(findMessage(deps, channel, wanted, send), (size) => {
+    if (size === undefined) return sendStatus(bus, reply, "404 Message Not Found");
   });
 }
 
@@ -141,13 +139,14 @@ async function sendBatch(
     // The stream was deleted meanwhile, and another one may have its name.
     if (deps.machine.state.channels.get(channel.name) !== channel) break;
     const subject = subjects?.get(sequence);
-    const message = await readStored(deps, channel, sequence) ?? await readReplacement(deps, channel, subject);
-    pending--;
-    if (message === undefined) continue;
-    const position = `Nats-Num-Pending: ${pending}\r\nNats-Last-Sequence: ${previous}\r\n`;
-    sendMessage(bus, reply, channel, message, omitsHeaders && upTo === undefined ? undefined : position);
+    const position = `Nats-Num-Pending: ${--pending}\r\nNats-Last-Sequence: ${previous}\r\n`;
+    const lines = omitsHeaders && upTo === undefined ? undefined : position;
+    const send = replyingWithMessage(bus, reply, channel.stream.config.name, lines);
+    const size = await useStored(deps, channel, sequence, sequence, send) ??
+      await sendReplacement(deps, channel, subject, send);
+    if (size === undefined) continue;
     previous = sequence;
-    bytesLeft -= message.data.length + message.headers.length + message.subject.length;
+    bytesLeft -= size;
     if (bytesLeft <= 0) break;
   }
   if (previous === 0) return sendStatus(bus, reply, upTo === undefined ? "404 Message Not Found" : "404 No Results");
@@ -155,26 +154,14 @@ async function sendBatch(
   return sendStatus(bus, reply, "204 EOB", upTo === undefined ? end : { ...end, "Nats-UpTo-Sequence": upTo });
 }
 
-/** Returns the current value of a subject whose message was replaced since the lookup, so that no key is left out. */
-async function readReplacement(
+/** Sends the current value of a subject whose message was replaced since the lookup, so that no key is left out. */
+async function sendReplacement(
   deps: StreamDependencies,
   channel: StreamChannel,
   subject: string | undefined,
-): Promise<StoredCopy | undefined> {
+  send: StoredUse<number>,
+): Promise<number | undefined> {
   const { index } = channel.stream;
   if (subject === undefined || index === undefined) return undefined;
-  return await readCurrent(deps, channel, () => index.subject(subject)?.last ?? 0);
-}
-
-/** `lines`: further header lines; `undefined` sends the message without any headers. */
-export function sendMessage(
-  bus: MessageBus,
-  reply: Uint8Array,
-  { stream }: StreamChannel,
-  { headers, data, sequence, subject, time }: StoredCopy,
-  lines: string | undefined,
-): void {
-  if (lines === undefined) return void bus.publishAs!(reply, reply, NONE, data, 0, 0, data.length);
-  const origin = `Nats-Stream: ${stream.config.name}\r\nNats-Subject: ${subject}\r\nNats-Sequence: ${sequence}\r\n`;
-  sendWithAddedHeaders(bus, reply, headers, `${origin}Nats-Time-Stamp: ${apiTime(time)}\r\n${lines}`, data);
+  return await readCurrent(deps, channel, () => index.subject(subject)?.last ?? 0, send);
 }

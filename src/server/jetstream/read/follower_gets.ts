@@ -7,9 +7,10 @@ import { WrongField } from "../../../protocol/jetstream/mod.ts";
 import { andThen, type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
 import type { StreamChannel, StreamContents } from "../../../streaming/mod.ts";
 import { type ApiRequest, type FollowerRead, GETS_PER_TURN } from "../api/api.ts";
-import { sendMessage, wantedBy } from "./direct_gets.ts";
+import { wantedBy } from "./direct_gets.ts";
+import { replyingWithMessage } from "./get_reply.ts";
 import { sendStatus } from "../statuses.ts";
-import { readStored } from "./stored_copy.ts";
+import { useStored } from "./stored_copy.ts";
 import { findStream, type StreamDependencies } from "../api/streams.ts";
 import type { GetRequest } from "./wanted_message.ts";
 import { TurnQueue } from "../../../ports/time_slices.ts";
@@ -59,12 +60,13 @@ export class FollowerGets {
       sendStatus(bus, request.reply, "404 Message Not Found");
       return true;
     }
-    return andThen(readStored(this.#deps, channel, sequence), (message) => {
-      if (message !== undefined) {
-        sendMessage(bus, request.reply, channel, message, wanted.omitsHeaders ? undefined : "");
-      }
-      return message !== undefined;
-    });
+    const send = replyingWithMessage(
+      bus,
+      request.reply,
+      channel.stream.config.name,
+      wanted.omitsHeaders ? undefined : "",
+    );
+    return andThen(useStored(this.#deps, channel, sequence, sequence, send), (size) => size !== undefined);
   }
 
   /** Each node's store evicts from a channel-backed stream by itself, so only the leader's counts. */

@@ -1,10 +1,19 @@
 /** Reads single messages from the store. */
+import { latin1, writeDigits } from "../../../protocol/bytes.ts";
 import { MessageParts } from "../../../protocol/message_headers.ts";
-import { decodeText } from "../../../protocol/text.ts";
-import { type Awaitable, isLater, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
+import { decodeText, encodeText } from "../../../protocol/text.ts";
+import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../../protocol/units.ts";
 import { VarintReader } from "../../../protocol/varint.ts";
 import { type Channel, isRetained } from "../../../streaming/mod.ts";
 import type { MessageReader, Recorder } from "../../replica/mod.ts";
+
+export const API_TIME_BYTES = 33;
+const DAY_NANOS = 86_400e9, DAY: Nanos = BigInt(DAY_NANOS);
+const COLON = 0x3a, DOT = 0x2e, ZERO = 0x30, UTC = 0x5a;
+
+const timeBytes = new Uint8Array(API_TIME_BYTES);
+/** The date that was written last. Formatting one is slow. */
+let day = { start: 0n, text: "1970-01-01T" };
 
 const NONE = new Uint8Array(0);
 const parts = new MessageParts();
@@ -31,24 +40,38 @@ export function readStored(
   from: Sequence,
   to: Sequence = from,
 ): Awaitable<StoredCopy | undefined> {
+  return useStored(stores, channel, from, to, copyOf);
+}
+
+/** Makes a result of the stored message `buffer[start, end)`, which is valid only during the call. */
+export type StoredUse<T> = (sequence: Sequence, buffer: Uint8Array, start: Offset, end: Offset) => NonNullable<T>;
+
+/** As {@link readStored}, without a copy. */
+export function useStored<T>(
+  stores: MessageStores,
+  channel: Channel,
+  from: Sequence,
+  to: Sequence,
+  use: StoredUse<T>,
+): Awaitable<T | undefined> {
   const { name, stream } = channel;
   const messages = stores.recorder.channels.get(name)?.messages;
   if (messages === undefined) return undefined;
   const last = Math.min(to, messages.last);
-  let found: StoredCopy | undefined;
+  let found: T | undefined;
   for (let at = Math.max(from, messages.first, 1); at <= last && found === undefined;) {
     const next = stores.reader.read(name, at, last, 1, (sequence, buffer, start, end) => {
       if (stream !== undefined && !isRetained(stream, sequence)) return true;
-      found = copyOf(sequence, buffer, start, end);
+      found ??= use(sequence, buffer, start, end);
       return false;
     });
-    if (isLater(next)) return next.then((at) => found ?? readStored(stores, channel, at, last));
+    if (isLater(next)) return next.then((at) => found ?? useStored(stores, channel, at, last, use));
     at = next;
   }
   return found;
 }
 
-function copyOf(sequence: Sequence, buffer: Uint8Array, start: number, end: number): StoredCopy {
+export function copyOf(sequence: Sequence, buffer: Uint8Array, start: number, end: number): StoredCopy {
   parts.find(buffer, start, end);
   varints.reset(buffer, parts.timeStart, end);
   return {
@@ -62,18 +85,27 @@ function copyOf(sequence: Sequence, buffer: Uint8Array, start: number, end: numb
 
 /** Formats a time as RFC 3339 with nanoseconds, as the JetStream API does. 0 becomes Go's zero time. */
 export function apiTime(time: Nanos): string {
-  if (time === 0n) return "0001-01-01T00:00:00Z";
-  const seconds = secondsText(Math.floor(millisFromNanos(time) / 1_000));
-  const fraction = String(time % 1_000_000_000n).padStart(9, "0").replace(/0+$/, "");
-  return fraction === "" ? `${seconds}Z` : `${seconds}.${fraction}Z`;
+  return latin1(timeBytes, 0, writeApiTime(time, timeBytes, 0));
 }
 
-/** The last result of {@link secondsText}. Formatting a date is slow, and neighboring messages share their second. */
-let formatted = { seconds: NaN, text: "" };
-
-function secondsText(seconds: number): string {
-  if (seconds !== formatted.seconds) {
-    formatted = { seconds, text: new Date(seconds * 1_000).toISOString().slice(0, 19) };
+/** Writes {@link apiTime}, in at most {@link API_TIME_BYTES}, and returns the offset after it. */
+export function writeApiTime(time: Nanos, into: Uint8Array, at: Offset): Offset {
+  if (time === 0n) return encodeText("0001-01-01T00:00:00Z", into, at);
+  let nanos = Number(time - day.start);
+  if (nanos < 0 || nanos >= DAY_NANOS) {
+    const sinceMidnight = (time % DAY + DAY) % DAY;
+    const start = time - sinceMidnight;
+    day = { start, text: new Date(Number(start / 1_000_000n)).toISOString().slice(0, -"00:00:00.000Z".length) };
+    nanos = Number(sinceMidnight);
   }
-  return formatted.text;
+  const seconds = Math.floor(nanos / 1e9);
+  at = writeDigits(seconds / 3600, 2, into, encodeText(day.text, into, at));
+  into[at] = COLON;
+  into[writeDigits(seconds / 60 % 60, 2, into, at + 1)] = COLON;
+  into[writeDigits(seconds % 60, 2, into, at + 4)] = DOT;
+  at = writeDigits(nanos - seconds * 1e9, 9, into, at + 7);
+  while (into[at - 1] === ZERO) at--;
+  if (into[at - 1] === DOT) at--;
+  into[at] = UTC;
+  return at + 1;
 }

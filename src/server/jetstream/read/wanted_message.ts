@@ -3,7 +3,7 @@ import { sleep } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
 import { type JsonFields, parseApiTime } from "../../../protocol/jetstream/mod.ts";
 import { andThen, type Awaitable, type Nanos, type Sequence } from "../../../protocol/units.ts";
-import { readStored, type StoredCopy } from "./stored_copy.ts";
+import { type StoredUse, useStored } from "./stored_copy.ts";
 import { messagesOf, type StreamDependencies } from "../api/streams.ts";
 import type { StreamChannel } from "../../../streaming/mod.ts";
 
@@ -61,53 +61,57 @@ export async function sequenceAt(deps: StreamDependencies, channel: StreamChanne
   return Math.max(1, await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall()));
 }
 
-export function findMessage(
+/** Calls `use` at most once. */
+export function findMessage<T>(
   deps: StreamDependencies,
   channel: StreamChannel,
   wanted: GetRequest,
-): Awaitable<StoredCopy | undefined> {
+  use: StoredUse<T>,
+): Awaitable<T | undefined> {
   const { sequence, startTime, lastBySubject, nextBySubject } = wanted;
   if (startTime !== undefined) {
-    return sequenceAt(deps, channel, startTime).then((from) => findFrom(deps, channel, wanted, from));
+    return sequenceAt(deps, channel, startTime).then((from) => findFrom(deps, channel, wanted, from, use));
   }
-  if (lastBySubject === "" && nextBySubject === "") return readStored(deps, channel, sequence);
-  return findFrom(deps, channel, wanted, Math.max(1, sequence));
+  if (lastBySubject === "" && nextBySubject === "") return useStored(deps, channel, sequence, sequence, use);
+  return findFrom(deps, channel, wanted, Math.max(1, sequence), use);
 }
 
-function findFrom(
+function findFrom<T>(
   deps: StreamDependencies,
   channel: StreamChannel,
   { lastBySubject, nextBySubject }: GetRequest,
   from: Sequence,
-): Awaitable<StoredCopy | undefined> {
+  use: StoredUse<T>,
+): Awaitable<T | undefined> {
   const isLast = lastBySubject !== "";
   const pattern = lastBySubject || nextBySubject || ">";
   const { contents, index } = channel.stream;
   // Only a channel's store knows which of its messages are lost, and it skips them.
   if (index === undefined && !isLast) {
     const first = contents.firstOf(pattern, from);
-    return first === 0 ? undefined : readStored(deps, channel, first, channel.last);
+    return first === 0 ? undefined : useStored(deps, channel, first, channel.last, use);
   }
-  return readCurrent(deps, channel, () => isLast ? contents.lastOf(pattern) : contents.firstOf(pattern, from));
+  return readCurrent(deps, channel, () => isLast ? contents.lastOf(pattern) : contents.firstOf(pattern, from), use);
 }
 
 /**
  * With an asynchronous store, a write can replace the message between the lookup and the read, and the index can name a
  * message that the store does not have yet. "Not found" would then be wrong for a key that always had a value.
  */
-export function readCurrent(
+export function readCurrent<T>(
   deps: StreamDependencies,
   channel: StreamChannel,
   lookUp: () => Sequence,
+  use: StoredUse<T>,
   attempts: number = LOOKUP_ATTEMPTS,
-): Awaitable<StoredCopy | undefined> {
+): Awaitable<T | undefined> {
   if (attempts === 0) throw new NotCommitted("busy", "the subject changes faster than the store can read it");
   const sequence = lookUp();
   if (sequence === 0) return undefined;
   const isApplied = sequence <= channel.last;
-  return andThen(readStored(deps, channel, sequence), (message) => {
+  return andThen(useStored(deps, channel, sequence, sequence, use), (message) => {
     if (message !== undefined || (isApplied && lookUp() === sequence)) return message;
-    const again = () => readCurrent(deps, channel, lookUp, attempts - 1);
+    const again = () => readCurrent(deps, channel, lookUp, use, attempts - 1);
     return isApplied ? again() : sleep(deps.clock, 5).then(again);
   });
 }
