@@ -65,12 +65,16 @@ export class MessageParts {
     this.timeStart = 0;
     let at = start;
     while (at < end) {
-      const tag = numberAt(bytes, at);
-      at += varintLength(tag);
+      let tag = bytes[at++]!;
+      if (tag >= 0x80) {
+        tag = numberAt(bytes, at - 1);
+        at = skipNumber(bytes, at - 1);
+      }
       if (tag === TIMESTAMP_TAG) this.timeStart = at;
-      const value = numberAt(bytes, at);
-      at = skipNumber(bytes, at);
+      const valueAt = at;
+      while (bytes[at++]! >= 0x80);
       if ((tag & 7) !== 2) continue;
+      const value = at === valueAt + 1 ? bytes[valueAt]! : numberAt(bytes, valueAt);
       if (tag === HEADERS_TAG) {
         this.headersStart = at;
         this.headersEnd = at + value;

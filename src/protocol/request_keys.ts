@@ -133,8 +133,11 @@ function add(bytes: Uint8Array, from: number, to: number, mask = 0): void {
   let at = from;
   for (; at + 4 <= to; at += 4) {
     const word = bytes[at]! | bytes[at + 1]! << 8 | bytes[at + 2]! << 16 | bytes[at + 3]! << 24 | mask;
-    a = scramble(a ^ word, 0x85ebca6b);
-    b = scramble(b + word | 0, 0xc2b2ae35);
+    // As `scramble`, without two calls per word for code that is not optimized yet.
+    a = Math.imul(a ^ word, 0x85ebca6b);
+    a ^= a >>> 15;
+    b = Math.imul(b + word | 0, 0xc2b2ae35);
+    b ^= b >>> 15;
   }
   let rest = 1;
   for (; at < to; at++) rest = rest << 8 | bytes[at]! | mask & 0xff;

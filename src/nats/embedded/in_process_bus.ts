@@ -90,7 +90,7 @@ export class InProcessBus implements MessageBus, Target {
   #suspended: Suspension;
   /** The bus whose batches include this one's messages: itself, unless it is a branch. */
   readonly #root: InProcessBus;
-  readonly #atEnd = () => this.#endBatch();
+  readonly #atEnd = () => this.#active || this.#handedOut ? this.#endBatch() : undefined;
 
   constructor(name: string, id: number, host: BusHost, { branch, inboxes = "_INBOX." }: BusPlacement = {}) {
     this.name = name;
