@@ -2,6 +2,7 @@
  * What a cluster needs at a leader change, so that no client request is lost or executed twice. This folder uses the
  * request handlers and the replica, and does not depend on how a leader is elected.
  */
+export { ArrivalTime } from "./arrival_time.ts";
 export { ClusterLimits } from "./cluster_limits.ts";
 export { Failover } from "./failover.ts";
 export type { TakeLate } from "./publish_replay.ts";

@@ -7,6 +7,7 @@ import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { KnownPublishes, Publisher, RequestLedger } from "../publish/mod.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
+import { ArrivalTime } from "./arrival_time.ts";
 import type { RecentPublishes } from "./recent_publishes.ts";
 import { RequestBuffer } from "./request_buffer.ts";
 
@@ -26,10 +27,7 @@ export class PublishReplay {
   readonly #buffer: RequestBuffer<TakeLate | undefined>;
   /** Set from {@link prepare} until {@link release}. */
   #known: KnownPublishes | undefined;
-  /** The clock is read once for consecutive requests in one receive buffer. */
-  #now: Millis = 0;
-  #lastBuffer: Uint8Array | undefined;
-  #lastStart = 0;
+  readonly #arrival: ArrivalTime;
 
   constructor(
     deps: {
@@ -41,6 +39,7 @@ export class PublishReplay {
     },
   ) {
     this.#clock = deps.clock;
+    this.#arrival = new ArrivalTime(deps.clock);
     this.#publisher = deps.publisher;
     this.#stored = deps.stored;
     this.#ledger = deps.ledger;
@@ -78,7 +77,7 @@ export class PublishReplay {
     const wasEmpty = this.#buffer.isEmpty;
     // A publish whose decision may have been forgotten could be stored twice.
     const recent = this.#buffer.take(Math.max(now - Windows.publish, this.#ledger.since, known.since + Windows.skew));
-    this.#known = this.#lastBuffer = undefined;
+    this.#known = undefined;
     this.#publisher.expectAgain(known);
     if (wasEmpty) return;
     // The leader decided identical publishes in arrival order, so the undecided ones are the newest.
@@ -102,13 +101,10 @@ export class PublishReplay {
 
   /** `stream` is absent for a STAN publish, whose payload names its channel. */
   keep(message: Inbound, stream?: TakeLate): void {
-    const { buffer, payloadStart } = message;
-    if (buffer !== this.#lastBuffer || payloadStart <= this.#lastStart) this.#now = this.#clock.now();
-    this.#lastBuffer = buffer;
-    this.#lastStart = payloadStart;
+    const { now } = this.#arrival;
     const key = stream === undefined ? 0 : stream.keyOf(message);
-    if (stream !== undefined && !this.#ledger.received(key, this.#now)) return;
-    this.#buffer.keep(message, stream, this.#now, key, stream !== undefined);
+    if (stream !== undefined && !this.#ledger.received(key, now)) return;
+    this.#buffer.keep(message, stream, now, key, stream !== undefined);
   }
 
   maintain(): void {
@@ -117,6 +113,5 @@ export class PublishReplay {
 
   clear(): void {
     this.#buffer.clear();
-    this.#lastBuffer = undefined;
   }
 }

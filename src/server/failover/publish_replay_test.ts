@@ -189,3 +189,13 @@ Deno.test("retries are expected unless no publisher can have missed an ack", asy
   fixture.buffer.release(true);
   assert.equal(fixture.expected.length, 3);
 });
+
+Deno.test("a publish that follows a pause has its own arrival time, wherever it lies in the receive buffer", async () => {
+  const fixture = new Fixture();
+  const buffer = encoder.encode("a r old r new");
+  const place = { buffer, subjectStart: 0, subjectEnd: 1, noResponders: false };
+  fixture.buffer.keep({ ...place, replyStart: 2, replyEnd: 3, headersStart: 4, payloadStart: 4, payloadEnd: 7 });
+  await fixture.clock.advance(60_000);
+  fixture.buffer.keep({ ...place, replyStart: 8, replyEnd: 9, headersStart: 10, payloadStart: 10, payloadEnd: 13 });
+  assert.deepEqual(fixture.release(), ["new r", "flush"]);
+});

@@ -15,7 +15,7 @@ import type { Advisories } from "../advisories.ts";
 import type { ConsumerServices, ServicesDependencies } from "./consumer_services.ts";
 import { sendNoResponders } from "../statuses.ts";
 import { Windows } from "../../../protocol/failover_windows.ts";
-import { RequestBuffer } from "../../failover/mod.ts";
+import { ArrivalTime, RequestBuffer } from "../../failover/mod.ts";
 
 const decoder = new TextDecoder();
 const NONE = new Uint8Array(0);
@@ -39,20 +39,22 @@ export class Acks {
   #subscriptions: AckSubscriptions | undefined;
   #isLeading = false;
   readonly #held = new RequestBuffer<void>(Windows.request, BUFFER_BYTES);
+  readonly #arrival: ArrivalTime;
   readonly #sampler = new AckSampler();
 
   constructor(deps: AckDependencies) {
     this.#deps = deps;
+    this.#arrival = new ArrivalTime(deps.clock);
     this.#subject = new AckSubjectReader(deps.domain);
     this.#confirmation = new AtTurnEnd(deps.clock, () => this.#confirm());
   }
 
   /** Subscribes to acks. A follower buffers them. */
   listen(): void {
-    const { bus, machine, clock, domain } = this.#deps;
+    const { bus, machine, domain } = this.#deps;
     this.#subscriptions ??= new AckSubscriptions(bus, machine.state, domain, (message) => {
       if (this.#isLeading) this.#handle(message);
-      else this.#held.keep(message, undefined, clock.now());
+      else this.#held.keep(message, undefined, this.#arrival.now);
     });
   }
 
@@ -104,7 +106,7 @@ export class Acks {
   }
 
   #handle(message: Inbound): void {
-    const { machine, services, deliverer, clock } = this.#deps;
+    const { machine, services, deliverer } = this.#deps;
     if (!this.#subject.read(message.buffer, message.subjectStart, message.subjectEnd)) return;
     const consumer = this.#consumerOf(message.buffer);
     const reply = replyTo(message);
@@ -117,7 +119,7 @@ export class Acks {
     }
     const ack = ackIn(message);
     if (ack === undefined || this.#isForeign(consumer, message)) return;
-    const now = clock.now();
+    const { now } = this.#arrival;
     if (ack.kind === "nak" || ack.kind === "progress") services.used(consumer);
     else services.acknowledged(consumer, now);
     const wasDelivered = machine.learnDelivered(consumer, this.#subject, now);
