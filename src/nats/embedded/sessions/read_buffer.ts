@@ -16,6 +16,17 @@ export const CLIENT_BUFFERS: BufferSizes = { smallest: SMALL, kept: LARGE };
 /** For connections between servers. */
 export const PEER_BUFFERS: BufferSizes = { smallest: LARGE, kept: 16 * LARGE };
 
+/** The memory of the last large frame, until it is collected. Clearing new memory for each costs as much as a copy. */
+let spare: WeakRef<ArrayBufferLike> | undefined;
+
+/** The content is arbitrary. */
+function allocate(size: number): Uint8Array {
+  const memory = size > LARGE ? spare?.deref() : undefined;
+  if (memory === undefined || memory.byteLength < size || memory.byteLength >= 2 * size) return new Uint8Array(size);
+  spare = undefined;
+  return new Uint8Array(memory, 0, size);
+}
+
 export class ReadBuffer {
   bytes: Uint8Array;
   /** The bytes that are not consumed yet. */
@@ -24,6 +35,8 @@ export class ReadBuffer {
   #smallReads = 0;
   /** Size of the largest buffer that a message has filled here. */
   #largest = 0;
+  /** The buffer to return to after a large frame. */
+  #outgrown: Uint8Array | undefined;
 
   constructor(sizes: BufferSizes) {
     this.#sizes = sizes;
@@ -51,8 +64,11 @@ export class ReadBuffer {
     this.#smallReads = count < SMALL ? this.#smallReads + 1 : 0;
     const size = this.#fitting(wasFull, wanted);
     if (size === this.bytes.length) return;
-    const fitting = new Uint8Array(size);
+    const fitting = this.#outgrown?.length === size ? this.#outgrown : allocate(size);
+    if (size <= LARGE) this.#outgrown = undefined;
+    else if (this.bytes.length === LARGE) this.#outgrown = this.bytes;
     fitting.set(this.bytes.subarray(0, this.filled));
+    if (this.bytes.length > Math.max(size, LARGE)) spare = new WeakRef(this.bytes.buffer);
     this.bytes = fitting;
   }
 

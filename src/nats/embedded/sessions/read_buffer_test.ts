@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { CLIENT_BUFFERS, ReadBuffer } from "./read_buffer.ts";
+
+const FRAME = 300_000;
+
+/** Reads a frame of bytes with this value up to `length`, and returns the memory that holds it. */
+function receive(buffer: ReadBuffer, value: number, length: number): ArrayBufferLike {
+  let memory = buffer.bytes.buffer;
+  while (buffer.filled < length) {
+    const { length: count } = buffer.free.subarray(0, length - buffer.filled).fill(value);
+    memory = buffer.bytes.buffer;
+    buffer.filled += count;
+    if (buffer.filled < FRAME) buffer.consume(0, count, FRAME);
+  }
+  assert.ok(buffer.bytes.subarray(0, length).every((byte) => byte === value));
+  if (length === FRAME) buffer.consume(FRAME, FRAME, 0);
+  return memory;
+}
+
+Deno.test("the memory of a large frame serves the next one, of one connection at a time", () => {
+  const [a, b] = [new ReadBuffer(CLIENT_BUFFERS), new ReadBuffer(CLIENT_BUFFERS)];
+  receive(b, 1, FRAME);
+  const memory = receive(a, 2, FRAME);
+  assert.ok(a.bytes.length <= CLIENT_BUFFERS.kept);
+  assert.ok(receive(a, 3, FRAME - 1) === memory);
+  assert.ok(receive(b, 4, FRAME) !== memory);
+  receive(a, 3, FRAME);
+});
