@@ -11,6 +11,7 @@ import { serverInfo } from "../protocol/subjects.ts";
 import type { Nats, System } from "./registry.ts";
 import { type RunningServer, serve } from "./serve.ts";
 import { openMemoryStore } from "../store/mod.ts";
+import "../../tests/support/preloaded.ts";
 
 const none = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
 

@@ -5,3 +5,5 @@ import "../../src/nats/embedded/routes/routes.ts";
 import "../../src/disk_stall/mod.ts";
 import "../../src/nats/embedded/mqtt/mqtt_port.ts";
 import "../../src/server/mqtt/mod.ts";
+import "../../src/compose/import_host.ts";
+import "../../src/server/failover/failover.ts";
