@@ -2,7 +2,7 @@
 import { runCommand } from "./src/commands/mod.ts";
 import { STORES } from "./src/compose/mod.ts";
 import { configurationProblems, runProcess, signalServer, systemWith } from "./src/process/mod.ts";
-import { type Options, readCommandLine } from "./src/config/mod.ts";
+import { type CommandLineResult, interpretCommandLine, needsFileReader, type Options } from "./src/config/mod.ts";
 import {
   applyRuntimeEnvironment,
   confirm,
@@ -26,6 +26,14 @@ import {
 
 const io = { read: readText, env: environment, keyPairFault, stores: STORES, sourceCommit };
 
+/** Loads the reader of configuration files only if the command line needs it. */
+async function readCommandLine(): Promise<CommandLineResult> {
+  if (!needsFileReader(processArguments)) return interpretCommandLine(processArguments, io);
+  // A reload must also work after an upgrade has replaced the program's files.
+  await import("./src/config/reload.ts");
+  return (await import("./src/config/with_files.ts")).parseCommandLine(processArguments, io);
+}
+
 async function main(): Promise<number> {
   silenceDeprecations();
   endWithWrapper();
@@ -46,7 +54,7 @@ async function main(): Promise<number> {
   const command = runCommand(processArguments, commandIo);
   if (command !== undefined) return await command;
   applyRuntimeEnvironment();
-  const parsed = await readCommandLine(processArguments, io);
+  const parsed = await readCommandLine();
   if (parsed.kind === "exit") {
     print(parsed.stdout);
     printError(parsed.stderr);

@@ -5,10 +5,9 @@
  *
  * `with_files.ts` and `reload.ts` are imported directly, because a start without files does not need them.
  */
-import { type CommandLineIo, type CommandLineResult, interpretCommandLine, needsFileReader } from "./command_line.ts";
-
+export { interpretCommandLine, needsFileReader } from "./command_line.ts";
 export { parseListenAddress } from "./addresses.ts";
-export type { RunRequest } from "./command_line.ts";
+export type { CommandLineResult, RunRequest } from "./command_line.ts";
 export { checkFiles } from "./file_checks.ts";
 export { isNatsOnly } from "./nats_only.ts";
 export { checkStart } from "./start_checks.ts";
@@ -27,11 +26,3 @@ export type { StoreType } from "./store_type.ts";
 export { helpOf } from "./usage.ts";
 export type * from "./nats_options.ts";
 export { cleanPath } from "./language/mod.ts";
-
-/** Reads a command line, and loads the reader of configuration files only if it needs one. */
-export async function readCommandLine(args: readonly string[], io: CommandLineIo): Promise<CommandLineResult> {
-  if (!needsFileReader(args)) return interpretCommandLine(args, io);
-  // A reload must also work after an upgrade has replaced the program's files.
-  await import("./reload.ts");
-  return (await import("./with_files.ts")).parseCommandLine(args, io);
-}

@@ -1,6 +1,6 @@
 /** Reads a `tls` block of the NATS server. */
 import {
-  ConfigError,
+  type ConfigError,
   type ConfigIo,
   ConfigMap,
   type Entry,
