@@ -1,4 +1,4 @@
-/** Atomic file replacement. */
+/** Operations on a file as a whole: atomic replacement, and its size. */
 import type { Files, OpenFile, OpenOptions } from "./files.ts";
 
 /**
@@ -21,4 +21,14 @@ export function replaceFile(
   }
   files.rename(fresh, path);
   files.syncDirectory(path.slice(0, path.lastIndexOf("/")));
+}
+
+/** Returns the size of a file. Throws FileFailed. */
+export function fileSize(files: Files, path: string): number {
+  const file = files.open(path, { mode: "read" });
+  try {
+    return file.size();
+  } finally {
+    file.close();
+  }
 }

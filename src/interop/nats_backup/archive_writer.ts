@@ -10,6 +10,7 @@ import { writeVarint, writeVarint64 } from "../../protocol/varint.ts";
 import { BadArchive } from "./archive_input.ts";
 import { BlockWriter, RECORD_MAX, recordSize, SUBJECT_MAX } from "./block_writer.ts";
 import { TAR_END, tarFile } from "./tar.ts";
+import { joined } from "../../protocol/bytes.ts";
 
 const BLOCK_BYTES = 4 * 1024 * 1024;
 /** Within a block, 2.9 needs a placeholder for every missing sequence. A longer gap lies between two blocks. */
@@ -107,14 +108,7 @@ export function* compressed(pieces: readonly Uint8Array[], isFirst = false): Gen
 
 /** As {@link compressed}, in one buffer and without compression. */
 export function uncompressed(pieces: readonly Uint8Array[], isFirst = false): Uint8Array {
-  const chunks = [...isFirst ? [STREAM_IDENTIFIER] : [], ...pieces.map((piece) => encodeChunks(piece, false))];
-  const bytes = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const chunk of chunks) {
-    bytes.set(chunk, at);
-    at += chunk.length;
-  }
-  return bytes;
+  return joined([...isFirst ? [STREAM_IDENTIFIER] : [], ...pieces.map((piece) => encodeChunks(piece, false))]);
 }
 
 function metaFiles(directory: string, checksumName: string, meta: object): Uint8Array[] {

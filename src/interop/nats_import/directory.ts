@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { directoryFolder } from "../nats_store/mod.ts";
 import type { Files } from "../../ports/files.ts";
+import { fileSize } from "../../ports/whole_file.ts";
 
 export interface StreamPlace {
   readonly account: string;
@@ -46,26 +47,19 @@ export function fingerprintOf(files: Files, root: string): string {
   const hash = createHash("sha256");
   for (const { account, name, path } of listStreams(files, root)) {
     const newest = blocksOf(files, path).reduce((a, b) => Math.max(a, b), -1);
-    hash.update(JSON.stringify([account, name, newest, newest < 0 ? 0 : sizeOf(files, `${path}/msgs/${newest}.blk`)]));
+    hash.update(
+      JSON.stringify([account, name, newest, newest < 0 ? 0 : fileSize(files, `${path}/msgs/${newest}.blk`)]),
+    );
   }
   return hash.digest("hex").slice(0, 16);
 }
 
 /** Returns the size of a stream's blocks on the disk. */
 export function storedBytesOf(files: Files, path: string): number {
-  return blocksOf(files, path).reduce((sum, number) => sum + sizeOf(files, `${path}/msgs/${number}.blk`), 0);
+  return blocksOf(files, path).reduce((sum, number) => sum + fileSize(files, `${path}/msgs/${number}.blk`), 0);
 }
 
 function blocksOf(files: Files, path: string): number[] {
   return directoryFolder(files, path).list("msgs").filter((name) => /^(0|[1-9]\d*)\.blk$/.test(name))
     .map((name) => parseInt(name, 10));
-}
-
-function sizeOf(files: Files, path: string): number {
-  const file = files.open(path, { mode: "read" });
-  try {
-    return file.size();
-  } finally {
-    file.close();
-  }
 }

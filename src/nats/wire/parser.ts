@@ -5,6 +5,8 @@
  * bytes.
  */
 import { Shape, Verb, type VerbRule } from "./verbs.ts";
+import { textOf } from "./frames.ts";
+import type { ByteText } from "../../protocol/byte_text.ts";
 
 /** Why parsing has stopped permanently. */
 export const Failure = {
@@ -368,4 +370,9 @@ function afterBlanks(buffer: Uint8Array, at: number, end: number): number {
 
 function lower(byte: number): number {
   return byte >= 65 && byte <= 90 ? byte + 32 : byte;
+}
+
+/** Returns an argument of the control line that the parser has read. */
+export function token(parser: FrameParser, index: number): ByteText {
+  return textOf(parser.buffer, parser.tokens[2 * index]!, parser.tokens[2 * index + 1]!);
 }

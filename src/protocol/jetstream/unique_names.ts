@@ -1,4 +1,5 @@
 /** Derives names for streams and consumers, which allow fewer characters than channels and durables do. */
+import { fnv1a } from "../text.ts";
 
 /** JetStream allows 255 characters; the rest is reserved for the suffix that makes a name unique. */
 const LONGEST = 200;
@@ -45,7 +46,5 @@ function plain(text: string): string {
 
 /** FNV-1a over UTF-16 units, eight hexadecimal digits. */
 function hash(text: string): string {
-  let value = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) value = Math.imul(value ^ text.charCodeAt(i), 0x01000193);
-  return (value >>> 0).toString(16).padStart(8, "0");
+  return fnv1a(text).toString(16).padStart(8, "0");
 }

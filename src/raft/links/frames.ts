@@ -3,6 +3,7 @@
  * ping to which any byte is the reply. On an encrypted link, frames travel inside records, which are frames themselves.
  */
 import { Malformed } from "../../protocol/varint.ts";
+import { writeU32 } from "../../protocol/bytes.ts";
 
 export const LENGTH_BYTES = 4;
 /** The largest NATS message (`max_pending`, 64 MiB) plus its envelopes. */
@@ -100,7 +101,7 @@ export class FrameBuffer {
       larger.set(this.#bytes.subarray(0, this.#length));
       this.#bytes = larger;
     }
-    setLength(this.#bytes, this.#length, size);
+    writeU32(this.#bytes, this.#length, size);
     this.#length += LENGTH_BYTES;
     for (const part of parts) {
       this.#bytes.set(part, this.#length);
@@ -128,11 +129,4 @@ export function lengthOf(parts: readonly Uint8Array[]): number {
 
 function lengthAt(bytes: Uint8Array, at: number): number {
   return (bytes[at]! | bytes[at + 1]! << 8 | bytes[at + 2]! << 16 | bytes[at + 3]! << 24) >>> 0;
-}
-
-export function setLength(bytes: Uint8Array, at: number, length: number): void {
-  bytes[at] = length;
-  bytes[at + 1] = length >>> 8;
-  bytes[at + 2] = length >>> 16;
-  bytes[at + 3] = length >>> 24;
 }

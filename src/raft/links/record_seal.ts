@@ -3,7 +3,8 @@
  */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 import { Malformed } from "../../protocol/varint.ts";
-import { LENGTH_BYTES, setLength } from "./frames.ts";
+import { LENGTH_BYTES } from "./frames.ts";
+import { writeU32 } from "../../protocol/bytes.ts";
 
 const CIPHER = "aes-256-gcm";
 const TAG_BYTES = 16;
@@ -24,7 +25,7 @@ export class RecordSeal {
     const sealed = cipher.update(bytes);
     cipher.final();
     const record = new Uint8Array(LENGTH_BYTES + sealed.length + TAG_BYTES);
-    setLength(record, 0, sealed.length + TAG_BYTES);
+    writeU32(record, 0, sealed.length + TAG_BYTES);
     record.set(sealed, LENGTH_BYTES);
     record.set(cipher.getAuthTag(), LENGTH_BYTES + sealed.length);
     return record;

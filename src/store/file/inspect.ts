@@ -9,6 +9,7 @@ import { Checksum, crcProblem, IEEE, RecordScanner, VERSION_SIZE, versionProblem
 import { listChannelFolders } from "./channel_folder.ts";
 import { join } from "./context.ts";
 import { SEGMENT_NAMES } from "./wal/mod.ts";
+import { fileSize } from "../../ports/whole_file.ts";
 
 /** A problem in a file, and its location. */
 export interface Corruption {
@@ -65,13 +66,7 @@ export function hasWriteAheadLog(files: Files, directory: string): boolean {
 }
 
 function hasRecords(files: Files, path: string): boolean {
-  if (!files.exists(path)) return false;
-  const file = files.open(path, { mode: "read" });
-  try {
-    return file.size() > VERSION_SIZE;
-  } finally {
-    file.close();
-  }
+  return files.exists(path) && fileSize(files, path) > VERSION_SIZE;
 }
 
 /** Opens a file for reading. A missing file or a wrong version is reported to `onCorruption`. */

@@ -3,6 +3,7 @@ import { FileFailed, type Files } from "../../ports/files.ts";
 import { type SpaceReserve, StoreFailed } from "../../ports/store.ts";
 import type { Millis, Offset } from "../../protocol/units.ts";
 import { type FileContext, join } from "./context.ts";
+import { fileSize } from "../../ports/whole_file.ts";
 
 const NAME = ".reserve";
 /** The reserve takes this share of a small disk at most. */
@@ -85,11 +86,5 @@ function isDiskFull(error: unknown): boolean {
 }
 
 function sizeOf(files: Files, path: string): Offset {
-  if (!files.exists(path)) return 0;
-  const file = files.open(path, { mode: "read" });
-  try {
-    return file.size();
-  } finally {
-    file.close();
-  }
+  return files.exists(path) ? fileSize(files, path) : 0;
 }

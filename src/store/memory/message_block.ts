@@ -168,8 +168,8 @@ export function findBlock(blocks: readonly MessageBlock[], sequence: Sequence): 
   return index < blocks.length && blocks[index]!.first <= sequence ? index : -1;
 }
 
-/** The first block with messages at or above `sequence`; `blocks.length` if there is none. */
-export function firstBlockFrom(blocks: readonly MessageBlock[], sequence: Sequence): number {
+/** The first block or slice with messages at or above `sequence`; `blocks.length` if there is none. */
+export function firstBlockFrom(blocks: readonly { readonly last: Sequence }[], sequence: Sequence): number {
   let low = 0;
   let high = blocks.length;
   while (low < high) {

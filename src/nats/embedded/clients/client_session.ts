@@ -7,7 +7,7 @@ import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { isReservedDestination } from "../../../protocol/reserved_subjects.ts";
 import { latin1Bytes, NO_RESPONDERS, OK, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
-import { Failure, type FrameParser } from "../../wire/parser.ts";
+import { Failure, type FrameParser, token } from "../../wire/parser.ts";
 import { Verb } from "../../wire/verbs.ts";
 import { type Interested, RecentSubject, type TracedPublish } from "../delivery/mod.ts";
 import { withoutRequestInfo } from "../imports/mod.ts";
@@ -321,10 +321,6 @@ export class ClientSession extends Client {
 /** Whether a pedantic client may publish to a subject: no empty token, no wildcard token. */
 function publishable(subject: string): boolean {
   return validLiteral(subject) && !/(^|\.)[*>](\.|$)/.test(subject);
-}
-
-function token(parser: FrameParser, index: number): ByteText {
-  return textOf(parser.buffer, parser.tokens[2 * index]!, parser.tokens[2 * index + 1]!);
 }
 
 /** Parses decimal digits. Returns 0 for anything else. */

@@ -4,7 +4,7 @@ import { hostPort } from "../../../protocol/addresses.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, PING, PONG, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
-import { Failure, type FrameLimits, type FrameParser } from "../../wire/parser.ts";
+import { Failure, type FrameLimits, type FrameParser, token } from "../../wire/parser.ts";
 import { leafVerbs, Verb } from "../../wire/verbs.ts";
 import type { Account, Relation, ServerLink } from "../delivery/mod.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
@@ -398,8 +398,4 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   override toString(): string {
     return `${hostPort(this.host, this.port)} - lid:${this.id}`;
   }
-}
-
-function token(parser: FrameParser, index: number): ByteText {
-  return textOf(parser.buffer, parser.tokens[2 * index]!, parser.tokens[2 * index + 1]!);
 }

@@ -1,10 +1,10 @@
 /** Handles the lines that arrive on a route. */
 import { accountFromRoute } from "./account_names.ts";
-import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
+import { NO_BYTES } from "../../../protocol/byte_text.ts";
 import { type Account, MEMBER } from "../delivery/mod.ts";
 import { PeerMessage } from "../peers/mod.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
-import { Failure, type FrameParser } from "../../wire/parser.ts";
+import { Failure, type FrameParser, token } from "../../wire/parser.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
 import { isLater } from "../../../protocol/units.ts";
 import { OK, PONG, quoted, textOf, utf8 } from "../../wire/frames.ts";
@@ -202,8 +202,4 @@ export class RouteSession extends Route {
     }
     return this.server.accountOfPeer(this.#accountName);
   }
-}
-
-function token(parser: FrameParser, index: number): ByteText {
-  return textOf(parser.buffer, parser.tokens[2 * index]!, parser.tokens[2 * index + 1]!);
 }

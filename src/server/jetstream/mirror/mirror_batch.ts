@@ -1,5 +1,4 @@
 /** Turns messages of an origin stream into the publish operations of a mirror or source. */
-import { createHash } from "node:crypto";
 import { joined } from "../../../protocol/bytes.ts";
 import {
   type CounterSource,
@@ -15,13 +14,13 @@ import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { type Copied, copyMark, microsFromNanos } from "../../../streaming/mod.ts";
 import type { OriginMessage } from "./mirror_reader.ts";
 import { SubjectRewriting } from "../publish/republishing.ts";
+import { natsHash } from "./source_positions.ts";
 
 /** Limits of one commit. */
 const BYTES_MAX = 256 * 1024;
 const ENTRIES_MAX = 10_000;
 
 const NONE = new Uint8Array(0);
-const HASH_DIGITS = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 const decoder = new TextDecoder();
 /** Conditions that the origin has checked; they would be wrong for a client that republishes the copy. */
 const CONDITIONS = ["Nats-Expected-", "Nats-Batch-"];
@@ -140,11 +139,6 @@ function withHeaders(message: Content, dropped: readonly string[], added: string
  * filters, so a source whose filter changes is not counted twice.
  */
 function counterStreamName({ name, external, consumer }: StreamSource): string {
-  const place = external === undefined ? name : `${name}:${shortHash(external.api)}`;
-  return consumer === undefined ? place : `${place}:C=${shortHash(consumer.name)}`;
-}
-
-function shortHash(text: string): string {
-  const bytes = createHash("sha256").update(text).digest().subarray(0, 8);
-  return Array.from(bytes, (byte) => HASH_DIGITS[byte % HASH_DIGITS.length]).join("");
+  const place = external === undefined ? name : `${name}:${natsHash(external.api)}`;
+  return consumer === undefined ? place : `${place}:C=${natsHash(consumer.name)}`;
 }

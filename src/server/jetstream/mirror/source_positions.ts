@@ -29,7 +29,7 @@ export function natsSourceName(source: StreamSource): readonly [name: string, fi
   return [place.filter((part) => part !== undefined).join(":"), joined("src"), joined("dest")];
 }
 
-function natsHash(text: string): string {
+export function natsHash(text: string): string {
   const digest = createHash("sha256").update(text).digest().subarray(0, HASH_LENGTH);
   return Array.from(digest, (byte) => HASH_DIGITS[byte % HASH_DIGITS.length]).join("");
 }

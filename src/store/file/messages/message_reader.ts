@@ -2,7 +2,7 @@
 import { FileFailed } from "../../../ports/files.ts";
 import { MessagesUnreadable, StoreFailed } from "../../../ports/store.ts";
 import type { Sequence } from "../../../protocol/units.ts";
-import { type ReadCursor, visitBlock } from "../../memory/mod.ts";
+import { firstBlockFrom, type ReadCursor, visitBlock } from "../../memory/mod.ts";
 import type { ReadCache } from "./read_cache.ts";
 import { HEADER_SIZE } from "../format/mod.ts";
 import type { Slice, SliceBlock } from "./slice.ts";
@@ -24,7 +24,7 @@ export function readMessages(
       tail.visit(cursor);
       continue;
     }
-    const slice = slices[firstFrom(slices, cursor.next)];
+    const slice = slices[firstBlockFrom(slices, cursor.next)];
     if (slice === undefined || slice.first >= tail.first) {
       cursor.next = tail.first;
       continue;
@@ -57,16 +57,4 @@ function unreadable(error: unknown, next: Sequence, last: Sequence): unknown {
   if (!(error instanceof StoreFailed || error instanceof FileFailed)) return error;
   const isOfWholeFile = error instanceof StoreFailed || error.code === "not-found";
   return new MessagesUnreadable(next, isOfWholeFile ? last : next, error.message, { cause: error });
-}
-
-/** The index of the first slice that has messages at or above `sequence`. */
-function firstFrom(slices: readonly Slice[], sequence: Sequence): number {
-  let low = 0;
-  let high = slices.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (slices[middle]!.last < sequence) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
