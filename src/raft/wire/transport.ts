@@ -71,7 +71,7 @@ interface Peer {
    * The last whole message that went to the node on a link, and the process that it went to. Each heartbeat and each
    * reply to one clears this, so a process that has missed the message drops frames only until then.
    */
-  sentOnLink: { readonly addressing: LinkAddressing; readonly process: LinkedProcess } | undefined;
+  sentOnLink: { readonly addressing: LinkAddressing; readonly receiver: LinkedProcess } | undefined;
   /** The last whole message that came from the node on a link. */
   receivedOnLink: LinkAddressing | undefined;
 }
@@ -149,15 +149,15 @@ export class Transport {
 
   #sendOnLink(message: Message, peer: Peer): boolean {
     const { directPath, bulk, clock, silence } = this.#options;
-    const process = directPath?.processAt(message.to);
-    if (directPath === undefined || process === undefined || clock.now() - peer.heardAt > silence) return false;
+    const receiver = directPath?.processAt(message.to);
+    if (directPath === undefined || receiver === undefined || clock.now() - peer.heardAt > silence) return false;
     const sent = peer.sentOnLink;
-    if (sent?.process === process && sent.addressing.covers(message, peer.boot)) {
-      return directPath.send(process.nodeId, encodeAppendFrame(message, sent.addressing));
+    if (sent?.receiver === receiver && sent.addressing.covers(message, peer.boot)) {
+      return directPath.send(receiver.nodeId, encodeAppendFrame(message, sent.addressing));
     }
     const envelope = this.#envelopeFor(peer, bulk);
-    if (!directPath.send(process.nodeId, encodeParts(message, envelope))) return false;
-    if (process.offer.appends) peer.sentOnLink = { addressing: new LinkAddressing(envelope, message), process };
+    if (!directPath.send(receiver.nodeId, encodeParts(message, envelope))) return false;
+    if (receiver.offer.appends) peer.sentOnLink = { addressing: new LinkAddressing(envelope, message), receiver };
     return true;
   }
 
