@@ -352,11 +352,6 @@ export class Raft {
     return this.#leader?.isCalm ?? false;
   }
 
-  /** Whether every written entry is known to be committed. New entries then have no others to share a round with. */
-  get isPipelineEmpty(): boolean {
-    return this.#state.log.written <= this.#state.log.commit;
-  }
-
   /** Whether there are entries that this node does not know to be committed. */
   get hasUncommitted(): boolean {
     return this.#state.log.lastIndex > this.#state.log.commit;

@@ -302,13 +302,9 @@ export class RaftNode {
     this.#nextTurn.schedule();
   }
 
-  /**
-   * Ends a batch of inputs. The turn runs at once, unless one has just run and its entries are in flight; then further
-   * inputs may share the next fsync.
-   */
+  /** Ends a batch of inputs. The turn runs at once unless one has just run; then further inputs may share its fsync. */
   endBatch(): void {
-    if (!this.#nextTurn.isDue) return;
-    if (this.raft.isPipelineEmpty || this.#deps.clock.now() - this.#turnedAt >= TURN_INTERVAL) this.turn();
+    if (this.#nextTurn.isDue && this.#deps.clock.now() - this.#turnedAt >= TURN_INTERVAL) this.turn();
   }
 
   /** As {@link endBatch}, for replies from other nodes. Under light load a client is waiting for exactly this input. */
