@@ -87,7 +87,7 @@ export interface Nats {
   /** Where MQTT clients connect, if they can. */
   readonly mqttUrl?: string;
   readonly mqtt?: MqttHost;
-  /** A connection for one purpose; `role` names it in logs and monitoring (`general`, `raft` …). */
+  /** A connection for one purpose; `role` names it in logs and monitoring (`general`, `raft` ...). */
   connect(role: string): Awaitable<MessageBus>;
   /** A connection that monitoring does not list. Absent with an external server. */
   connectUnlisted?(): MessageBus;

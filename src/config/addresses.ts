@@ -47,7 +47,7 @@ export interface NatsUrl extends Address {
   readonly address: string;
 }
 
-/** Parses a URL; a missing host or port is empty. Throws a ConfigError `parse "…": …` if the URL is malformed. */
+/** Parses a URL; a missing host or port is empty. Throws a ConfigError `parse "...": ...` if the URL is malformed. */
 export function parseNatsUrl(text: string): NatsUrl {
   const fault = urlFault(text);
   if (fault !== undefined) throw new ConfigError(`parse ${quoted(text)}: ${fault}`);

@@ -5,7 +5,7 @@
 
 import type { Millis, Nanos } from "../protocol/units.ts";
 
-/** A connection could not be made, or broke. `code` is the operating system's (`ECONNREFUSED` …) where there is one. */
+/** A connection could not be made, or broke. `code` is the operating system's (`ECONNREFUSED` ...) where there is one. */
 export class NetworkFailed extends Error {
   override readonly name = "NetworkFailed";
   constructor(readonly code: string, message: string, options?: { cause?: unknown }) {

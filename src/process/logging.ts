@@ -4,7 +4,6 @@ import {
   fileSink,
   type LogSettings,
   type LogSink,
-  openSyslog,
   processId,
   programName,
   ServerLog,
@@ -35,5 +34,6 @@ async function openSink({ nats, streaming }: Options): Promise<LogSink> {
   if (nats.logFile !== "") return fileSink({ path: nats.logFile, sizeLimit: nats.logSizeLimit, pid: processId });
   const address = syslogTarget(nats);
   if (address === undefined) return terminalSink();
+  const { openSyslog } = await import("../system/syslog.ts");
   return await openSyslog({ address, tag: streaming.syslogName || programName(), pid: processId });
 }

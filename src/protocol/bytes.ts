@@ -9,7 +9,7 @@ export interface ByteRun {
   readonly end: Offset;
 }
 
-/** Copies `from[start, end)` to `into[at…]`. Short ranges use a loop, which is faster than creating a view. */
+/** Copies `from[start, end)` to `into[at...]`. Short ranges use a loop, which is faster than creating a view. */
 export function copyBytes(from: Uint8Array, start: Offset, end: Offset, into: Uint8Array, at: Offset): Offset {
   const length = end - start;
   if (length < 48) {

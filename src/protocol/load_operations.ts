@@ -1,7 +1,7 @@
 /**
  * The operations that load a stream from a backup or from another server's store, with its sequences and timestamps.
  *
- *     create channel, begin load → load messages … → finish load
+ *     create channel, begin load -> load messages ... -> finish load
  *
  * In between the stream is sealed, captures no subjects and has a name that no request can address. It therefore never looks
  * whole before it is, and the leader after a failure can recognise and delete it.

@@ -11,7 +11,7 @@ const SERVER_PREFIXES: readonly string[] = [
   "$SYS.",
 ];
 
-/** `$JS.<domain>.API.$KV.…` is a bucket's subject in another domain, not a command. */
+/** `$JS.<domain>.API.$KV....` is a bucket's subject in another domain, not a command. */
 const JETSTREAM_COMMAND = /^\$JS\.(ACK\.|FC\.|([^.]+\.)?API\.(?!\$))/;
 
 const encoder = new TextEncoder();

@@ -172,8 +172,8 @@ export class Machine {
    * The first of a publish's two phases: returns the messages to store, if its first one gets the sequence after
    * `last`.
    *
-   *     stage → the store appends and flushes → apply
-   *                                           → unstage, if the store is full
+   *     stage -> the store appends and flushes -> apply
+   *                                           -> unstage, if the store is full
    *
    * The stream's index, message ids and source positions include a staged publish immediately, because the next publish
    * of the same flush depends on them. `Channel.last` does not, so consumers cannot reach a staged message. Every

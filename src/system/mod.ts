@@ -3,7 +3,7 @@
  * Knows Deno, `node:fs`, `node:tls` and the ports. No other folder uses the runtime's APIs.
  * Must not know what the server does with them.
  *
- * `http.ts` is imported directly, because only the monitoring port needs it.
+ * `http.ts` and `syslog.ts` are imported directly, because few servers need them.
  */
 export { keyPairFault } from "./certificates.ts";
 export { systemClock } from "./clock.ts";
@@ -15,7 +15,6 @@ export { isAnyHost } from "./any_address.ts";
 export { machineAddresses, systemNetwork } from "./network.ts";
 export { type LogSettings, type LogSink, ServerLog, terminalSink, timeOfDay } from "./log.ts";
 export { fileSink } from "./log_file.ts";
-export { openSyslog } from "./syslog.ts";
 export { interrupted, onSignals } from "./signals.ts";
 export { memoryLimit } from "./memory_limit.ts";
 export { keepWithin } from "./memory_pressure.ts";

@@ -13,7 +13,7 @@ const OPTIONAL = [
   ...["server/jetstream/", "protocol/jetstream/mod.ts", "compose/import_host.ts", "interop/"],
   ...["server/admin/", "streaming/inspection.ts", "commands/operator/"],
   ...["server/monitoring/reports.ts", "process/monitor.ts", "process/page_login.ts", "system/http.ts"],
-  ...["store/file/", "store/sql/", "store/encryption/", "nats/client/"],
+  ...["system/syslog.ts", "store/file/", "store/sql/", "store/encryption/", "nats/client/"],
   ...["nats/embedded/tracing/", "nats/embedded/routes/routes.ts", "nats/embedded/leaves/leaves.ts"],
 ];
 

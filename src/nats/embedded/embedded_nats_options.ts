@@ -50,7 +50,7 @@ export interface UserOptions {
 }
 
 export interface NkeyUserOptions {
-  /** The user's public key, `U…`. */
+  /** The user's public key, `U...`. */
   readonly nkey: string;
   readonly permissions?: PermissionRules;
   readonly account?: string;

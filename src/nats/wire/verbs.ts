@@ -50,7 +50,7 @@ export interface VerbRule {
   /** The minimum and maximum number of arguments. Another count is malformed. */
   readonly least: number;
   readonly most: number;
-  /** Whether the first argument may follow at once, as in `CONNECT{…}`. */
+  /** Whether the first argument may follow at once, as in `CONNECT{...}`. */
   readonly blankOptional: boolean;
 }
 

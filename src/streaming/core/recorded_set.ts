@@ -2,7 +2,7 @@
  * A set of sequences that a standalone server stores in metadata records. Each record covers a fixed span of sequences,
  * so its size is bounded and a change rewrites only its own span.
  *
- *     <prefix><span>  →  <first> <last> ...     the ranges of the span's sequences
+ *     <prefix><span>  ->  <first> <last> ...     the ranges of the span's sequences
  */
 import { assert } from "../../protocol/assert.ts";
 import { sequencesIn } from "../../protocol/sequence_runs.ts";

@@ -263,7 +263,7 @@ export interface State {
   /** By connection id (its bytes as Latin-1 text). The latest registration owns it. */
   readonly clientsByConnId: Map<string, Client>;
   readonly channels: Map<string, Channel>;
-  /** Lower-cased name → channel: names must differ in more than case. */
+  /** Lower-cased name -> channel: names must differ in more than case. */
   readonly channelsByFold: Map<string, Channel>;
   /** The streams of all accounts, by `qualifiedName`. */
   readonly streams: Map<string, StreamChannel>;
