@@ -7,7 +7,7 @@ import type { MessageBus } from "../ports/message_bus.ts";
 import type { Seal } from "../ports/seal.ts";
 import type { Store } from "../ports/store.ts";
 import { bufferSizes } from "../protocol/buffer_sizes.ts";
-import { StartFailed } from "../protocol/errors.ts";
+import { messageOf, StartFailed } from "../protocol/errors.ts";
 import type { Page } from "../protocol/json_page.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
@@ -15,6 +15,7 @@ import {
   clusterLines,
   identityLines,
   limitsTable,
+  loadFailover,
   loadFaultTolerance,
   loadPartitions,
   type Partitions,
@@ -27,7 +28,7 @@ import {
 import type { PausablePart } from "../disk_stall/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
-import { ImportHost } from "./import_host.ts";
+import type { ImportHost } from "./import_host.ts";
 import { jetStreamLines } from "./jetstream_banner.ts";
 import { JetStreamHost } from "./jetstream_host.ts";
 import { Lifecycle } from "./lifecycle.ts";
@@ -92,7 +93,8 @@ class Serving implements RunningServer {
   /** Encrypts the journal's files, if encryption is enabled. */
   #seal: Seal | undefined;
   #jetstream!: JetStreamHost;
-  #import!: ImportHost;
+  /** Set if JetStream is enabled. */
+  #import: ImportHost | undefined;
 
   constructor(options: Options, host: Host, plugins: Plugins) {
     this.#host = host;
@@ -106,13 +108,12 @@ class Serving implements RunningServer {
     this.#options = options;
     this.#choice = choice;
     this.#registry = registry;
-    this.#seal = undefined;
+    this.#seal = this.#import = undefined;
     this.#part = Part && new Part(host.system, (reason) => this.#fail(reason, 1));
     this.#system = systemOf(host.system, this.#part);
     this.#lifecycle = new Lifecycle(options, this.serverId, host.system.clock.wall());
     this.#monitoring = new Monitoring(options, host, this.#lifecycle, this.#part);
     this.#jetstream = new JetStreamHost(options.nats, host.system, this.#lifecycle, this.#report.bind(this));
-    this.#import = new ImportHost(options, host.system, this.#lifecycle, this.#report.bind(this));
     this.#journal = registry.get("journal", choice.journal);
     this.#store = registry.get("store", choice.store);
   }
@@ -165,6 +166,10 @@ class Serving implements RunningServer {
 
   async #prepareStore(): Promise<Store> {
     this.#journal.check(this.#options);
+    if (this.#options.nats.jetstream) {
+      const { ImportHost } = await import("./import_host.ts");
+      this.#import = new ImportHost(this.#options, this.#host.system, this.#lifecycle, this.#report.bind(this));
+    }
     await this.#leaveCluster();
     return this.#lifecycle.store = await this.#openStore();
   }
@@ -197,7 +202,7 @@ class Serving implements RunningServer {
     if (clustered) await this.#jetstream.guideLeadership();
     if (this.#stopped !== undefined) return;
     const started = server.start();
-    const imported = started.then(() => this.#import.run(server, nats, bus));
+    const imported = started.then(() => this.#import?.run(server, nats, bus));
     // A declaration updates an imported stream, so it must not create the stream first.
     const declared = imported.then(() => this.#jetstream.applyDeclarations());
     const attempted = declared.catch(() => {});
@@ -224,7 +229,7 @@ class Serving implements RunningServer {
     const { clock } = this.#host.system;
     const { nats: { jetstream }, streaming: { ftGroup } } = this.#options;
     // A client that saw no streams during an import would create them, so that wait has no limit.
-    const admit = () => this.#import.finished.then(() => nats.greetClients?.());
+    const admit = () => this.#import?.finished.then(() => nats.greetClients?.());
     // A standby may wait for the store indefinitely.
     if (jetstream && ftGroup === "") {
       const cancel = clock.wakeAt(clock.now() + INFO_DELAY_MAX, () => void admit());
@@ -253,7 +258,7 @@ class Serving implements RunningServer {
       onConflict,
     });
     ft.becomeActive().then((active) => active ? this.#serve(bus, store, nats) : undefined)
-      .catch((error: unknown) => this.#fail(error instanceof Error ? error.message : String(error), 1));
+      .catch((error: unknown) => this.#fail(messageOf(error), 1));
   }
 
   async #checkPartitions(nats: Nats): Promise<void> {
@@ -423,15 +428,16 @@ class Serving implements RunningServer {
         store,
         bus,
         ...(this.#partitions === undefined ? {} : { partitions: this.#partitions }),
+        failover: streaming.cluster.clustered ? await loadFailover() : undefined,
         ...(streaming.administration ? { administration: () => import("../server/admin/mod.ts") } : {}),
         diagnose: (scope) => this.#monitoring.diagnose(scope),
         ...await this.#jetstream.load(nats),
         claimStore: async (recovered) => {
           await nats.serveOwner?.(ownerOf(recovered, this.#lifecycle));
-          await this.#import.prepare(nats, recovered);
+          await this.#import?.prepare(nats, recovered);
           return nats.account;
         },
-        importRecord: () => this.#import.pendingRecord,
+        importRecord: () => this.#import?.pendingRecord ?? {},
         ...(ft === undefined ? {} : { fence: () => ft.fence() }),
         disk: {
           directory: streaming.store === "MEMORY" ? "" : streaming.dir,

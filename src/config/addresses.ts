@@ -47,7 +47,7 @@ export interface NatsUrl extends Address {
   readonly address: string;
 }
 
-/** Parses a URL; a missing host or port is empty. Throws a ConfigError `parse "…": …` if the URL is malformed. */
+/** Parses a URL; a missing host or port is empty. Throws a ConfigError `parse "...": ...` if the URL is malformed. */
 export function parseNatsUrl(text: string): NatsUrl {
   const fault = urlFault(text);
   if (fault !== undefined) throw new ConfigError(`parse ${quoted(text)}: ${fault}`);
@@ -100,5 +100,16 @@ function unescaped(text: string): string {
     return decodeURIComponent(text);
   } catch {
     return text;
+  }
+}
+
+/** What is wrong with a route URL. */
+export function routeFault(route: string): string | undefined {
+  try {
+    parseNatsUrl(route);
+    return undefined;
+  } catch (cause) {
+    if (!(cause instanceof ConfigError)) throw cause;
+    return `error parsing route url [${quoted(route)}]`;
   }
 }

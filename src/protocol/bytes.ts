@@ -9,7 +9,7 @@ export interface ByteRun {
   readonly end: Offset;
 }
 
-/** Copies `from[start, end)` to `into[at…]`. Short ranges use a loop, which is faster than creating a view. */
+/** Copies `from[start, end)` to `into[at...]`. Short ranges use a loop, which is faster than creating a view. */
 export function copyBytes(from: Uint8Array, start: Offset, end: Offset, into: Uint8Array, at: Offset): Offset {
   const length = end - start;
   if (length < 48) {
@@ -73,6 +73,12 @@ export function writeDecimal(value: number, into: Uint8Array, at: Offset): Offse
   return at + digits;
 }
 
+/** Writes the last `count` decimal digits of an integer below 2^31, with leading zeros. Returns the offset after them. */
+export function writeDigits(value: number, count: number, into: Uint8Array, at: Offset): Offset {
+  for (let i = at + count - 1, rest = value | 0; i >= at; i--, rest = rest / 10 | 0) into[i] = 0x30 + rest % 10;
+  return at + count;
+}
+
 /** Concatenates byte arrays. */
 export function joined(pieces: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
@@ -98,4 +104,16 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
 export function grown<T extends Int32Array | Float64Array | Uint8Array>(from: T, into: T): T {
   into.set(from);
   return into;
+}
+
+/** Reads a little-endian number. */
+export function readU32(bytes: Uint8Array, at: number): number {
+  return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
+}
+
+export function writeU32(into: Uint8Array, at: number, value: number): void {
+  into[at] = value;
+  into[at + 1] = value >>> 8;
+  into[at + 2] = value >>> 16;
+  into[at + 3] = value >>> 24;
 }

@@ -2,27 +2,18 @@
  * What the server decides: who is connected, which messages go to whom, and when again.
  * Knows the protocol's words; state goes in and comes out as plain data and effects.
  * Must not know clocks, sockets, files, stores, consensus, or whether it runs standalone.
+ *
+ * `inspection.ts` is imported directly, because a running server seldom needs it.
  */
 export {
-  admitChannelRemoval,
   admitClose,
   admitConnect,
-  admitEviction,
   admitPing,
-  admitPurge,
   admitSubscribe,
   admitUnsubscribe,
   askedStart,
   type Backlog,
   backlogOf,
-  type Condition,
-  type ConditionName,
-  conditionNameOf,
-  conditionOf,
-  type ConditionPage,
-  conditionPage,
-  CONDITIONS,
-  conditionText,
   copiedBy,
   COPY_PREFIX,
   copyKey,
@@ -30,28 +21,14 @@ export {
   type Destination,
   type Durable,
   durableOf,
-  durableRestoration,
   durablesOf,
-  findSeen,
   inboxOf,
-  isStalled,
   type Leader,
   missedBy,
   movedTo,
   namesOf,
-  nextFor,
-  refusalToStart,
-  removalToJetStream,
-  repositioning,
-  type SeenChannel,
-  shapeOf,
   sharedDurable,
-  startOf,
   startTime,
-  type SubscribeContext,
-  subscriptionRemoval,
-  type SubscriptionShape,
-  undeliveredTo,
 } from "./stan/mod.ts";
 export {
   accountState,
@@ -71,11 +48,11 @@ export {
   filtersOf,
   hasIndex,
   type IndexedChannel,
+  indexedSelectionOf,
   indexOf,
   isAhead,
   isIndexed,
   ownerOf,
-  publishTime,
   type QueueGroup,
   rebuildProblem,
   recordOf,
@@ -89,11 +66,9 @@ export {
   type Stream,
   type StreamChannel,
   type StreamEffect,
-  type StreamLimits,
   streamsOf,
   type Subscription,
   timestampsOf,
-  type WakeKey,
 } from "./core/mod.ts";
 export {
   ackCapacity,
@@ -104,7 +79,6 @@ export {
   purgeFilterOf,
 } from "./consumers/mod.ts";
 export {
-  type Arrival,
   conditionsOfCopy,
   type Copied,
   copyMark,
@@ -112,7 +86,6 @@ export {
   firstRefusalOfBatch,
   goneAt,
   isOfInterest,
-  isRetained,
   lastOriginTime,
   type Micros,
   microsFromNanos,
@@ -122,6 +95,7 @@ export {
   refusalToCapture,
   removedRanges,
   scheduleOf,
+  schedulesOf,
   sizeOf,
   type StreamSummary,
   summaryOf,
@@ -134,11 +108,8 @@ export {
   type SubjectMessages,
   SubjectPatterns,
 } from "./contents/mod.ts";
-export type { FinishedMessages } from "./retention/mod.ts";
 export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
-export { isBackedUp, messageIds, streamState } from "./stream_state.ts";
-export { withPresumedAcks } from "./retention/mod.ts";
 export { DIGEST_SCHEME } from "./digest.ts";
 export * from "./machine.ts";
 export * from "./recovery/mod.ts";

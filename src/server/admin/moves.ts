@@ -1,14 +1,7 @@
 /** The admin commands that migrate durables and durable groups to JetStream and back. Each is safe to repeat. */
 import { isRefusal } from "../../protocol/outcomes.ts";
-import {
-  type Channel,
-  type Destination,
-  inboxOf,
-  movedTo,
-  removalToJetStream,
-  repositioning,
-  type Subscription,
-} from "../../streaming/mod.ts";
+import { type Channel, type Destination, inboxOf, movedTo, type Subscription } from "../../streaming/mod.ts";
+import { removalToJetStream, repositioning } from "../../streaming/inspection.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { subscriptionCopy } from "./backups.ts";
 import { findChannel } from "./channels.ts";
@@ -16,6 +9,7 @@ import { commit, commitBarrier } from "../publish/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { placeDurable } from "./restorations.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
+import { required } from "../../protocol/assert.ts";
 
 /** The attempts to migrate a durable while its clients reconnect. */
 const TRIES = 5;
@@ -57,7 +51,9 @@ function obstacleToMove(members: readonly Subscription[], consumer: Destination,
   if (sub !== undefined) {
     return {
       kind: "refused",
-      text: `JetStream clients use it here, as consumer "${sub.consumer!.name}": delete that`,
+      text: `JetStream clients use it here, as consumer "${
+        required(sub.consumer, "the subscription's consumer").name
+      }": delete that`,
     };
   }
   if (!one.isDurable) return { kind: "refused", text: "it is not durable: there is no place to be kept" };

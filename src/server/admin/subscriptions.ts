@@ -2,18 +2,14 @@
 import type { SubscriptionView } from "../../protocol/administration.ts";
 import type { Operation, Start } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome, refused } from "../../protocol/outcomes.ts";
+import { type Channel, consumerInUse, movedTo, ownerOf, type Subscription } from "../../streaming/mod.ts";
 import {
-  type Channel,
   conditionOf,
   conditionPage,
-  consumerInUse,
-  movedTo,
-  ownerOf,
   refusalToStart,
   repositioning,
-  type Subscription,
   subscriptionRemoval,
-} from "../../streaming/mod.ts";
+} from "../../streaming/inspection.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
 import { commit } from "../publish/mod.ts";
@@ -50,7 +46,7 @@ export function subscriptionCommands(deps: AdminDependencies): AdminHandlers {
           const inUse = subscriptions.find(({ consumer }) =>
             consumer?.group.members.some((member) => !subscriptions.includes(member))
           );
-          if (inUse !== undefined) return refused(consumerInUse(inUse.consumer!));
+          if (inUse?.consumer !== undefined) return refused(consumerInUse(inUse.consumer));
           const consumersLast = subscriptions.toSorted((a, b) => Number(isConsumerSub(a)) - Number(isConsumerSub(b)));
           return consumersLast.flatMap((each) => subscriptionRemoval(state, each, newInbox(deps)));
         },

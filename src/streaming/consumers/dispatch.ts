@@ -27,10 +27,10 @@ import {
   selectionOf,
   setDeadline,
 } from "../core/mod.ts";
-import { isRetained } from "../streams/mod.ts";
 import { countUp, offerQueued, proposeAck } from "../stan/mod.ts";
 import { queueByKey, resumeKeyOrder } from "./key_dispatch.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
+import { required } from "../../protocol/assert.ts";
 
 /**
  * At most `limit` messages to offer next, in order: queued redeliveries, then new ones. `first`: the store's first
@@ -75,7 +75,7 @@ function newMessages(consumer: Consumer, limit: number): Sequence[] {
   if (selected !== undefined) return selected.filter((sequence) => sequence <= last);
   const sequences: Sequence[] = [];
   for (let sequence = after + 1; sequence <= last && sequences.length < limit; sequence++) {
-    if (isRetained(stream, sequence)) sequences.push(sequence);
+    if (stream.contents.retains(sequence)) sequences.push(sequence);
   }
   return sequences;
 }
@@ -86,7 +86,7 @@ function newMessages(consumer: Consumer, limit: number): Sequence[] {
  */
 export function priorDeliveries(consumer: Consumer, sequence: Sequence): number | undefined {
   const { group, sub, dispatch } = consumer;
-  if (!isRetained(sub.channel.stream, sequence) || sequence < sub.channel.expiredBefore) return undefined;
+  if (!sub.channel.stream.contents.retains(sequence) || sequence < sub.channel.expiredBefore) return undefined;
   if (sequence > group.lastSent) return 0;
   if (!dispatch.redeliveryQueue.has(sequence)) return undefined;
   return awaitsFirstDelivery(consumer, sequence) ? 0 : (group.redeliveries.get(sequence) ?? 0) + 1;
@@ -123,7 +123,7 @@ export function markSent(context: Context, consumer: Consumer, sequence: Sequenc
 
 /** The message is recorded as pending already. */
 function markFirstByKey(context: Context, consumer: Consumer, sequence: Sequence, now: Millis): void {
-  consumer.dispatch.keys!.unsent.delete(sequence);
+  required(consumer.dispatch.keys, "the consumer's keys").unsent.delete(sequence);
   consumer.numbers.set(sequence, consumer.delivered);
   awaitAck(context, consumer, sequence, now);
   // A report of its redelivery count makes the followers start its ack wait again.

@@ -17,11 +17,11 @@ import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { refusalToCreate } from "../streams/mod.ts";
-import { connIdKey } from "./clients.ts";
 import { refusalOfMoved } from "./moved.ts";
 import { startOf } from "./start_position.ts";
 import { type Client, hasIndex, type State } from "../core/mod.ts";
 import { refusalToAttach, refusalToEnd } from "./subscription_lifecycle.ts";
+import { latin1 } from "../../protocol/bytes.ts";
 
 const CLIENT_ID = /^[a-zA-Z0-9_-]+$/;
 /** The shortest ack wait that a client may ask for, in seconds; {@link Text.invalidAckWait} names it. */
@@ -51,8 +51,7 @@ export interface SubscribeContext {
 }
 
 /** The checks of a subscribe request that need no state. `undefined` when it passes. */
-function fieldProblem(request: SubscriptionRequest | undefined): Refusal | undefined {
-  if (request === undefined) return refused(Text.invalidSubscribeRequest);
+function fieldProblem(request: SubscriptionRequest): Refusal | undefined {
   if (request.clientId === "") return refused(Text.clientIdMissing);
   if (request.ackWaitInSecs < ACK_WAIT_MIN) return refused(Text.invalidAckWait);
   if (request.maxInFlight < 1) return refused(Text.invalidMaxInFlight);
@@ -71,9 +70,10 @@ export function admitSubscribe(
   request: SubscriptionRequest | undefined,
   context: SubscribeContext,
 ): Subscribe | Refusal {
+  if (request === undefined) return refused(Text.invalidSubscribeRequest);
   const problem = fieldProblem(request);
   if (problem !== undefined) return problem;
-  const { clientId, subject: channel, queueGroup, inbox, maxInFlight, ackWaitInSecs, durableName } = request!;
+  const { clientId, subject: channel, queueGroup, inbox, maxInFlight, ackWaitInSecs, durableName } = request;
   if (!state.clients.has(clientId)) return refused(Text.unknownClientId);
   const refusal = refusalToCreate(state, channel);
   if (refusal !== undefined) return refusal;
@@ -88,7 +88,7 @@ export function admitSubscribe(
     maxInFlight,
     ackWaitInSecs,
     durableName,
-    start: startOf(request!, context.first, context.sequenceAtTime),
+    start: startOf(request, context.first, context.sequenceAtTime),
     replaceDurable: context.replaceDurable,
   };
   const existing = state.channels.get(channel);
@@ -120,6 +120,6 @@ export function admitClose(state: State, request: CloseRequest | undefined): Dis
 
 /** Finds the client that sent a ping. The caller drops empty and undecodable pings without a reply. */
 export function admitPing(state: State, request: Ping): { readonly kind: "known"; readonly client: Client } | Refusal {
-  const client = state.clientsByConnId.get(connIdKey(request.connId));
+  const client = state.clientsByConnId.get(latin1(request.connId));
   return client === undefined ? refused(Text.unknownConnection) : { kind: "known", client };
 }

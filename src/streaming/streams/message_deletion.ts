@@ -1,6 +1,6 @@
 /** Deleting single messages. A channel-backed stream keeps their sequences, because its store keeps their records. */
 import { Text } from "../../protocol/errors.ts";
-import { COUNTER_CHANGED } from "../../protocol/jetstream/mod.ts";
+import { COUNTER_CHANGED } from "../../protocol/jetstream/core.ts";
 import type { DeleteMessage } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
@@ -41,11 +41,6 @@ export function deleteMessage(context: Context, operation: DeleteMessage): Outco
   // The store must not begin before the stream does: deleted sequences below the first message are forgotten.
   trim(context, channel);
   return { kind: "done" };
-}
-
-/** Whether the stream still has a message that its store has. */
-export function isRetained({ contents }: Stream, sequence: Sequence): boolean {
-  return contents.retains(sequence);
 }
 
 /** Removes the messages below `first` from a channel-backed stream, together with the deleted sequences among them. */

@@ -23,7 +23,7 @@ export {
 export { needsIndex } from "./index_building.ts";
 export { removedRanges } from "./index_snapshot.ts";
 export { isOfInterest, retainArrival } from "./arrivals.ts";
-export { deleteMessage, forgetDeleted, isRetained, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
+export { deleteMessage, forgetDeleted, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
 export {
   type Copied,
   copyMark,
@@ -44,7 +44,7 @@ export { purge } from "./purge.ts";
 export { isLeftByRestore, markRestore, recoverRestoreMark } from "./restore_marks.ts";
 export { type Arrival, goneAt, limit, NEVER, sizeOf, take, trim } from "./retention.ts";
 export { concatenation, fieldOf, type Pieces, type Writing } from "./snapshot_pieces.ts";
-export { addSchedule, enableSchedules, firingMark, loadSchedule, scheduleOf } from "./schedules.ts";
+export { addSchedule, enableSchedules, firingMark, loadSchedule, scheduleOf, schedulesOf } from "./schedules.ts";
 export { afterStreamChange, beforeStreamChange, measured, refusalBySeal } from "./stream_changes.ts";
 export { restoreStreamFrom, StreamSnapshot, writeStream } from "./stream_snapshot.ts";
 export { readSummary, resume, type StreamSummary, summaryOf } from "./stream_summary.ts";

@@ -2,7 +2,7 @@
  * The first phase of a publish to a stream: see `Machine.stage`. Every node checks the preconditions of each message in
  * log order, before it is stored, and has the same result.
  */
-import { MILLISECOND } from "../../protocol/jetstream/mod.ts";
+import { MILLISECOND } from "../../protocol/jetstream/core.ts";
 import type { PackedMessages, Publish } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context, StagedPublish, StoredMessages, Stream } from "../core/mod.ts";
@@ -17,11 +17,11 @@ import { Staging } from "./staging.ts";
 /** Stages a publish whose first message would get the sequence after `last`, and returns the messages to store. */
 export function stage(context: Context, publish: Publish, last: Sequence): StoredMessages {
   const channel = context.state.channels.get(publish.channel);
-  const stream = channel?.stream;
-  if (stream === undefined) return publish.messages;
+  if (channel?.stream === undefined) return publish.messages;
+  const { stream } = channel;
   const { messages, time } = publish;
   if (stream.staged === 0) beginStaging(stream);
-  const staging = new Staging(channel!, messages, last, Number(time / BigInt(MILLISECOND)));
+  const staging = new Staging(channel, messages, last, Number(time / BigInt(MILLISECOND)));
   const stageAll = () => {
     for (let i = 0; i < messages.count;) i += stageNext(staging, messages, i);
   };
@@ -62,7 +62,7 @@ function stageNext(staging: Staging, messages: PackedMessages, i: number): numbe
 /** Removes and returns the result of a staged publish. */
 export function takeStaged(context: Context, publish: Publish): StagedPublish | undefined {
   const stagedPublish = context.stagedPublishes.get(publish);
-  if (context.stagedPublishes.delete(publish)) stagedPublish!.stream.staged--;
+  if (stagedPublish !== undefined && context.stagedPublishes.delete(publish)) stagedPublish.stream.staged--;
   return stagedPublish;
 }
 
