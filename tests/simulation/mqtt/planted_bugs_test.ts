@@ -17,9 +17,9 @@ const BUGS: readonly PlantedBug[] = [
     caughtBy: ["delivered as promised"],
     plant: () =>
       replace(Publications.prototype, "publish", (original) =>
-        function (this: Publications, publication) {
+        async function (this: Publications, publication) {
           publication.session.receipts.delete(publication.id);
-          return original.call(this, publication);
+          await original.call(this, publication);
         }),
   },
 ];

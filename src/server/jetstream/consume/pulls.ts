@@ -25,7 +25,7 @@ export function pullOperations(deps: PullOperationDependencies): ApiOperations {
         const { names: [, name = ""], reply, text } = request;
         const channel = findStream(deps.machine, request);
         const shown = channel === undefined ? undefined : findConsumer(channel, name);
-        const consumer = channel?.consumers.get(name) ?? (shown && await adopt(deps, channel!, shown));
+        const consumer = channel?.consumers.get(name) ?? (channel && shown && await adopt(deps, channel, shown));
         if (consumer === undefined) return sendNoResponders(deps.bus, reply, request.subject);
         deps.services.ask(consumer, reply, text);
       },
