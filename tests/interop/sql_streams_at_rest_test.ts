@@ -31,6 +31,25 @@ for (const kind of ["postgres", "mysql"] as const) {
     }
   });
 
+  scenario("prev_key changes the key, and is required while messages need it", async (fixture, store) => {
+    const argsWith = (keys: string) => {
+      Deno.writeTextFileSync(`${fixture.folder}/x.conf`, `jetstream { ${keys} }`);
+      return ["-c", "x.conf", ...store];
+    };
+    const expected = [];
+    for (const [key, keys] of [["a", "key: old"], ["b", "key: new, prev_key: old"]] as const) {
+      const { server, url } = await fixture.server(argsWith(keys));
+      const connection = await connect({ servers: url });
+      const bucket = await new Kvm(connection).create("b");
+      await bucket.put(key, "v");
+      expected.push(key);
+      assert.deepEqual(await Array.fromAsync(await bucket.keys()), expected);
+      await connection.close();
+      await server.terminate();
+    }
+    await fixture.launch(["-p", "-1", ...argsWith("key: new")]).line(/under an earlier encryption key/);
+  });
+
   scenario("a mirror with long and short gaps continues after a kill", async (fixture, store) => {
     const copied: number[] = [];
     for (const sequences of [[FAR, FAR + 1, FAR + 4, 2 * FAR], [2 * FAR + 2, 3 * FAR]]) {

@@ -30,3 +30,19 @@ for (const [kind, config] of [["plain", ""], ["encrypted", "streaming { encrypti
     assert.deepEqual(await back.drain(), ["rare 90"]);
   });
 }
+
+const withKeys = (keys: string) => `jetstream { store_dir: "/data", ${keys} }`;
+
+siteTest("a cluster changes its key one node at a time", { nodes: 3, config: withKeys("key: old") }, async (site) => {
+  const absent = await site.connect("absent", PERSISTENT);
+  await absent.subscribe("a", 2);
+  await absent.disconnect();
+  site.options = { ...site.options, config: withKeys("key: new, prev_key: old") };
+  for (const node of [...site.nodes, ...site.nodes]) {
+    assert.equal(await (await site.leader!.connect("pub")).publish("a", node.name, 2), 0);
+    await node.restart();
+    await site.sleep(2_000);
+  }
+  assert.deepEqual(await (await site.connect("absent", PERSISTENT)).drain(), [..."abcabc"].map((name) => `a ${name}`));
+  assert.deepEqual(site.nodes.map(({ fatal }) => fatal), [undefined, undefined, undefined]);
+});
