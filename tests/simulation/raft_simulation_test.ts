@@ -94,7 +94,7 @@ const DISK_BUGS = [
   {
     file: "wal_format.ts",
     find: "(version === 1 ? crc32c(payload) : payloadChecksum(payload))",
-    replace: "getU32(bytes, at + 28)",
+    replace: "readU32(bytes, at + 28)",
   },
   { file: "hard_state.ts", find: "view.getUint32(0, true) !== crc32c(bytes, 4) || ", replace: "" },
 ];

@@ -17,11 +17,11 @@ const BUGS: readonly PlantedBug[] = [
     caughtBy: ["delivered as promised"],
     plant: () =>
       replace(Publications.prototype, "publish", (original) =>
-        async function (this: Publications, publication) {
+        function (this: Publications, publication) {
           publication.session.receipts.delete(publication.id);
-          await original.call(this, publication);
+          return original.call(this, publication);
         }),
   },
 ];
 
-testCatching(BUGS, (seed) => mqttSimulation.run(seed, { trace: false }));
+testCatching(BUGS, async (seed) => await mqttSimulation.run(seed, { trace: false }));
