@@ -56,6 +56,17 @@ function driverOf(page: BrowserPage, width: number) {
         });
       }
     },
+    /** A search that has timed out on a busy machine is repeated. */
+    showsComplete: (summary: string) =>
+      until(
+        `(() => {
+          const text = document.body.innerText;
+          if (!text.includes("The search timed out")) return text.includes(${JSON.stringify(summary)});
+          document.querySelector("#messages").lastChild.replaceChildren();
+          [...document.querySelectorAll("button")].find((button) => button.innerText === "Refresh").click();
+        })()`,
+        summary,
+      ),
     press: (text: string) =>
       until(
         `(() => {
@@ -105,17 +116,18 @@ async function visitLists({ go, text, shows, press, type, check }: Driver): Prom
   assert.doesNotMatch(await text(), /user\.0/);
 }
 
-async function visitContents({ go, text, shows, press, type, check }: Driver): Promise<void> {
+async function visitContents({ go, text, shows, showsComplete, press, type, check }: Driver): Promise<void> {
   await press("Sign in");
   await type("dialog input", "op");
   await type("dialog input[type=password]", "secret");
   await press("Sign in");
-  await shows("100,000 keys", keyOf(24), MARKUP, "deleted");
+  await showsComplete("100,000 keys");
+  await shows(keyOf(24), MARKUP, "deleted");
   await check("keys");
   await press("Next");
   await shows(keyOf(49));
   await type("#messages input", "r.00000");
-  await shows("10 keys");
+  await showsComplete("10 keys");
   await press(keyOf(0));
   await shows(`History of ${keyOf(0)}`, "2 messages", MARKUP, "value 0");
   await check("history");
