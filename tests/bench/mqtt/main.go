@@ -20,7 +20,7 @@ var (
 	publishers  = flag.Int("publishers", 1, "")
 	subscribers = flag.Int("subscribers", 1, "each gets every message")
 	window      = flag.Int("window", 1, "a publisher's messages in flight")
-	warmUp      = flag.Duration("warm", 4*time.Second, "")
+	warmUp      = flag.Duration("warm", 12*time.Second, "")
 	duration    = flag.Duration("duration", 3*time.Second, "")
 	sessions    = flag.Int("sessions", 0, "measures this many persistent sessions instead")
 )
