@@ -31,6 +31,10 @@ for (const name of goClusterNames().filter((name) => rounds(0, 1) === 1 || FEW.i
     );
     const leader = await Promise.any([...nodes.values()].map((node) => node.leads()));
     await eventually(() => hasMessages(leader, fixture), "the messages that the Go server finds");
+    // A node writes its first snapshot after that line, and does not wait for it at a shutdown.
+    for (const { raft_dir } of Object.values(fixture.nodes)) {
+      await eventually(() => firstSnapshot(`${harness.folder}/${raft_dir}`), "the first snapshot");
+    }
     for (const node of nodes.values()) await node.terminate();
     for (const node of Object.values(fixture.nodes)) {
       const state = takenOver(`${harness.folder}/${node.raft_dir}`, fixture);
@@ -67,12 +71,16 @@ async function hasMessages(leader: ServerProcess, { recovered, acked_up_to }: Go
   return true;
 }
 
-/** The first snapshot: the state as it was taken over, before anything was delivered. */
+function firstSnapshot(directory: string): string | undefined {
+  const indexOf = (name: string) => Number(/-(\d+)\.snapshot$/.exec(name)?.[1]);
+  const names = [...Deno.readDirSync(`${directory}/snapshots`)].map(({ name }) => name);
+  const [first] = names.filter((name) => indexOf(name) >= 0).sort((a, b) => indexOf(a) - indexOf(b));
+  return first && `${directory}/snapshots/${first}`;
+}
+
+/** The state as it was taken over, before anything was delivered. */
 function takenOver(directory: string, { cluster_id, environment }: GoFixture): StateSnapshot {
-  const names = [...Deno.readDirSync(`${directory}/snapshots`)].map((entry) => entry.name);
-  const indexOf = (name: string) => Number(/-(\d+)\.snapshot$/.exec(name)?.[1] ?? Infinity);
-  const first = names.sort((a, b) => indexOf(a) - indexOf(b))[0]!;
-  const { state, sealed } = decodeSnapshot(Deno.readFileSync(`${directory}/snapshots/${first}`), cluster_id);
+  const { state, sealed } = decodeSnapshot(Deno.readFileSync(firstSnapshot(directory)!), cluster_id);
   if (!sealed) return decodeState(state);
   const key = new TextEncoder().encode(environment!.NATS_STREAMING_ENCRYPTION_KEY);
   return decodeState(logSeal({ key, cipher: "AES", random: new SeededRandom(1) }).open(state));
@@ -165,13 +173,14 @@ scenario(
     assert.equal(await forced.exit(), 0, forced.tail());
     const alone = await harness.launch(options).leads();
     await eventually(() => hasMessages(alone, fixture), "the messages that the Go server finds");
+    const directory = `${harness.folder}/test-cluster/b/test-cluster`;
+    await eventually(() => firstSnapshot(directory), "the first snapshot");
     await alone.terminate();
     const again = await harness.launch(options).leads();
     await again.line(
       /read: .*go-server: the log of the Go server that this state is from; "export-go" gives the state back/,
     );
     await again.terminate();
-    const state = takenOver(`${harness.folder}/test-cluster/b/test-cluster`, fixture);
-    assertState("default-paths", state, fixture);
+    assertState("default-paths", takenOver(directory, fixture), fixture);
   },
 );
