@@ -131,7 +131,7 @@ async function outcomesOf(test: Scenario, mode: Mode, size: number, path?: strin
     const client = isWebSocket
       ? await wsconnect({ servers: webSocketUrl, ...login })
       : await connect({ servers: url, tls: TLS, ...login });
-    test.finally(() => client.close());
+    test.closeAtEnd(client);
     return client;
   };
   const logIn = (user: string, isWebSocket = false): Promise<string> =>

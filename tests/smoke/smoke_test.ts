@@ -54,7 +54,7 @@ scenario("a WebSocket client publishes and consumes", async (test) => {
   Deno.writeTextFileSync(`${test.folder}/ws.conf`, `websocket { listen: "127.0.0.1:${port}", no_tls: true }`);
   await test.server(["-js", "-c", "ws.conf"], launch);
   const connection = await wsconnect({ servers: `ws://127.0.0.1:${port}`, reconnect: false, timeout: TIMEOUT });
-  test.finally(() => connection.close());
+  test.closeAtEnd(connection);
   const texts = ["small", "large".repeat(100_000)];
   await createStream(connection, 1);
   await publish(connection, texts);

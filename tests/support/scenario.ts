@@ -1,4 +1,5 @@
 /** A test with real processes. It has its own folder, and everything that it starts is stopped when it ends. */
+import { deadline } from "./deadline.ts";
 import { type LaunchOptions, ServerProcess } from "./server_process.ts";
 import { type ClientOptions, StanClient } from "./stan_client.ts";
 
@@ -36,10 +37,17 @@ export class Scenario {
     this.#undo.push(undo);
   }
 
+  /** Closes `client` at the end without waiting: a WebSocket client's close may never finish once its server is killed. */
+  closeAtEnd(client: { close(): Promise<unknown> }): void {
+    this.finally(() => void client.close());
+  }
+
   async end(failed: boolean): Promise<void> {
     for (const client of this.#clients) client.abandon();
     for (const server of this.servers) await server.kill();
-    for (const undo of this.#undo.reverse()) await undo();
+    for (const undo of this.#undo.reverse()) {
+      await deadline(Promise.resolve(undo()), () => new Error(`the scenario's cleanup did not finish: ${undo}`));
+    }
     if (failed) {
       for (const server of this.servers) console.error(`--- ${server.args.join(" ")}\n${server.tail(15)}`);
     }
