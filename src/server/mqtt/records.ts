@@ -7,6 +7,7 @@ import {
   checkProperties,
   type MqttMessage,
   NEVER_EXPIRES,
+  PACKET_ID_MAX,
   type Qos,
   type SubscriptionRequest,
 } from "../../protocol/mqtt/mod.ts";
@@ -130,40 +131,106 @@ export function encodeRecord(fields: object, message?: MqttMessage): Uint8Array 
   return record;
 }
 
-const isUpTo = (max: number) => (value: unknown) => value === (value as number) >>> 0 && value <= max;
-const isText = (value: unknown) => typeof value === "string";
-const isListOf = (isItem: (value: unknown) => boolean) => (list: unknown) => Array.isArray(list) && list.every(isItem);
+type Check = (value: unknown) => boolean;
+/** Has a check for every field, so a new one cannot be forgotten. */
+type Shape<Fields> = { readonly [Name in keyof Fields]-?: Check };
 
-/** The fields that reach the nodes, which use them without expecting an error. */
-const FIELD_CHECKS: ReadonlyMap<string, (value: unknown) => boolean> = new Map([
-  ["qos", isUpTo(2)],
-  ["identifier", isUpTo(IDENTIFIER_MAX)],
-  ["identifiers", isListOf(isUpTo(IDENTIFIER_MAX))],
-  ["lifetime", isUpTo(NEVER_EXPIRES)],
-  ["denied", isListOf(isText)],
-  ["filter", isText],
-  ["subject", isText],
-]);
+const isUpTo = (max: number): Check => (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= max;
+const isText: Check = (value) => typeof value === "string";
+const isFlag: Check = (value) => typeof value === "boolean";
+const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;
+const isListOf = (isItem: Check): Check => (list) => Array.isArray(list) && list.every(isItem);
+const optional = (check: Check): Check => (value) => value === undefined || check(value);
+const isSequence = isUpTo(Number.MAX_SAFE_INTEGER);
+const isLifetime = optional(isUpTo(NEVER_EXPIRES));
+const isAttempt = optional((value) => isObject(value) && invalidField(ATTEMPT, value) === undefined);
 
-function checkFields(fields: object): void {
-  for (const [name, value] of Object.entries(fields)) {
-    if (value === undefined || FIELD_CHECKS.get(name)?.(value) !== false) continue;
-    throw new TypeError(`a record has an invalid "${name}": restore the stream from a backup, or delete it`);
+const ATTEMPT: Shape<Attempt> = {
+  id: isText,
+  after: isSequence,
+  imported: optional((value) => isObject(value) && Object.values(value).every(isSequence)),
+};
+
+const MESSAGE = { subject: isText, qos: isUpTo(2), retain: isFlag, lifetime: isLifetime };
+
+/** By kind. Timers and the nodes use these fields without expecting an error. */
+const SHAPES: ReadonlyMap<string, Record<string, Check>> = new Map(Object.entries({
+  [Kind.session]: {
+    clientId: isText,
+    node: isText,
+    token: isText,
+    expiry: Number.isFinite,
+    closedAt: Number.isFinite,
+    isPresent: isFlag,
+    sent: isSequence,
+  } satisfies Shape<SessionRecord>,
+  [Kind.subscription]: {
+    filter: isText,
+    qos: isUpTo(2),
+    noLocal: isFlag,
+    retainAsPublished: isFlag,
+    retainHandling: isUpTo(2),
+    identifier: isUpTo(IDENTIFIER_MAX),
+    denied: optional(isListOf(isText)),
+    request: isText,
+  } satisfies Shape<SubscriptionRecord>,
+  [Kind.receipt]: { id: isUpTo(PACKET_ID_MAX), attempt: isAttempt } satisfies Shape<ReceiptRecord>,
+  [Kind.body]: { count: isSequence } satisfies Shape<BodyRecord>,
+  [Kind.entry]: {
+    qos: isUpTo(2),
+    retain: isFlag,
+    identifiers: isListOf(isUpTo(IDENTIFIER_MAX)),
+    shared: isText,
+  } satisfies Shape<Entry>,
+  [Kind.will]: {
+    clientId: isText,
+    token: isText,
+    delay: Number.isFinite,
+    attempt: isAttempt,
+    replaces: optional(isSequence),
+    lifetime: isLifetime,
+  } satisfies Shape<WillRecord & Pick<MqttMessage, "lifetime">>,
+  [Kind.tombstone]: { voids: isSequence } satisfies Shape<Tombstone>,
+}));
+
+function invalidField(shape: Record<string, Check>, fields: Record<string, unknown>): string | undefined {
+  for (const name in shape) if (shape[name]?.(fields[name]) === false) return name;
+}
+
+function checkFields(shape: Record<string, Check>, fields: Record<string, unknown>): void {
+  const name = invalidField(shape, fields);
+  if (name !== undefined) throw new TypeError(`its "${name}" is ${JSON.stringify(fields[name])?.slice(0, 80)}`);
+}
+
+/** A record was not written by a broker, as can happen in a stream that a user has changed or restored. */
+export class RecordInvalid extends Error {
+  override readonly name = "RecordInvalid";
+  readonly code = "invalid";
+  constructor(sequence: Sequence, cause: unknown) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    super(`message ${sequence} is not a valid record (${why}): delete it, or restore the stream`, { cause });
   }
 }
 
-/** Throws if the record was not written by a broker, as can happen to a stream that a user has changed. */
-export function decodeRecord<Fields>(record: Uint8Array): Decoded<Fields> {
-  const end = HEAD + new DataView(record.buffer, record.byteOffset, record.length).getUint32(0);
-  const [fields, described] = JSON.parse(decoder.decode(record.subarray(HEAD, end))) as [Fields, MessageFields?];
-  checkFields(Object(fields));
-  if (described === undefined) return { fields, message: undefined };
-  const [subject, qos, retain, lifetime, length] = described;
-  const [properties, payload] = [record.subarray(end, end + length), record.subarray(end + length)];
+/** Throws RecordInvalid. */
+export function decodeRecord<Fields>(sequence: Sequence, subject: string, record: Uint8Array): Decoded<Fields> {
+  try {
+    const end = HEAD + new DataView(record.buffer, record.byteOffset, record.length).getUint32(0);
+    const [fields, described] = JSON.parse(decoder.decode(record.subarray(HEAD, end))) as [Fields, MessageFields?];
+    checkFields(SHAPES.get(subject.charAt(0)) ?? {}, Object(fields));
+    return { fields, message: described === undefined ? undefined : decodeMessage(described, record.subarray(end)) };
+  } catch (cause) {
+    throw new RecordInvalid(sequence, cause);
+  }
+}
+
+function decodeMessage([subject, qos, retain, lifetime, length]: MessageFields, bytes: Uint8Array): MqttMessage {
+  checkFields({ properties: isUpTo(bytes.length) }, { properties: length });
+  const [properties, payload] = [bytes.subarray(0, length), bytes.subarray(length)];
   const message = { subject, qos, retain, lifetime: lifetime ?? undefined, properties, payload };
-  checkFields(message);
+  checkFields(MESSAGE, message);
   checkProperties(properties);
-  return { fields, message };
+  return message;
 }
 
 /** Returns the message with its remaining lifetime, which is 0 if it has expired. */

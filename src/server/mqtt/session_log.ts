@@ -192,7 +192,7 @@ export class SessionLog {
   async read<Fields>(sequence: Sequence): Promise<Decoded<Fields> | undefined> {
     const stored = await readStored(this.#deps, this.#channel, sequence);
     if (stored === undefined) return undefined;
-    const { fields, message } = decodeRecord<Fields>(stored.data);
+    const { fields, message } = decodeRecord<Fields>(sequence, stored.subject, stored.data);
     return { fields, message: message && aged(message, millisFromNanos(this.#deps.clock.wall() - stored.time)) };
   }
 
