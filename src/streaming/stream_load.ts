@@ -42,6 +42,7 @@ import {
   queueRedelivery,
   recordRedeliveries,
   recordSchedules,
+  registerStream,
   selectionOf,
   setDeadline,
   type State,
@@ -180,6 +181,8 @@ function finish(context: Context, channel: StreamChannel, operation: FinishLoad,
   countUsage(state, stream, 0);
   unregisterStream(state, channel);
   stream.config = config;
+  // An update takes the present subjects for registered. Release 1.4.0 omits this, and its entries must apply as there.
+  if (operation.details !== "") registerStream(state, channel);
   const outcome = setStream(
     context,
     {

@@ -48,6 +48,12 @@ function entryArchive(messages: readonly Uint8Array[][], consumer?: object): Uin
 }
 
 for (const [where, start] of [["standalone", standalone], ["cluster", threeNodes]] as const) {
+  virtualTest(`${where}: no other stream can take the subjects of a restored one`, start, async (servers) => {
+    assert.equal((await upload(servers, MANY, entryArchive([entry("many.a", 1)]))).error, undefined);
+    const { error } = await servers.client.api("STREAM.CREATE.other", { name: "other", subjects: ["many.>"] });
+    assert.equal(error?.err_code, 10065);
+  });
+
   virtualTest(`${where}: a restored work queue keeps the messages that a reset skipped`, start, async (servers) => {
     const { client, clock } = servers;
     const config = { ...MANY, retention: "workqueue" };
