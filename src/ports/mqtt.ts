@@ -98,11 +98,15 @@ export interface Counters {
   overflowed: number;
   /** Publishes that were refused for a limit, a full disk or by a stream. */
   refused: number;
+  /** Messages that a stream has missed without a refusal to the publisher: wills, and those of a public export. */
+  uncaptured: number;
+  /** Messages with QoS 0 that were not sent to a node because its link was congested. */
+  dropped: number;
   wills: number;
 }
 
-/** What monitoring shows. */
-export interface MqttStatus extends Readonly<Counters>, Pick<MqttHost, "connections" | "dropped"> {
+/** What monitoring shows. `dropped` is the sum of the broker's and the node's. */
+export interface MqttStatus extends Readonly<Counters>, Pick<MqttHost, "connections"> {
   /** Empty on a follower. */
   readonly accounts: readonly AccountStatus[];
 }

@@ -108,6 +108,22 @@ export class MqttSite {
     return this.#others.length === 0 ? this.nodes : [...this.nodes, ...this.#others];
   }
 
+  /** Stalls the disks of all nodes, and returns what resumes them. */
+  stallDisks(): () => void {
+    const syncs: (() => void)[] = [];
+    for (const { files } of this.nodes) {
+      files.hangs = true;
+      files.onSync = (done) => void syncs.push(done);
+    }
+    return () => {
+      for (const { files } of this.nodes) {
+        files.hangs = false;
+        files.onSync = (done) => done();
+      }
+      for (const done of syncs) done();
+    };
+  }
+
   /** Cuts a node off from the other nodes. Clients still reach it. */
   isolate({ name }: SiteNode): void {
     for (const other of this.nodes) this.cut.add(`${name}>${other.name}`).add(`${other.name}>${name}`);
@@ -204,6 +220,12 @@ export class SiteNode {
   // deno-lint-ignore no-explicit-any
   async page(path: string, query = ""): Promise<any> {
     return JSON.parse((await this.server!.page(path, new URLSearchParams(query)))!.body);
+  }
+
+  /** Returns the value of a metric that has one series. */
+  async metric(name: string): Promise<number> {
+    const { body } = (await this.server!.page("/metrics", new URLSearchParams()))!;
+    return Number(new RegExp(`^${name}\\S* (\\S+)$`, "m").exec(body)?.[1]);
   }
 
   /** `from` names the client's host, for partitions. */

@@ -319,6 +319,7 @@ function mqttMetrics({ mqtt, address }: Measured): string {
     ["nss_mqtt_dropped_total", "counter", "Messages not sent: QoS 0 to a slow client, or too large", (s) => s.dropped],
     ["nss_mqtt_overflowed_total", "counter", "Messages that a full queue has missed", (each) => each.overflowed],
     ["nss_mqtt_refused_total", "counter", "Publishes that the broker could not store", (each) => each.refused],
+    ["nss_mqtt_uncaptured_total", "counter", "Wills and public exports that a stream has missed", (s) => s.uncaptured],
     ["nss_mqtt_wills_total", "counter", "Published wills", (each) => each.wills],
   ]) + table(status.accounts, ({ account }) => labelText({ account, server_id: address }), [
     ["nss_mqtt_sessions", "gauge", "MQTT sessions of the account", (each) => each.sessions],

@@ -39,7 +39,7 @@ interface Served {
 export class Broker {
   readonly #deps: BrokerDependencies;
   readonly #problems: LimitedLog;
-  readonly #counters: Counters = { overflowed: 0, refused: 0, wills: 0 };
+  readonly #counters: Counters = { overflowed: 0, refused: 0, uncaptured: 0, dropped: 0, wills: 0 };
   readonly #outcomes = new StreamOutcomes();
   /** By the account's name in NATS. */
   readonly #accounts = new Map<string, Served>();
@@ -55,7 +55,7 @@ export class Broker {
   get status(): MqttStatus {
     const { connections, dropped } = this.#deps.host;
     const accounts = [...this.#accounts.values()].map(({ broker }) => broker.status);
-    return { ...this.#counters, connections, dropped, accounts };
+    return { ...this.#counters, connections, dropped: dropped + this.#counters.dropped, accounts };
   }
 
   lead(): void {

@@ -5,7 +5,7 @@
 import type { Cancel } from "../../ports/clock.ts";
 import type { AccountTap } from "../../ports/mqtt.ts";
 import { Pauses } from "../../ports/time_slices.ts";
-import { type ApiError, readPublishConditions } from "../../protocol/jetstream/mod.ts";
+import { readPublishConditions } from "../../protocol/jetstream/mod.ts";
 import { type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
 import { streamSeed } from "../../protocol/request_keys.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -31,6 +31,8 @@ export class Captures {
   readonly #schedule: Schedule;
   /** By the last token of their reply subjects. */
   readonly #offers = new Map<number, Offer>();
+  /** The number of offers per subject whose `done` has not run. */
+  readonly #waiting = new Map<string, number>();
   #firstToken = 1;
   #lastToken = 0;
   /** The offers whose `done` has not run. */
@@ -48,42 +50,65 @@ export class Captures {
     return this.#unfinished === 0;
   }
 
+  /** Stays true while an earlier message waits, so that none overtakes it after its stream or import is removed. */
   isCaptured(subject: string): boolean {
-    return this.#capturesOf(subject).length > 0;
+    return this.#waiting.has(subject) || this.#capturesOf(subject).length > 0;
   }
 
   /** Returns what must be durable before the first offer, so that {@link holdersOf} can find the message. */
   attempt(id: string, subject: string): Attempt {
     let after = 0;
     const imported: Record<number, Sequence> = {};
-    for (const { channel: { name, last }, account } of this.#capturesOf(subject)) {
+    for (const { channel: { name, last }, account } of this.#capturesOf(subject).filter(isInvited)) {
       if (account === undefined) after = last;
       else imported[streamSeed(name)] = Math.min(last, imported[streamSeed(name)] ?? last);
     }
     return { id, after, imported };
   }
 
+  /**
+   * Returns the attempt itself, unless a stream has been restored or created again and now ends before its mark. The
+   * message would be stored there where {@link holdersOf} does not search.
+   */
+  rewound(attempt: Attempt, subject: string): Attempt {
+    const now = this.attempt(attempt.id, subject);
+    const lower = Object.entries(now.imported ?? {}).filter(([key, last]) => last < (attempt.imported?.[+key] ?? 0));
+    if (lower.length === 0 && now.after >= attempt.after) return attempt;
+    const imported = { ...attempt.imported, ...Object.fromEntries(lower) };
+    return { id: attempt.id, after: Math.min(now.after, attempt.after), imported };
+  }
+
   /** Publishes the message once the log's records so far are committed. `done` runs as a task of the account. */
   offer(message: MqttMessage, attempt: Attempt | undefined, done: (verdict: Verdict) => void, holders?: Holders): void {
-    const offer: Offer = { done, cancels: [] };
-    const token = this.#add(offer);
+    const { subject, payload } = message;
+    const cancels: Cancel[] = [];
+    this.#countWaiting(subject, 1);
+    const token = this.#add({ done: (verdict) => (this.#countWaiting(subject, -1), done(verdict)), cancels });
     this.#log.after(() => {
       const { clock, host, outcomes, streamIn } = this.#deps;
-      const captures = this.#capturesOf(message.subject);
+      const captures = this.#capturesOf(subject);
       const tally = new Tally(captures, holders, {
         decide: (verdict) => this.#decide(token, verdict),
-        refusedBy: (capture, refusal) => this.#report(capture, refusal),
+        refusedBy: (capture, why) => this.#report(capture, why),
       });
-      if (tally.isHeldByAll) return this.#decide(token, STORED);
-      const { cancels } = offer;
+      if (captures.length > 0 && captures.every((each) => tally.holds(each))) return this.#decide(token, STORED);
       cancels.push(clock.wakeAt(clock.now() + host.limits.streamTimeout, () => this.#decide(token, TIMED_OUT)));
-      const parts = { headers: toNats(message, attempt?.id).headers, reply: this.#tap.inbox + token };
-      this.#tap.publish(message.subject, message.payload, parts, {
+      const { headers, reply: response } = toNats(message, attempt?.id);
+      // To await a stream takes the reply subject, and an uninvited one must not cut a request off from its response.
+      const awaits = response === "" || captures.some(isInvited);
+      this.#tap.publish(subject, payload, { headers, reply: awaits ? this.#tap.inbox + token : response }, {
         isRepeat: holders !== undefined && holders.size > 0,
         admits: ({ account, stream }, reply) => {
-          const channel = streamIn(account, stream)?.name;
-          if (channel === undefined || !tally.admits(channel)) return false;
-          cancels.push(outcomes.listen(channel, reply, (refusal) => tally.decided(channel, refusal)));
+          const channel = streamIn(account, stream);
+          if (channel === undefined) return false;
+          const capture = captures.find((each) => each.channel === channel) ?? { channel, account };
+          if (tally.holds(capture)) return false;
+          if (!awaits) return true;
+          tally.offered(capture);
+          cancels.push(outcomes.listen(channel.name, reply, {
+            queued: () => tally.queued(capture),
+            decided: (refusal) => tally.decided(capture, refusal),
+          }));
           return true;
         },
       });
@@ -101,7 +126,7 @@ export class Captures {
     const wanted = idIn(toNats(message, id).headers);
     const holders = new Set<string>();
     await this.#deps.publisher.drain();
-    for (const { channel, account } of this.#capturesOf(message.subject)) {
+    for (const { channel, account } of this.#capturesOf(message.subject).filter(isInvited)) {
       const last = account === undefined ? after : imported?.[streamSeed(channel.name)] ?? 0;
       if (wanted !== undefined && await this.#hasStored(channel, wanted, last)) holders.add(channel.name);
     }
@@ -113,6 +138,7 @@ export class Captures {
     this.#offers.clear();
   }
 
+  /** The uninvited ones are last, because the first entry counts for a stream that several imports reach. */
   #capturesOf(subject: string): Capture[] {
     const { machine: { state: { subjects, streams } }, streamIn } = this.#deps;
     const name = streams.size > 1 ? subjects.findCovering(subject)?.value : undefined;
@@ -122,14 +148,15 @@ export class Captures {
       const channel = streamIn(account, stream);
       if (channel !== undefined) captures.push({ channel, account, isUninvited });
     }
-    return captures;
+    return captures.sort((a, b) => Number(isInvited(b)) - Number(isInvited(a)));
   }
 
-  #report({ channel, account }: Capture, { description }: ApiError): void {
+  #report({ channel, account, isUninvited }: Capture, why: string): void {
     if (account === undefined) return;
+    if (isUninvited === true) this.#deps.counters.uncaptured++;
     this.#deps.problems.error(() =>
       `MQTT: stream ${JSON.stringify(channel.stream.config.name)} of account ${JSON.stringify(account)} has refused ` +
-      `a message from account ${JSON.stringify(this.#deps.account)}: ${description}`
+      `a message from account ${JSON.stringify(this.#deps.account)}: ${why}`
     );
   }
 
@@ -144,6 +171,12 @@ export class Captures {
       if (pauses.isDue) await pauses.pause();
     }
     return true;
+  }
+
+  #countWaiting(subject: string, by: 1 | -1): void {
+    const count = (this.#waiting.get(subject) ?? 0) + by;
+    if (count === 0) this.#waiting.delete(subject);
+    else this.#waiting.set(subject, count);
   }
 
   #add(offer: Offer): number {
@@ -167,6 +200,10 @@ export class Captures {
       });
     }
   }
+}
+
+function isInvited({ isUninvited }: Capture): boolean {
+  return isUninvited !== true;
 }
 
 function idIn(headers: Uint8Array): string | undefined {

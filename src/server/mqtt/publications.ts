@@ -58,7 +58,7 @@ export class Publications {
 
   publish(publication: Publication): Awaitable<void> {
     const { session, id, message, peer, number } = publication;
-    const { captures, log, router } = this.#parts;
+    const { captures, router } = this.#parts;
     if (number > peer.refusedAt) return;
     const receipt = message.qos === 2 ? session.receipts.get(id) : undefined;
     if (receipt !== undefined) return this.#repeat(publication, receipt);
@@ -68,8 +68,15 @@ export class Publications {
     if (refusal !== undefined) return this.#refuse(publication, Reason.quotaExceeded, refusal);
     if (message.qos === 1) return this.#offer(publication, undefined);
     const attempt = captures.attempt(`${peer.token}.${number}`, message.subject);
-    session.receipts.set(id, { sequence: log.append(...receiptRecord(session, { id, attempt })), attempt });
+    this.#storeReceipt(session, id, attempt);
     this.#offer(publication, attempt);
+  }
+
+  #storeReceipt(session: Session, id: number, attempt: Attempt): void {
+    const { log } = this.#parts;
+    const replaced = session.receipts.get(id);
+    session.receipts.set(id, { sequence: log.append(...receiptRecord(session, { id, attempt })), attempt });
+    if (replaced !== undefined) log.discard(replaced.sequence);
   }
 
   /** PUBREL. The client may use the identifier again after the reply. */
@@ -98,7 +105,10 @@ export class Publications {
         else this.#refuse(publication, Reason.busy, "the stream has not stored the first copy of the message");
       });
     }
-    this.#offer(publication, attempt, await captures.holdersOf(message, attempt));
+    const holders = await captures.holdersOf(message, attempt);
+    const rewound = captures.rewound(attempt, message.subject);
+    if (rewound !== attempt && log.isWritable) this.#storeReceipt(session, id, rewound);
+    this.#offer(publication, attempt, holders);
   }
 
   /** The capturing streams decide first, so that a message that one refuses reaches no queue. */

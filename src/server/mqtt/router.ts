@@ -63,7 +63,11 @@ export class Router {
   /** Sends the message to the recipients with QoS 0 now. */
   cast(message: MqttMessage, recipients: readonly Recipient[]): void {
     for (const { session: { peer }, qos, retain, identifiers, group } of recipients) {
-      if (qos > 0 || peer === undefined || peer.link.isCongested) continue;
+      if (qos > 0 || peer === undefined) continue;
+      if (peer.link.isCongested) {
+        this.#dropFor(peer.link.node);
+        continue;
+      }
       const connection = peer.id;
       peer.send({
         kind: "deliver",
@@ -77,6 +81,13 @@ export class Router {
         isDuplicate: false,
       });
     }
+  }
+
+  #dropFor(node: string): void {
+    this.#deps.counters.dropped++;
+    this.#deps.problems.error(() =>
+      `MQTT: node ${JSON.stringify(node)} is too slow, so its clients miss QoS 0 messages`
+    );
   }
 
   #enqueue(message: MqttMessage, recipients: readonly Recipient[], closing: number): void {

@@ -9,28 +9,32 @@ export type Verdict =
 
 export const STORED: Verdict = { kind: "stored" };
 
-/** The channels of the streams that have a message from an earlier attempt. */
+/** The channels of the streams that have a message from an earlier attempt. None of them is uninvited. */
 export type Holders = ReadonlySet<string>;
 
 export interface Capture {
   readonly channel: StreamChannel;
   /** The account's name, if the message reaches the stream through an import. */
   readonly account?: string;
-  /** Such a stream does not affect the verdict, or any account could stop the publishers of a public export. */
+  /**
+   * Any account can add such a stream to a public export, so it must not stop the publishers. It does not affect the
+   * verdict, is awaited only while its copy is being committed, and is never read.
+   */
   readonly isUninvited?: boolean;
 }
 
 interface Listener {
   decide(verdict: Verdict): void;
-  refusedBy(capture: Capture, refusal: ApiError): void;
+  refusedBy(capture: Capture, why: string): void;
 }
 
 export class Tally {
-  readonly #captures: readonly Capture[];
   readonly #holders: Holders | undefined;
   readonly #listener: Listener;
-  /** One channel for each copy that has been admitted and is not decided. */
-  readonly #undecided: string[] = [];
+  /** One entry for each copy that is awaited. */
+  readonly #undecided: Capture[] = [];
+  /** The uninvited streams that have been given the message, and have neither queued nor refused it. */
+  readonly #silent = new Set<Capture>();
   /** The account's own stream must receive the message. A weighted mapping may pass over one beyond an import. */
   #isOwnUnreached: boolean;
   #isPublished = false;
@@ -38,42 +42,47 @@ export class Tally {
   #refusal: string | undefined;
 
   constructor(captures: readonly Capture[], holders: Holders | undefined, listener: Listener) {
-    this.#captures = captures;
     this.#holders = holders;
     this.#listener = listener;
-    this.#isOwnUnreached = captures.some((each) => each.account === undefined && !this.#holds(each));
-    this.#isStoredSomewhere = captures.some((each) => each.isUninvited !== true && this.#holds(each));
+    this.#isOwnUnreached = captures.some((each) => each.account === undefined && !this.holds(each));
+    this.#isStoredSomewhere = captures.some((each) => this.holds(each));
   }
 
-  /** Whether the message needs no further publish. */
-  get isHeldByAll(): boolean {
-    return this.#captures.length > 0 && this.#captures.every((each) => this.#holds(each));
+  holds({ channel }: Capture): boolean {
+    return this.#holders?.has(channel.name) === true;
   }
 
-  /** Returns whether the stream needs the message. Overlapping imports give it several copies. */
-  admits(channel: string): boolean {
-    if (this.#holders?.has(channel) === true) return false;
-    const capture = this.#captureOf(channel);
-    if (capture !== undefined && capture.account === undefined) this.#isOwnUnreached = false;
-    this.#undecided.push(channel);
-    return true;
+  /** The stream is about to receive a copy. Overlapping imports give it several. */
+  offered(capture: Capture): void {
+    if (capture.account === undefined) this.#isOwnUnreached = false;
+    if (capture.isUninvited === true) this.#silent.add(capture);
+    else this.#undecided.push(capture);
   }
 
-  /** Called after the last {@link admits}. A stream may decide before that. */
+  /** A stream queues a copy for the log while it is published, or never. */
+  queued(capture: Capture): void {
+    if (capture.isUninvited !== true || this.#isPublished) return;
+    this.#silent.delete(capture);
+    this.#undecided.push(capture);
+  }
+
+  /** Called after the last {@link offered}. A stream may decide before that. */
   published(): void {
     this.#isPublished = true;
+    for (const capture of this.#silent) this.#listener.refusedBy(capture, "check its limits and those of its account");
+    this.#silent.clear();
     this.#conclude();
   }
 
-  decided(channel: string, refusal: ApiError | undefined): void {
-    const [at, capture] = [this.#undecided.indexOf(channel), this.#captureOf(channel)];
-    if (at < 0) return;
-    this.#undecided.splice(at, 1);
-    if (capture !== undefined && refusal !== undefined) this.#listener.refusedBy(capture, refusal);
-    if (capture?.isUninvited === true) return this.#conclude();
+  decided(capture: Capture, refusal: ApiError | undefined): void {
+    const at = this.#undecided.indexOf(capture);
+    if (at >= 0) this.#undecided.splice(at, 1);
+    else if (!this.#silent.delete(capture)) return;
+    if (refusal !== undefined) this.#listener.refusedBy(capture, refusal.description);
+    if (capture.isUninvited === true) return this.#conclude();
     if (refusal === undefined) this.#isStoredSomewhere = true;
     // Another account's reasons are not for this publisher.
-    else if (capture?.account !== undefined) this.#refusal ??= "a stream of another account has refused the message";
+    else if (capture.account !== undefined) this.#refusal ??= "a stream of another account has refused the message";
     else this.#refusal = `the stream has refused the message: ${refusal.description}`;
     this.#conclude();
   }
@@ -82,13 +91,5 @@ export class Tally {
     if (!this.#isPublished || this.#isOwnUnreached || this.#undecided.length > 0) return;
     const [text, mayBeStored] = [this.#refusal, this.#isStoredSomewhere];
     this.#listener.decide(text === undefined ? STORED : { kind: "failed", text, mayBeStored });
-  }
-
-  #holds({ channel }: Capture): boolean {
-    return this.#holders?.has(channel.name) === true;
-  }
-
-  #captureOf(channel: string): Capture | undefined {
-    return this.#captures.find((each) => each.channel.name === channel);
   }
 }

@@ -34,6 +34,7 @@ function offer(parts: AccountParts, will: Will, holders?: Holders): void {
   const done = (verdict: Verdict): void => {
     if (verdict.kind !== "stored") {
       const { text } = verdict;
+      parts.counters.uncaptured++;
       parts.problems.error(() => `MQTT: a stream misses the will on ${JSON.stringify(will.message.subject)}: ${text}`);
     }
     route(parts, will, false);
@@ -45,6 +46,11 @@ function route(parts: AccountParts, { message, sequence, clientId }: Will, isNew
   const { log, router, retained, subscriptions, counters, host } = parts;
   if (message.retain && (retained.count < host.limits.maxRetained || retained.has(message.subject))) {
     retained.set(message);
+  } else if (message.retain && message.payload.length > 0) {
+    counters.refused++;
+    parts.problems.error(() =>
+      `MQTT: the will on ${JSON.stringify(message.subject)} is not retained: raise max_retained_messages`
+    );
   }
   log.discard(router.route(message, subscriptions.recipientsOf(message, clientId), SessionLog.tombstone(sequence)));
   log.discard(sequence);

@@ -59,6 +59,8 @@ export interface KnownPublishes {
 
 /** Learns the final outcome of each publish to a stream, even if the stream sends no reply. */
 export interface PublishObserver {
+  /** The publish has joined a batch. */
+  queued(channel: string, message: Inbound): void;
   decided(channel: string, reply: Uint8Array, outcome: Stored | ApiError): void;
 }
 
@@ -213,6 +215,7 @@ export class Publisher {
     const batch = this.#queue.batchFor(channel, false);
     if (batch.count === 0) batch.began = this.#clock.now();
     batch.addPlain(channel, subject, message, conditional);
+    this.observer?.queued(channel, message);
     this.#added(batch);
     return true;
   }

@@ -27,6 +27,29 @@ siteTest("a full queue misses new messages, and stalls nobody", { mqtt: "max_que
   }
   assert.deepEqual(await stuck.drain(), ["a 1", "a 2"]);
   assert.equal(site.nodes[0]!.log.count(/queue of client "stuck".* raise max_queued_messages/), 1);
+  assert.equal(await site.nodes[0]!.metric("nss_mqtt_overflowed_total"), 1);
+});
+
+siteTest("QoS 0 that a slow client misses is reported", {
+  config: "max_payload: 1KB, max_pending: 4KB",
+}, async (site) => {
+  const node = site.nodes[0]!;
+  const reader = await site.connect("sub");
+  for (let i = 0; i < 5; i++) await reader.publish(`r/${i}`, "x".repeat(900), 1, { retain: true });
+  await reader.subscribe("r/#", 0);
+  const missed = 5 - (await reader.drain()).length;
+  assert.ok(missed > 0);
+  assert.deepEqual([await node.metric("nss_mqtt_dropped_total"), node.log.count(/misses QoS 0/)], [missed, 1]);
+});
+
+siteTest("QoS 0 that the clients of a slow node miss is reported", { nodes: 3 }, async (site) => {
+  const [leader, [slow]] = [site.leader!, site.followers];
+  await (await slow!.connect("sub")).subscribe("a", 0);
+  const publisher = await leader.connect("pub");
+  slow!.clock.freeze();
+  for (let i = 0; i < 25; i++) await publisher.publish("a", new Uint8Array(1_000_000));
+  assert.ok(await leader.metric("nss_mqtt_dropped_total") > 0);
+  assert.ok(leader.log.count(/node ".*" is too slow, so its clients miss QoS 0/) > 0);
 });
 
 siteTest("QoS 2 can be refused and downgraded", {

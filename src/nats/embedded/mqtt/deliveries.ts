@@ -17,7 +17,12 @@ import {
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { type Established, TOPIC_ALIAS_MAXIMUM } from "./established.ts";
 import type { Name } from "./names.ts";
-import { admitDelivery } from "./rights.ts";
+import { admitDelivery, type Refusal } from "./rights.ts";
+
+const TOO_SLOW: Refusal = {
+  reason: Reason.quotaExceeded,
+  text: "it reads too slowly, so it misses QoS 0 messages: subscribe with QoS 1, or raise max_pending",
+};
 
 interface InFlight {
   readonly sequence: Sequence;
@@ -44,7 +49,7 @@ export class Deliveries {
     const { qos, sequence } = delivery;
     if (qos === 0) {
       // The other half is left for acks and queued messages, which must not make the client a slow consumer.
-      if (client.outbox.pending > client.server.limits.maxPending / 2) port.dropped++;
+      if (client.outbox.pending > client.server.limits.maxPending / 2) this.#drop(TOO_SLOW);
       else this.#write(delivery, 0);
       return;
     }
@@ -101,11 +106,13 @@ export class Deliveries {
     if (name === undefined || !admitDelivery(client, name, delivery)) return false;
     const packet = this.#withAlias(delivery, id, name) ?? new OutgoingPublish(version, delivery, id, name.topic, 0);
     if (packet.size <= maxPacketSize) client.writePublish(packet);
-    else {
-      port.dropped++;
-      client.report({ reason: Reason.tooLarge, text: `a message exceeds its maximum packet size of ${maxPacketSize}` });
-    }
+    else this.#drop({ reason: Reason.tooLarge, text: `a message exceeds its maximum packet size of ${maxPacketSize}` });
     return packet.size <= maxPacketSize;
+  }
+
+  #drop(why: Refusal): void {
+    this.#shared.port.dropped++;
+    this.#shared.client.report(why);
   }
 
   /** The first topics get the aliases, and keep them. */
