@@ -154,7 +154,7 @@ const ATTEMPT: Shape<Attempt> = {
 const MESSAGE = { subject: isText, qos: isUpTo(2), retain: isFlag, lifetime: isLifetime };
 
 /** By kind. Timers and the nodes use these fields without expecting an error. */
-const SHAPES: ReadonlyMap<string, Record<string, Check>> = new Map(Object.entries({
+const SHAPES = new Map(Object.entries<Record<string, Check>>({
   [Kind.session]: {
     clientId: isText,
     node: isText,
