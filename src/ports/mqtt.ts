@@ -39,6 +39,7 @@ export interface NodeListener {
 export interface ReachedStream {
   readonly account: string;
   readonly stream: string;
+  readonly isImported: boolean;
   /** Whether any account could have added the import, without the consent of the exporter or the operator. */
   readonly isUninvited: boolean;
 }
@@ -60,8 +61,8 @@ export interface AccountTap {
   readonly inbox: string;
   /** Adds interest in a pattern. The account's handler gets a message once, however many patterns match it. */
   listen(pattern: string): Cancel;
-  /** Returns the streams that a message on the subject may reach through imports. */
-  importedStreamsOf(subject: string): readonly ReachedStream[];
+  /** Returns the streams that a message on the subject may reach, also through imports. */
+  streamsOf(subject: string): readonly ReachedStream[];
   /** Publishes without applying mappings. */
   publish(subject: string, payload: Uint8Array, parts: NatsParts, watch?: StreamWatch): void;
   /** Whether a message on the subject would have another recipient than this tap. */

@@ -35,9 +35,9 @@ export class NatsWire {
     return this.flush();
   }
 
-  publish(subject: string, payload: string, { reply = "", headers = "" } = {}): Promise<void> {
-    const sizes = `${Buffer.byteLength(headers)} ${Buffer.byteLength(headers + payload)}`;
-    this.#write(`HPUB ${subject} ${reply} ${sizes}\r\n${headers}${payload}\r\n`);
+  publish(subject: string, payload: string | Uint8Array, { reply = "", headers = "" } = {}): Promise<void> {
+    const size = Buffer.byteLength(headers);
+    this.#write(`HPUB ${subject} ${reply} ${size} ${size + Buffer.byteLength(payload)}\r\n${headers}`, payload, "\r\n");
     return this.flush();
   }
 
@@ -63,9 +63,9 @@ export class NatsWire {
     }
   }
 
-  #write(text: string): void {
+  #write(...parts: (string | Uint8Array)[]): void {
     // The reader notices a closed connection.
-    this.connection.write(new TextEncoder().encode(text)).catch(() => {});
+    this.connection.write(Buffer.concat(parts.map((part) => Buffer.from(part)))).catch(() => {});
   }
 
   async #read(): Promise<void> {

@@ -57,13 +57,13 @@ export class Captures {
 
   /** Returns what must be durable before the first offer, so that {@link holdersOf} can find the message. */
   attempt(id: string, subject: string): Attempt {
-    let after = 0;
+    let after: Sequence | undefined;
     const imported: Record<number, Sequence> = {};
     for (const { channel: { name, last }, account } of this.#capturesOf(subject).filter(isInvited)) {
-      if (account === undefined) after = last;
+      if (account === undefined) after = Math.min(last, after ?? last);
       else imported[streamSeed(name)] = Math.min(last, imported[streamSeed(name)] ?? last);
     }
-    return { id, after, imported };
+    return { id, after: after ?? 0, imported };
   }
 
   /**
@@ -144,9 +144,12 @@ export class Captures {
     const name = streams.size > 1 ? subjects.findCovering(subject)?.value : undefined;
     const own = name === undefined ? undefined : streams.get(name);
     const captures: Capture[] = own === undefined ? [] : [{ channel: own }];
-    for (const { account, stream, isUninvited } of this.#tap.importedStreamsOf(subject)) {
+    for (const { account, stream, isImported, isUninvited } of this.#tap.streamsOf(subject)) {
       const channel = streamIn(account, stream);
-      if (channel !== undefined) captures.push({ channel, account, isUninvited });
+      if (channel === undefined) continue;
+      if (isImported) captures.push({ channel, account, isUninvited });
+      // A restore by release 1.4.0 leaves the stream's subjects out of `subjects`.
+      else if (channel !== own) captures.push({ channel });
     }
     return captures.sort((a, b) => Number(isInvited(b)) - Number(isInvited(a)));
   }

@@ -1,7 +1,10 @@
 /** The client's side of a backup and of a restore, in virtual time. */
 import assert from "node:assert/strict";
+import { compressed } from "../../../src/interop/nats_backup/mod.ts";
+import { writeVarint64 } from "../../../src/protocol/varint.ts";
 import type { Json, VirtualJetStream } from "./virtual_jetstream.ts";
 
+const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 let clients = 0;
 
@@ -65,3 +68,22 @@ export async function upload(
 
 /** The chunk that ends a restore. */
 export const END = new Uint8Array(0);
+
+/** An entry in the format of 2.15. */
+export function entry(name: string, sequence: number, payload: string | Uint8Array = "", time = 1n): Uint8Array[] {
+  const [subject, data] = [encoder.encode(name), typeof payload === "string" ? encoder.encode(payload) : payload];
+  const head = new Uint8Array(50);
+  const numbers = [subject.length, (time << 1n) ^ (time >> 63n), sequence, 0, data.length];
+  return [head.subarray(0, numbers.reduce<number>((at, n) => writeVarint64(head, at, BigInt(n)), 0)), subject, data];
+}
+
+export function entryArchive(messages: readonly Uint8Array[][], consumer?: object): Uint8Array[] {
+  const pieces = [
+    encoder.encode("NATSARC1"),
+    ...entry("state.json", 0, JSON.stringify({ consumer_count: consumer === undefined ? 0 : 1 })),
+    ...consumer === undefined ? [] : entry("consumers/c", 0, JSON.stringify(consumer)),
+    ...messages.flat(),
+    ...entry("", 0),
+  ];
+  return [...compressed(pieces, true), END];
+}

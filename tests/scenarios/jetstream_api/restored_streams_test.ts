@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { ArchiveWriter, compressed } from "../../../src/interop/nats_backup/mod.ts";
 import { TAR_END, tarFile } from "../../../src/interop/nats_backup/tar.ts";
-import { writeVarint64 } from "../../../src/protocol/varint.ts";
-import { Download, END, upload } from "./backup_clients.ts";
+import { Download, END, entry, entryArchive, upload } from "./backup_clients.ts";
 import { type Json, standalone, threeNodes, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
 
 const encoder = new TextEncoder();
@@ -26,25 +25,6 @@ async function addConsumer({ client }: VirtualJetStream, stream: string, setting
 
 function next({ client }: VirtualJetStream, stream: string) {
   return client.request(`$JS.API.CONSUMER.MSG.NEXT.${stream}.c`, { batch: 1, expires: 1e9 });
-}
-
-/** An entry in the format of 2.15. */
-function entry(name: string, sequence: number, payload: string | Uint8Array = "", time = 1n): Uint8Array[] {
-  const [subject, data] = [encoder.encode(name), typeof payload === "string" ? encoder.encode(payload) : payload];
-  const head = new Uint8Array(50);
-  const numbers = [subject.length, (time << 1n) ^ (time >> 63n), sequence, 0, data.length];
-  return [head.subarray(0, numbers.reduce<number>((at, n) => writeVarint64(head, at, BigInt(n)), 0)), subject, data];
-}
-
-function entryArchive(messages: readonly Uint8Array[][], consumer?: object): Uint8Array[] {
-  const pieces = [
-    encoder.encode("NATSARC1"),
-    ...entry("state.json", 0, JSON.stringify({ consumer_count: consumer === undefined ? 0 : 1 })),
-    ...consumer === undefined ? [] : entry("consumers/c", 0, JSON.stringify(consumer)),
-    ...messages.flat(),
-    ...entry("", 0),
-  ];
-  return [...compressed(pieces, true), END];
 }
 
 for (const [where, start] of [["standalone", standalone], ["cluster", threeNodes]] as const) {

@@ -1,6 +1,7 @@
 /** An ack waits for every stream that captures the message, however the message reaches it. */
 import assert from "node:assert/strict";
 import { Tap } from "../../../src/nats/embedded/mqtt/tap.ts";
+import { Cluster } from "../../../src/raft/cluster.ts";
 import { systemNetwork } from "../../../src/system/mod.ts";
 import { adminClientOf } from "../../support/admin_client.ts";
 import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
@@ -8,6 +9,7 @@ import { MqttWire, PERSISTENT, textOf } from "../../support/mqtt_wire.ts";
 import { NatsWire } from "../../support/nats_wire.ts";
 import { scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
+import { entryArchive } from "../jetstream_api/backup_clients.ts";
 
 const ONE_MESSAGE = { name: "S", subjects: ["s.>"], max_msgs: 1, discard: "new" };
 const A = { username: "a", password: "a" };
@@ -61,6 +63,26 @@ for (const [way, [config, user]] of Object.entries(WAYS)) {
       assert.deepEqual(await again.drain(), []);
     });
   }
+}
+
+for (const version of [3, 4]) {
+  siteTest(`a stream that was restored with operations version ${version} is awaited`, { nodes: 3 }, async (site) => {
+    const nats = await site.leader!.nats();
+    await nats.subscribe("restored");
+    const actual = Object.getOwnPropertyDescriptor(Cluster.prototype, "operationsVersion")!;
+    Object.defineProperty(Cluster.prototype, "operationsVersion", { get: () => version });
+    try {
+      const { deliver_subject } = await nats.api("STREAM.RESTORE.S", { config: ONE_MESSAGE });
+      for (const chunk of entryArchive([])) {
+        await nats.publish(deliver_subject, chunk, { reply: "restored" });
+        await nats.next("restored");
+      }
+    } finally {
+      Object.defineProperty(Cluster.prototype, "operationsVersion", actual);
+    }
+    const client = await site.connect("pub");
+    assert.deepEqual([await client.publish("s/a", "1"), await client.publish("s/a", "2")], [0, 0x83]);
+  });
 }
 
 siteTest("each destination of a weighted mapping beyond a service import is awaited", {

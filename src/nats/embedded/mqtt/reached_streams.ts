@@ -7,8 +7,8 @@ import { ServiceImport, StreamImporter } from "../imports/mod.ts";
 import { InProcessBus } from "../in_process_bus.ts";
 import type { NatsSubscription } from "../subjects/mod.ts";
 
-/** Returns the streams that a message in the account may reach through imports. Nothing is delivered. */
-export function importedStreams(
+/** Returns the streams that a message in the account may reach, also through imports. Nothing is delivered. */
+export function reachedStreams(
   account: Account,
   subject: Uint8Array,
   passed: readonly ServiceImport[] = [],
@@ -18,8 +18,8 @@ export function importedStreams(
     const { target } = subscription;
     if (target instanceof ServiceImport && !passed.includes(target)) {
       const { exporter, subjects } = target.destinationsOf(subscription, byteTextIn(subject));
-      for (const each of subjects) found.push(...importedStreams(exporter, bytesOf(each), [...passed, target]));
-    } else if (passed.length > 0 || target instanceof StreamImporter) {
+      for (const each of subjects) found.push(...reachedStreams(exporter, bytesOf(each), [...passed, target]));
+    } else {
       const stream = streamOf(subscription, passed.length > 0);
       if (stream !== undefined) found.push(stream);
     }
@@ -50,5 +50,7 @@ function streamOf(subscription: NatsSubscription, hasCrossed: boolean): ReachedS
   const interest = importer?.interest ?? subscription;
   if (!(interest instanceof BusSubscription && interest.target instanceof InProcessBus)) return undefined;
   const [account, stream] = [interest.target.accountName, interest.stream?.()];
-  return stream === undefined ? undefined : { account, stream, isUninvited: importer?.isUninvited === true };
+  if (stream === undefined) return undefined;
+  const isImported = hasCrossed || importer !== undefined;
+  return { account, stream, isImported, isUninvited: importer?.isUninvited === true };
 }

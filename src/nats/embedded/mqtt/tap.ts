@@ -13,7 +13,7 @@ import type { Message } from "../message.ts";
 import { NatsSubscription, type Target } from "../subjects/mod.ts";
 import type { Names } from "./names.ts";
 import { publishRaw, type Sender } from "./raw_messages.ts";
-import { importedStreams, watchingGuard } from "./reached_streams.ts";
+import { reachedStreams, watchingGuard } from "./reached_streams.ts";
 
 /** In a header block, a status follows `NATS/1.0` after a space. */
 const STATUS_AT = 8;
@@ -55,9 +55,9 @@ export class Tap implements AccountTap, Target {
     return () => this.#subscriptions.delete(subscription) && this.account.remove(subscription);
   }
 
-  importedStreamsOf(subject: string): readonly ReachedStream[] {
+  streamsOf(subject: string): readonly ReachedStream[] {
     const bytes = this.#deps.names.ofSubject(subject)?.bytes;
-    return bytes === undefined ? [] : importedStreams(this.account, bytes);
+    return bytes === undefined ? [] : reachedStreams(this.account, bytes);
   }
 
   publish(subject: string, payload: Uint8Array, parts: NatsParts, watch?: StreamWatch): void {
