@@ -121,7 +121,6 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.#account.count(1);
     this.#limits = server.limits;
     this.traced = server.log.tracing;
-    this.parser.headers = false;
   }
 
   /** Sends INFO and serves the client until it disconnects. `hasSentInfo` means that INFO was sent before TLS began. */
@@ -269,7 +268,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.#connected = true;
     this.identified();
     this.acted();
-    this.#headers = this.parser.headers = this.request.headers && this.server.headers;
+    this.#headers = this.request.headers && this.server.headers;
   }
 
   /** Applies new rights, also to the subscriptions that exist. */
@@ -298,7 +297,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
   applyLimits(): void {
     const limits = this.#account.limitsWithin(this.server.limits);
     const maxPayload = this.#ownLimits?.maxPayload ?? Infinity;
-    this.#limits = this.parser.limits = maxPayload < limits.maxPayload ? { ...limits, maxPayload } : limits;
+    this.#limits = maxPayload < limits.maxPayload ? { ...limits, maxPayload } : limits;
   }
 
   /** The number of subscriptions that its JWT and its account's JWT allow. */

@@ -41,6 +41,12 @@ export class ClientSession extends Client {
   constructor(id: number, connection: Connection, server: ClientHost, nonce: string) {
     super(id, connection, server, nonce);
     this.#message.origin = this;
+    this.parser.headers = false;
+  }
+
+  override applyLimits(): void {
+    super.applyLimits();
+    this.parser.limits = this.limits;
   }
 
   override frame(parser: FrameParser): boolean {
@@ -98,6 +104,7 @@ export class ClientSession extends Client {
     const fault = readConnect(json, request);
     if (fault !== undefined) return this.closeForViolation(fault);
     this.introduced();
+    parser.headers = this.headers;
     const login = this.logIn((admission) => this.#connected(admission));
     if (login !== undefined) this.waitFor(login);
   }

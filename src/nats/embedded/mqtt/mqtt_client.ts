@@ -1,5 +1,4 @@
 /** An MQTT client from CONNECT to its close. It logs in like a NATS client, and then claims its session from the broker. */
-import { NODE_TIMEOUT } from "../../../ports/mqtt.ts";
 import type { Connection } from "../../../ports/network.ts";
 import {
   type ConnectPacket,
@@ -20,15 +19,11 @@ import { connackProperties, connectRefusal, keepAliveOf, sessionExpiryOf } from 
 import { Deliveries } from "./deliveries.ts";
 import type { Established } from "./established.ts";
 import { Filters } from "./filters.ts";
-import { MqttTransport } from "./mqtt_transport.ts";
+import { MqttTransport, NO_BROKER } from "./mqtt_transport.ts";
 import { Publishes } from "./publishes.ts";
 import { admitMessage, mayPublish, type Refusal } from "./rights.ts";
 import type { Uplink } from "./uplink.ts";
 
-const NO_BROKER: Refusal = {
-  reason: Reason.unavailable,
-  text: 'no MQTT broker replies: the cluster needs a leader, routes between its nodes, and "mqtt" on each of them',
-};
 /** The unacknowledged deliveries have at most this size, and less if it would make the client a slow consumer. */
 const WINDOW_BYTES = 4 * 1024 * 1024;
 const TAKEN_OVER = "another connection has the same client id";
@@ -139,11 +134,11 @@ export class MqttClient extends MqttTransport implements RequestOwner {
       if (this.closed) return;
       if (admission === undefined) return this.refuse();
       this.enter(admission);
-      if (!this.closed) this.#claimSession(packet, resolve);
+      if (!this.closed) this.#claimSession(packet);
     });
   }
 
-  #claimSession(packet: ConnectPacket, resume: () => void): void {
+  #claimSession(packet: ConnectPacket): void {
     const port = this.#port;
     const { version, maxPacketSize, topicAliasMaximum, cleanStart } = packet;
     const will = this.#willOf(packet);
@@ -152,7 +147,9 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     this.#endsWithConnection = packet.sessionExpiry === 0;
     this.mqttClientId ||= port.uniqueId();
     const requests = new BrokerRequests(port.uplink, this, {
-      ...{ account: this.account.name, clientId: this.mqttClientId, token: port.uniqueId() },
+      account: this.account.name,
+      clientId: this.mqttClientId,
+      token: port.uniqueId(),
       window: Math.min(packet.receiveMaximum, port.options.maxAckPending),
       windowBytes: Math.min(WINDOW_BYTES, this.server.limits.maxPending / 4),
       takesRefusals: version === 5,
@@ -160,13 +157,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     const shared = { client: this, terms: { version, maxPacketSize, topicAliasMaximum }, requests, port };
     const [publishes, deliveries, filters] = [new Publishes(shared), new Deliveries(shared), new Filters(shared)];
     this.#handlers = { requests, publishes, deliveries, filters };
-    const { clock } = this.server;
-    const cancelTimeout = clock.wakeAt(clock.now() + NODE_TIMEOUT, () => this.disconnect(NO_BROKER));
-    this.#stopWaiting = () => {
-      this.#stopWaiting = undefined;
-      cancelTimeout();
-      resume();
-    };
+    this.expectBroker();
     const expiry = sessionExpiryOf(packet.sessionExpiry, port.options);
     const willDelay = packet.will?.delay ?? 0;
     requests.connect({ cleanStart, expiry, message: will, willDelay }, (reply) => this.#accepted(packet, reply));
@@ -183,9 +174,11 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     if (isFailure(reason)) return this.disconnect({ reason, text });
     const { options } = this.#port;
     const own = { clientId: this.mqttClientId, maxPayload: this.limits.maxPayload };
-    this.write(encodeConnack(packet.version, reason, filters !== undefined, connackProperties(packet, options, own)));
+    const properties = packet.version === 5 ? connackProperties(packet, options, own) : [];
+    this.write(encodeConnack(packet.version, reason, filters !== undefined, properties));
     this.isAccepted = true;
     this.#stopWaiting?.();
+    this.#stopWaiting = undefined;
     this.#handlers?.filters.resumed(filters ?? []);
     this.#checkWill();
     this.expectPackets(keepAliveOf(packet, options));

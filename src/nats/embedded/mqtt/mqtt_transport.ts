@@ -1,5 +1,5 @@
 /** MQTT on a client connection: framing, the keep-alive, and how an error reaches the client. */
-import type { Cancel } from "../../../ports/clock.ts";
+import { NODE_TIMEOUT } from "../../../ports/mqtt.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import {
   BadPacket,
@@ -16,11 +16,17 @@ import {
 } from "../../../protocol/mqtt/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { Client } from "../clients/mod.ts";
+import { Deadline, type DeadlineOwner } from "./deadline.ts";
 import type { Refusal } from "./rights.ts";
 
 /** The time for CONNECT on a port without users, where the authentication timeout would be too short for slow links. */
 const CONNECT_TIMEOUT: Millis = 10_000;
 const LINGER_TIME: Millis = 1_000;
+
+export const NO_BROKER: Refusal = {
+  reason: Reason.unavailable,
+  text: 'no MQTT broker replies: the cluster needs a leader, routes between its nodes, and "mqtt" on each of them',
+};
 
 /** The reason codes for the close reasons that all clients share. Any other is a matter of authorization. */
 const SHARED_REASONS: ReadonlyMap<string, number> = new Map([
@@ -42,7 +48,7 @@ const CLOSE_REASONS: ReadonlyMap<number, string> = new Map([
   [Reason.administrativeAction, "Session Ended"],
 ]);
 
-export abstract class MqttTransport extends Client {
+export abstract class MqttTransport extends Client implements DeadlineOwner {
   /** `undefined` until a CONNECT has named one. */
   protected version: Version | undefined;
   protected isAccepted = false;
@@ -50,8 +56,10 @@ export abstract class MqttTransport extends Client {
   protected maxPacketSize = Infinity;
   #wanted = 0;
   #isParsing = false;
-  #heardAt: Millis = 0;
-  #cancelKeepAlive: Cancel | undefined;
+  /** For CONNECT, then for the broker's reply, and then for each next packet. */
+  readonly #deadline = new Deadline(this.server.clock, this);
+  /** The longest time without input; 0 without a keep-alive. */
+  #silenceMax: Millis = 0;
 
   /** Handles one packet. Its byte arrays are views of the read buffer. */
   protected abstract handle(packet: Packet): void;
@@ -64,10 +72,16 @@ export abstract class MqttTransport extends Client {
     const { clientPorts, log } = this.server;
     if (log.debugging) log.debug(`${this} - Client connection created`);
     const timeout = clientPorts.authTimeoutOf(this);
-    this.expectIdentity(clientPorts.hasUsers(this) ? timeout : Math.max(timeout, CONNECT_TIMEOUT));
-    const served = this.serve();
-    this.pings.stop();
-    return served;
+    this.#expectWithin(clientPorts.hasUsers(this) ? timeout : Math.max(timeout, CONNECT_TIMEOUT));
+    return this.serve();
+  }
+
+  overdue(): void {
+    if (!this.connected) this.fail("Authentication Timeout", "Authentication Timeout");
+    else if (!this.isAccepted) this.disconnect(NO_BROKER);
+    // The client is not to blame while the server does not read.
+    else if (this.isWaiting) this.#expectWithin(this.#silenceMax);
+    else this.disconnect({ reason: Reason.keepAliveTimeout, text: `no packet for ${this.#silenceMax / 1_000} s` });
   }
 
   disconnect({ reason, text }: Refusal): void {
@@ -127,20 +141,26 @@ export abstract class MqttTransport extends Client {
     return `${hostPort(host, port)} - ${this.connection.isWebSocket === true ? "mid_ws" : "mid"}:${this.id}${name}`;
   }
 
+  /** In MQTT only the client pings. */
+  protected override startPings(): void {}
+
+  protected override identified(): void {
+    this.#deadline.set(Infinity);
+  }
+
+  /** Closes the connection unless {@link expectPackets} is called in time. */
+  protected expectBroker(): void {
+    this.#expectWithin(NODE_TIMEOUT);
+  }
+
   /** Closes the connection after one and a half intervals without input. */
   protected expectPackets(seconds: number): void {
-    const { clock } = this.server;
-    const limit = seconds * 1_500;
-    const check = () => {
-      // The client is not to blame while the server does not read.
-      if (this.isWaiting) this.#heardAt = clock.now();
-      if (clock.now() < this.#heardAt + limit) this.#cancelKeepAlive = clock.wakeAt(this.#heardAt + limit, soon);
-      else this.disconnect({ reason: Reason.keepAliveTimeout, text: `no packet for ${limit / 1_000} s` });
-    };
-    // If this process was paused, the input that has arrived meanwhile counts.
-    const soon = () => clock.soon(() => this.closed || check());
-    this.#heardAt = clock.now();
-    if (seconds > 0) check();
+    this.#silenceMax = seconds * 1_500;
+    this.#expectWithin(this.#silenceMax || Infinity);
+  }
+
+  #expectWithin(time: Millis): void {
+    if (!this.closed) this.#deadline.set(this.server.clock.now() + time);
   }
 
   protected override admits(byte: number): boolean {
@@ -150,6 +170,7 @@ export abstract class MqttTransport extends Client {
   }
 
   protected override parse(bytes: Uint8Array, from: number, to: number): number {
+    const learnVersion = (version: Version) => this.version ??= version;
     let at = from;
     this.#isParsing = true;
     try {
@@ -161,7 +182,7 @@ export abstract class MqttTransport extends Client {
         }
         if (length === 0 || at + length > to) break;
         this.#wanted = 0;
-        this.handle(decodePacket(bytes, at, at += length, this.version ?? 4, this.#learnVersion));
+        this.handle(decodePacket(bytes, at, at += length, this.version ?? 4, learnVersion));
       }
     } catch (error) {
       if (!(error instanceof BadPacket)) throw error;
@@ -174,7 +195,7 @@ export abstract class MqttTransport extends Client {
   }
 
   protected override parsed(): void {
-    this.#heardAt = this.server.clock.now();
+    if (this.#silenceMax > 0) this.#expectWithin(this.#silenceMax);
   }
 
   protected override get frameLength(): number {
@@ -193,12 +214,8 @@ export abstract class MqttTransport extends Client {
 
   protected override stopTimers(): void {
     super.stopTimers();
-    this.#cancelKeepAlive?.();
+    this.#deadline.stop();
   }
-
-  readonly #learnVersion = (version: Version): void => {
-    this.version ??= version;
-  };
 
   /** Before MQTT 5 only a CONNACK can name a reason, and none for an invalid packet. */
   #tell(reason: number, text: string): void {

@@ -26,15 +26,16 @@ export interface SessionKind {
 }
 
 export abstract class Session<Host extends SessionHost = SessionHost> extends Transport<Host> implements FrameSink {
-  protected readonly parser: FrameParser;
   protected readonly pings: SessionPings;
+  readonly #kind: SessionKind;
   readonly #startedAt: Millis;
+  #parser: FrameParser | undefined;
   #identityTimer: Cancel | undefined;
 
   constructor(id: number, connection: Connection, server: Host, kind: SessionKind) {
     super(id, connection, server, kind.buffers);
     this.#startedAt = server.clock.now();
-    this.parser = new FrameParser(kind.verbs, kind.limits, this);
+    this.#kind = kind;
     this.pings = new SessionPings(this, server.clock, server.limits, kind.pings);
   }
 
@@ -57,6 +58,11 @@ export abstract class Session<Host extends SessionHost = SessionHost> extends Tr
     this.refuse();
   }
 
+  /** Created on first use, because an MQTT client needs none. */
+  protected get parser(): FrameParser {
+    return this.#parser ??= new FrameParser(this.#kind.verbs, this.#kind.limits, this);
+  }
+
   /** Whether a ping may be sent now. */
   get pingable(): boolean {
     return true;
@@ -73,8 +79,12 @@ export abstract class Session<Host extends SessionHost = SessionHost> extends Tr
   }
 
   protected override serve(): Promise<void> {
-    this.pings.start((upTo) => this.server.spread(upTo));
+    this.startPings();
     return super.serve();
+  }
+
+  protected startPings(): void {
+    this.pings.start((upTo) => this.server.spread(upTo));
   }
 
   /** Ends the session unless {@link identified} is called in time. */
@@ -152,6 +162,6 @@ export abstract class Session<Host extends SessionHost = SessionHost> extends Tr
   }
 
   protected release(): void {
-    this.parser.buffer = nothing;
+    if (this.#parser !== undefined) this.#parser.buffer = nothing;
   }
 }

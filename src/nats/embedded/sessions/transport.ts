@@ -142,8 +142,32 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
 
   /** Serves the connection until it closes. */
   protected async serve(): Promise<void> {
+    const { clock } = this.server;
+    const buffer = new ReadBuffer(this.#buffers);
+    const budget = new ReadBudget(clock);
     try {
-      await this.#read();
+      while (!this.#closed) {
+        const count = await this.connection.read(buffer.free);
+        if (this.#closed) return;
+        if (count === 0) return this.#inputEnded("Client Closed");
+        const begun = clock.now();
+        this.reads++;
+        buffer.filled += count;
+        let used = this.#push(buffer, 0, buffer.isFull);
+        while (this.#waitFor !== undefined) {
+          await this.#waitFor;
+          this.#waitFor = undefined;
+          if (this.#closed) return;
+          used = this.#push(buffer, used);
+        }
+        if (this.#spoke) this.wasActive(begun);
+        this.#spoke = false;
+        this.#changes = 0;
+        buffer.consume(used, count, this.frameLength);
+        if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
+        if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
+        if (budget.spend(count, begun)) await budget.pause();
+      }
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       if (error.code === "EPROTO") return this.closeForViolation(error.message);
@@ -251,34 +275,6 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     void Promise.resolve(this.connection.close()).then(this.#end);
     // A message in the read buffer may be in the middle of its delivery.
     this.server.clock.soon(() => this.release());
-  }
-
-  async #read(): Promise<void> {
-    const { clock } = this.server;
-    const buffer = new ReadBuffer(this.#buffers);
-    const budget = new ReadBudget(clock);
-    while (!this.#closed) {
-      const count = await this.connection.read(buffer.free);
-      if (this.#closed) return;
-      if (count === 0) return this.#inputEnded("Client Closed");
-      const begun = clock.now();
-      this.reads++;
-      buffer.filled += count;
-      let used = this.#push(buffer, 0, buffer.isFull);
-      while (this.#waitFor !== undefined) {
-        await this.#waitFor;
-        this.#waitFor = undefined;
-        if (this.#closed) return;
-        used = this.#push(buffer, used);
-      }
-      if (this.#spoke) this.wasActive(begun);
-      this.#spoke = false;
-      this.#changes = 0;
-      buffer.consume(used, count, this.frameLength);
-      if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
-      if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
-      if (budget.spend(count, begun)) await budget.pause();
-    }
   }
 
   /** `isCutOff` means that the buffer was full. */
