@@ -17,8 +17,12 @@ const RETURN_CODES: ReadonlyMap<number, number> = new Map([
 const SERVER_UNAVAILABLE = 3;
 
 function packet(type: number, ...parts: readonly Uint8Array[]): Uint8Array {
-  const body = joined(parts);
-  return joined([Uint8Array.of(type << 4), varintBytes(body.length), body]);
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  const bytes = new Uint8Array(1 + varintSize(length) + length);
+  bytes[0] = type << 4;
+  let at = putVarint(bytes, 1, length);
+  for (const part of parts) at = copyBytes(part, 0, part.length, bytes, at);
+  return bytes;
 }
 
 function withLength(list: PropertyList): Uint8Array {

@@ -20,8 +20,8 @@ export interface Recipient extends Entry {
 interface Node {
   readonly pattern: string;
   readonly plain: Set<Subscription>;
-  /** The members of each shared subscription, the least recently chosen first. */
-  readonly groups: Map<string, Set<Subscription>>;
+  /** The members of each shared subscription, the least recently chosen first. Most patterns have none. */
+  groups: Map<string, Set<Subscription>> | undefined;
   /** The number of subscriptions whose session has a connection. Only those get the messages of NATS clients. */
   online: number;
   stopListening: readonly Cancel[];
@@ -43,8 +43,8 @@ export class Subscriptions {
     const { session, filter, pattern, group } = subscription;
     const replaced = session.subscriptions.get(filter);
     const node = this.#nodeOf(pattern);
-    if (group !== "" && !node.groups.has(group)) node.groups.set(group, new Set());
-    (node.groups.get(group) ?? node.plain).add(subscription);
+    if (group !== "" && !node.groups?.has(group)) (node.groups ??= new Map()).set(group, new Set());
+    (node.groups?.get(group) ?? node.plain).add(subscription);
     if (session.peer !== undefined) this.#countOnline(node, 1);
     this.count++;
     if (replaced !== undefined) this.remove(replaced);
@@ -55,13 +55,13 @@ export class Subscriptions {
   remove(subscription: Subscription): void {
     const { session, filter, pattern, group } = subscription;
     const node = this.#nodeOf(pattern);
-    const members = node.groups.get(group) ?? node.plain;
+    const members = node.groups?.get(group) ?? node.plain;
     members.delete(subscription);
-    if (members.size === 0) node.groups.delete(group);
+    if (members.size === 0) node.groups?.delete(group);
     if (session.peer !== undefined) this.#countOnline(node, -1);
     session.subscriptions.delete(filter);
     this.count--;
-    if (node.plain.size + node.groups.size > 0) return;
+    if (node.plain.size + (node.groups?.size ?? 0) > 0) return;
     this.#nodes.delete(pattern);
     this.#trie.delete(pattern);
     this.#cache.clear();
@@ -90,6 +90,7 @@ export class Subscriptions {
         places?.set(session, place);
         recipients[place] = earlier === undefined ? recipient : merged(earlier, recipient);
       }
+      if (groups === undefined) continue;
       for (const members of groups.values()) {
         const member = choose(members, message);
         if (member !== undefined) recipients.push(recipientOf(member, message));
@@ -103,7 +104,7 @@ export class Subscriptions {
     { pattern, group }: Pick<Subscription, "pattern" | "group">,
     message: MqttMessage,
   ): Recipient | undefined {
-    const members = this.#nodes.get(pattern)?.groups.get(group);
+    const members = this.#nodes.get(pattern)?.groups?.get(group);
     const member = members && choose(members, message);
     return member && recipientOf(member, message);
   }
@@ -111,7 +112,7 @@ export class Subscriptions {
   #nodeOf(pattern: string): Node {
     const known = this.#nodes.get(pattern);
     if (known !== undefined) return known;
-    const node = { pattern, plain: new Set<Subscription>(), groups: new Map(), online: 0, stopListening: [] };
+    const node = { pattern, plain: new Set<Subscription>(), groups: undefined, online: 0, stopListening: [] };
     this.#nodes.set(pattern, node);
     this.#trie.set(pattern, node);
     this.#cache.clear();

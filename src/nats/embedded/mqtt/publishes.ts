@@ -19,8 +19,8 @@ export class Publishes {
   readonly #shared: Established;
   #aliases: Map<number, Name> | undefined;
   #lastName: Name | undefined;
-  /** The packet identifiers that count against the receive maximum. */
-  readonly #unacknowledged = new Set<number>();
+  /** The packet identifiers that count against the receive maximum, which only MQTT 5 has. */
+  #unacknowledged: Set<number> | undefined;
 
   constructor(shared: Established) {
     this.#shared = shared;
@@ -32,7 +32,7 @@ export class Publishes {
     const name = this.#nameOf(packet);
     if ("reason" in name) return client.disconnect(name);
     if (qos === 2 && port.options.rejectsQos2) return client.disconnect(NO_QOS_2);
-    if (version === 5 && qos > 0 && this.#unacknowledged.add(id).size > RECEIVE_MAXIMUM) {
+    if (version === 5 && qos > 0 && (this.#unacknowledged ??= new Set()).add(id).size > RECEIVE_MAXIMUM) {
       const text = `more than ${RECEIVE_MAXIMUM} publishes are unacknowledged`;
       return client.disconnect({ reason: Reason.receiveMaximumExceeded, text });
     }
@@ -49,7 +49,7 @@ export class Publishes {
   release(id: number): void {
     const { client, requests, terms: { version } } = this.#shared;
     requests.request({ kind: "release", id }, ({ reasons: [reason = Reason.success] }) => {
-      this.#unacknowledged.delete(id);
+      this.#unacknowledged?.delete(id);
       client.write(encodeAck(version, PacketType.pubcomp, id, reason));
     });
   }
@@ -70,7 +70,7 @@ export class Publishes {
 
   #acknowledge(qos: number, id: number, reason: number): void {
     const { client, terms: { version } } = this.#shared;
-    if (qos === 1 || isFailure(reason)) this.#unacknowledged.delete(id);
+    if (qos === 1 || isFailure(reason)) this.#unacknowledged?.delete(id);
     client.write(encodeAck(version, qos === 1 ? PacketType.puback : PacketType.pubrec, id, reason));
   }
 
