@@ -41,7 +41,11 @@ Deno.test("a suspended deadline can be set again, and a stopped one leaves no ti
 Deno.test("input in the turn of the timer still postpones the deadline", async () => {
   const { clock, deadline, overdue, start } = setUp();
   deadline.set(start + 100);
-  clock.wakeAt(start + 100, () => deadline.set(start + 200));
+  const soon = clock.soon.bind(clock);
+  clock.soon = (run) => {
+    deadline.set(start + 200);
+    soon(run);
+  };
   await clock.advance(1_000);
   assert.deepEqual(overdue, [200]);
 });
