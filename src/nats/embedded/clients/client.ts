@@ -114,8 +114,8 @@ export abstract class Client extends Session<ClientHost> implements Target {
   #firstPongSent = false;
   #toldInfoVersion = 0;
 
-  constructor(id: number, connection: Connection, server: ClientHost, nonce: string) {
-    super(id, connection, server, { verbs: clientVerbs, limits: server.limits, buffers: CLIENT_BUFFERS, pings: PINGS });
+  constructor(id: number, connection: Connection, server: ClientHost, nonce: string, buffers = CLIENT_BUFFERS) {
+    super(id, connection, server, { verbs: clientVerbs, limits: server.limits, buffers, pings: PINGS });
     this.nonce = nonce;
     this.#account = server.globalAccount;
     this.#account.count(1);

@@ -14,6 +14,7 @@ import {
 } from "../../../protocol/mqtt/mod.ts";
 import type { ClientHost } from "../clients/mod.ts";
 import type { Admission } from "../security/mod.ts";
+import { type BufferSizes, CLIENT_BUFFERS } from "../sessions/mod.ts";
 import { BrokerRequests, type RequestOwner } from "./broker_requests.ts";
 import { connackProperties, connectRefusal, keepAliveOf, sessionExpiryOf } from "./connect.ts";
 import { Deliveries } from "./deliveries.ts";
@@ -26,6 +27,8 @@ import type { Uplink } from "./uplink.ts";
 
 /** The unacknowledged deliveries have at most this size, and less if it would make the client a slow consumer. */
 const WINDOW_BYTES = 4 * 1024 * 1024;
+/** Many devices never send a larger packet. */
+const BUFFERS: BufferSizes = { ...CLIENT_BUFFERS, first: 256 };
 const TAKEN_OVER = "another connection has the same client id";
 
 export type ClientPort = Established["port"] & { readonly uplink: Uplink; uniqueId(): string };
@@ -48,7 +51,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
   #stopWaiting: (() => void) | undefined;
 
   constructor(id: number, connection: Connection, server: ClientHost, port: ClientPort) {
-    super(id, connection, server, "");
+    super(id, connection, server, "", BUFFERS);
     this.#port = port;
   }
 

@@ -4,7 +4,7 @@
  * each.
  * Must not know what a line means, or who the peer is.
  */
-export { CLIENT_BUFFERS, PEER_BUFFERS } from "./read_buffer.ts";
+export { type BufferSizes, CLIENT_BUFFERS, PEER_BUFFERS } from "./read_buffer.ts";
 export { CloseQueue } from "./close_queue.ts";
 export { Session } from "./session.ts";
 export { watchWriteDeadlines } from "./write_deadlines.ts";

@@ -6,6 +6,9 @@ const LARGE: number = 64 * 1024;
 const SMALL_READS = 8;
 
 export interface BufferSizes {
+  /** The size of a new buffer, if that is below {@link smallest}. */
+  readonly first?: number;
+  /** The size to which a buffer shrinks. */
   readonly smallest: number;
   /** A buffer above this size is released whenever it is empty. */
   readonly kept: number;
@@ -40,7 +43,7 @@ export class ReadBuffer {
 
   constructor(sizes: BufferSizes) {
     this.#sizes = sizes;
-    this.bytes = new Uint8Array(sizes.smallest);
+    this.bytes = new Uint8Array(sizes.first ?? sizes.smallest);
   }
 
   /** Where the next bytes go. */
@@ -78,7 +81,7 @@ export class ReadBuffer {
     if (wanted > size && wanted <= this.#largest) return wanted;
     if (filled === size) return wanted > size ? Math.min(2 * size, wanted) : 2 * size;
     if (wasFull && size < LARGE) return 2 * size;
-    if (filled === 0 && this.#smallReads > SMALL_READS) return smallest;
+    if (filled === 0 && this.#smallReads > SMALL_READS) return Math.min(size, smallest);
     if (filled > 0 || size <= kept) return size;
     this.#largest = size;
     return LARGE;

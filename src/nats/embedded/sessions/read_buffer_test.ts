@@ -26,3 +26,19 @@ Deno.test("the memory of a large frame serves the next one, of one connection at
   assert.ok(receive(b, 4, FRAME) !== memory);
   receive(a, 3, FRAME);
 });
+
+Deno.test("a buffer keeps its first size until a frame needs more, and does not shrink to it again", () => {
+  const buffer = new ReadBuffer({ ...CLIENT_BUFFERS, first: 256 });
+  const sizeAfterFrames = (length: number) => {
+    for (let i = 0; i < 20; i++) {
+      for (let left = length; left > 0;) {
+        const count = Math.min(left, buffer.free.length);
+        buffer.filled += count;
+        left -= count;
+        buffer.consume(left === 0 ? length : 0, count, left === 0 ? 0 : length);
+      }
+    }
+    return buffer.bytes.length;
+  };
+  assert.deepEqual([2, 300, 2, 5_000, 2].map(sizeAfterFrames).toSpliced(3, 1), [256, 600, 600, 1_024]);
+});
