@@ -143,3 +143,21 @@ siteTest("mutated packets harm no other client, and cause no recovery", {}, asyn
   assert.ok(nats.messages.length > 100);
   assert.equal(node!.log.count(/recovering account/), 0);
 });
+
+siteTest("only a connection without CONNECT, or silent beyond its keep-alive, times out", {}, async (site) => {
+  const secondsUntilEnd = async ({ ended }: MqttWire) => {
+    const since = site.clock.now();
+    await ended;
+    return Math.round((site.clock.now() - since) / 1_000);
+  };
+  const unlimited = await site.connect("unlimited", { keepalive: 0 });
+  assert.equal(await secondsUntilEnd(new MqttWire(await site.nodes[0]!.dial(1883))), 10);
+  const pinging = await site.connect("pinging", { keepalive: 20 });
+  for (let i = 0; i < 3; i++) {
+    await site.sleep(25_000);
+    pinging.send({ cmd: "pingreq" });
+    await pinging.next("pingresp");
+  }
+  assert.deepEqual([await secondsUntilEnd(pinging), await pinging.closeReason()], [30, 0x8d]);
+  assert.equal(await unlimited.publish("a", "1"), 0);
+});
