@@ -57,7 +57,9 @@ async function start(fixture: Scenario, broker: Broker, nodes: number, isLimited
       } }${cluster}`,
     );
     const ours = isLimited && canLimitMemory ? limited(serverCommand(), MEMORY_LIMIT) : serverCommand();
-    const { pid } = fixture.launch(["-c", `${i}.conf`], { command: isOurs ? ours : [natsServer!] });
+    // The binary and the npm command set this variable themselves.
+    const options = { command: isOurs ? ours : [natsServer!], env: { DENO_USE_CGROUPS: "1" } };
+    const { pid } = fixture.launch(["-c", `${i}.conf`], options);
     fixture.finally(() => removeGroupOf(pid));
   });
   for (const port of ports) {
