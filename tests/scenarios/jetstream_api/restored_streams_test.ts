@@ -5,7 +5,6 @@ import { TAR_END, tarFile } from "../../../src/interop/nats_backup/tar.ts";
 import { Download, END, entry, entryArchive, upload } from "./backup_clients.ts";
 import { type Json, standalone, threeNodes, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
 
-const encoder = new TextEncoder();
 const ONE = { name: "one", subjects: ["one"] };
 const MANY = { name: "many", subjects: ["many.*"] };
 
