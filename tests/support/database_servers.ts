@@ -87,10 +87,10 @@ const programs: Readonly<Record<DatabaseKind, { readonly path: string | undefine
     program: {
       install: (folder) => {
         const options = ["--auth-root-authentication-method=normal", "--skip-test-db"];
-        return ["mariadb-install-db", "--no-defaults", `--datadir=${folder}/data`, ...options];
+        return ["mariadb-install-db", "--no-defaults", ...mariadbFolders(folder), ...options];
       },
       serve: (folder, port) => {
-        const own = [`--datadir=${folder}/data`, `--socket=${folder}/socket`, `--pid-file=${folder}/pid`];
+        const own = [...mariadbFolders(folder), `--socket=${folder}/socket`, `--pid-file=${folder}/pid`];
         return [findProgram("mariadbd")!, "--no-defaults", ...own, "--bind-address=127.0.0.1", `--port=${port}`];
       },
       shell: (
@@ -110,6 +110,11 @@ const programs: Readonly<Record<DatabaseKind, { readonly path: string | undefine
 /** Whether this database server is installed. Prints a notice if not. */
 export function hasDatabase(kind: DatabaseKind): boolean {
   return programs[kind].path !== undefined;
+}
+
+/** At start-up MariaDB deletes every temporary table in its `tmpdir`, so two servers must not share one. */
+function mariadbFolders(folder: string): string[] {
+  return [`--datadir=${folder}/data`, `--tmpdir=${folder}`];
 }
 
 /** Debian installs the programs in a folder per version. */
