@@ -352,6 +352,11 @@ export class Raft {
     return this.#leader?.isCalm ?? false;
   }
 
+  /** Whether a written entry waits for its commit, so that further entries may follow at any moment. */
+  get hasEntriesInFlight(): boolean {
+    return this.#state.log.written > this.#state.log.commit;
+  }
+
   /** Whether there are entries that this node does not know to be committed. */
   get hasUncommitted(): boolean {
     return this.#state.log.lastIndex > this.#state.log.commit;

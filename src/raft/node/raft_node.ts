@@ -1,5 +1,7 @@
 /**
  * Drives the core. Inputs are stepped as they arrive; once per turn, the core's output is written, sent and applied.
+ * Under light load the turn follows its input at once. A commit then takes two turns on the leader, one for the proposal
+ * and one for the input that completes the quorum, and one turn on a follower.
  */
 import { AtTurnEnd, type Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -91,6 +93,8 @@ export class RaftNode {
   readonly #nextTurn: AtTurnEnd;
   #turning = false;
   #turnedAt: Millis = -Infinity;
+  /** What the last turn has reported. */
+  #isLeading = false;
   #stopped = false;
   readonly #ticker: Ticker;
   readonly #postponable: PostponableWrites;
@@ -302,9 +306,13 @@ export class RaftNode {
     this.#nextTurn.schedule();
   }
 
-  /** Ends a batch of inputs. The turn runs at once unless one has just run; then further inputs may share its fsync. */
+  /**
+   * Ends a batch of inputs. The turn runs at once, unless one has just run and entries are in flight; then further inputs
+   * may share its fsync.
+   */
   endBatch(): void {
-    if (this.#nextTurn.isDue && this.#deps.clock.now() - this.#turnedAt >= TURN_INTERVAL) this.turn();
+    if (!this.#nextTurn.isDue) return;
+    if (!this.raft.hasEntriesInFlight || this.#deps.clock.now() - this.#turnedAt >= TURN_INTERVAL) this.turn();
   }
 
   /** As {@link endBatch}, for replies from other nodes. Under light load a client is waiting for exactly this input. */
@@ -320,7 +328,10 @@ export class RaftNode {
     this.#turning = true;
     let isDone: boolean;
     try {
-      isDone = this.#performAll();
+      const { hasReady } = this.raft;
+      // A leadership ends only with a `Ready`, and heartbeats bring the turns in which postponed writes are retried.
+      if (!hasReady && this.#isLeading) return;
+      isDone = !hasReady || this.#performAll();
       this.#reportIdentity();
       this.#persistTrust();
     } catch (error) {
@@ -331,14 +342,15 @@ export class RaftNode {
     }
     this.#turnedAt = this.#deps.clock.now();
     if (this.#stopped) return;
-    this.#deps.events.turned(this.raft.leading);
+    this.#isLeading = this.raft.leading;
+    this.#deps.events.turned(this.#isLeading);
     if (!isDone) this.schedule();
   }
 
-  /** Returns false if work may be left for another turn. */
+  /** Performs the core's work, of which there is some. Returns false if work may be left for another turn. */
   #performAll(): boolean {
     let readingSince: Millis | undefined;
-    for (let rounds = 0; this.raft.hasReady; rounds++) {
+    for (let rounds = 0; rounds === 0 || this.raft.hasReady; rounds++) {
       if (rounds === READIES_PER_TURN || this.#stopped) return false;
       const ready = this.raft.takeReady();
       if (ready.fetches.length > 0) readingSince ??= this.#deps.clock.now();
