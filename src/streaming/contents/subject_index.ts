@@ -206,12 +206,8 @@ export class SubjectIndex implements StreamContents {
 
   /** As {@link add}, by subject id and without notifying watchers. */
   addTo(id: number, sequence: Sequence, size: number): void {
-    const { table } = this;
-    const count = table.count(id);
-    if (count === 0) table.setFirst(id, sequence);
-    else this.#setNext(table.last(id), sequence);
-    table.setLast(id, sequence);
-    table.setCount(id, count + 1);
+    const previous = this.table.append(id, sequence);
+    if (previous > 0) this.#setNext(previous, sequence);
     this.rows.push(sequence, id, size);
     this.size++;
     this.bytes += size;

@@ -171,6 +171,16 @@ export class SubjectTable {
     return this.#pageOf(id).name(rowOf(id));
   }
 
+  /** Counts a new last message of the subject. Returns the previous one, or 0. */
+  append(id: number, sequence: Sequence): Sequence {
+    const page = this.#pageOf(id);
+    const row = rowOf(id);
+    const previous = page.cells[row + COUNT]!++ === 0 ? 0 : page.sequenceAt(row + LAST);
+    if (previous === 0) page.setSequence(row + FIRST, sequence);
+    page.setSequence(row + LAST, sequence);
+    return previous;
+  }
+
   count(id: number): number {
     return this.#cell(id, COUNT);
   }

@@ -3,7 +3,7 @@
  * log order, before it is stored, and has the same result.
  */
 import { MILLISECOND } from "../../protocol/jetstream/core.ts";
-import type { PackedMessages, Publish } from "../../protocol/operations.ts";
+import { messageKind, type PackedMessages, type Publish } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context, StagedPublish, StoredMessages, Stream } from "../core/mod.ts";
 import { stageAtomicBatch } from "./atomic_batches.ts";
@@ -43,20 +43,23 @@ function beginStaging(stream: Stream): void {
 /** Stages message `i`, or the atomic batch that begins with it. Returns the number of messages that it has staged. */
 function stageNext(staging: Staging, messages: PackedMessages, i: number): number {
   const { stream } = staging;
-  const schedule = scheduleFiredBy(messages, i);
-  if (schedule !== undefined) {
-    staging.skip(i, staging.fire(messageAt(staging, messages, i), schedule));
-    return 1;
-  }
-  const copied = stream.index === undefined ? undefined : copiedAt(messages, i);
-  const message = messageAt(staging, messages, i, copied !== undefined);
+  if (messageKind(messages, i) === "copy" && stageCopy(staging, messages, i)) return 1;
+  const message = messageAt(staging, messages, i);
   const reply = fastBatchReplyAt(stream, messages, i);
-  if (copied !== undefined) staging.skip(i, staging.copy(message, copied));
-  else if (reply !== undefined) stageFastBatchStep(staging, message, reply);
+  if (reply !== undefined) stageFastBatchStep(staging, message, reply);
   else if (message.conditions.batch !== undefined && stream.config.allow_atomic === true) {
     return stageAtomicBatch(staging, messages, message);
   } else staging.skip(i, staging.take(message));
   return 1;
+}
+
+/** Stages a scheduled, mirrored, sourced or restored message. Returns false if the stream takes it as a publish. */
+function stageCopy(staging: Staging, messages: PackedMessages, i: number): boolean {
+  const schedule = scheduleFiredBy(messages, i);
+  const copied = schedule !== undefined || staging.stream.index === undefined ? undefined : copiedAt(messages, i);
+  if (schedule !== undefined) staging.skip(i, staging.fire(messageAt(staging, messages, i), schedule));
+  else if (copied !== undefined) staging.skip(i, staging.copy(messageAt(staging, messages, i, true), copied));
+  return schedule !== undefined || copied !== undefined;
 }
 
 /** Removes and returns the result of a staged publish. */

@@ -36,6 +36,7 @@ export function goneAt(ttl: string | undefined, time: Millis): Millis | undefine
 
 /** What a rollback needs: a removed message, or a function that undoes a bulk removal. */
 export type Removed = RemovedMessage & { readonly sequence: Sequence } | (() => void);
+export type UndoLog = Pick<Removed[], "push">;
 
 /** The bytes that nats-server counts for a message besides its subject, headers and data. */
 const FILE_OVERHEAD = 30;
@@ -80,7 +81,7 @@ export function take(
   limits: StreamLimits,
   sequence: Sequence,
   { subject: name, size, rollup }: Arrival,
-  removed?: Removed[],
+  removed?: UndoLog,
 ): void {
   if (rollup !== undefined && contents instanceof SubjectIndex) {
     const undo = contents.removeInBulk(rollup === "all" ? undefined : name);
@@ -101,14 +102,14 @@ export function limit(contents: StreamContents, limits: StreamLimits): void {
   if (limits.discard === "old") limitStream(contents, limits);
 }
 
-function limitSubject(contents: StreamContents, most: number, subject: SubjectMessages, removed?: Removed[]): void {
+function limitSubject(contents: StreamContents, most: number, subject: SubjectMessages, removed?: UndoLog): void {
   if (most <= 0 || subject.count <= most) return;
   if (removed === undefined && contents.subjectCount === 1) removeOldest(contents, subject.count - most);
   else if (subject.count === most + 1) remove(contents, subject.first, removed);
   else removeWhile(contents, () => subject.count > most ? subject.first : 0, removed);
 }
 
-function limitStream(contents: StreamContents, limits: StreamLimits, removed?: Removed[]): void {
+function limitStream(contents: StreamContents, limits: StreamLimits, removed?: UndoLog): void {
   const { max_msgs: maxMessages, max_bytes: maxBytes } = limits;
   if (removed === undefined && maxMessages > 0) removeOldest(contents, contents.size - maxMessages);
   if (maxBytes > 0 && contents instanceof ChannelContents) contents.removePagesAbove(maxBytes);
@@ -125,7 +126,7 @@ function isAbove(
 }
 
 /** Removes the messages that `next` returns, until it returns 0. */
-function removeWhile(contents: StreamContents, next: () => Sequence, removed: Removed[] | undefined): void {
+function removeWhile(contents: StreamContents, next: () => Sequence, removed: UndoLog | undefined): void {
   const removeAll = () => {
     for (let sequence = next(); sequence > 0; sequence = next()) remove(contents, sequence, removed);
   };
@@ -142,7 +143,7 @@ function removeOldest(contents: StreamContents, count: number): void {
   }
 }
 
-function remove(contents: StreamContents, sequence: Sequence, removed: Removed[] | undefined): void {
+function remove(contents: StreamContents, sequence: Sequence, removed: UndoLog | undefined): void {
   const { name, size } = contents.remove(sequence)!;
   removed?.push({ sequence, name, size });
 }

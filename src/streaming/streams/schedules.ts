@@ -24,7 +24,7 @@ import { MARKS, messageKind, type PackedMessages } from "../../protocol/operatio
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { MessageSchedules, type Subject } from "../contents/mod.ts";
 import { type Context, indexOf, type Stream } from "../core/mod.ts";
-import type { Arrival, Removed } from "./retention.ts";
+import type { Arrival, UndoLog } from "./retention.ts";
 import { required } from "../../protocol/assert.ts";
 
 /** Per stream. A `Map` holds at most 2^24 entries. */
@@ -97,7 +97,7 @@ export function refusalToSchedule(stream: Stream, arrival: Arrival | undefined):
  * Removes, advances or stops the schedule that an arriving message refers to. A schedule rolls up its subject, so it is
  * the subject's first message. `removed` collects the removed messages, for a rollback.
  */
-export function updateSchedules(stream: Stream, { subject, schedule }: Arrival, removed: Removed[] | undefined): void {
+export function updateSchedules(stream: Stream, { subject, schedule }: Arrival, removed: UndoLog | undefined): void {
   const schedules = schedulesOf(stream);
   const { pattern, scheduler, next = "" } = schedule?.headers ?? {};
   if (!pattern && !scheduler?.length) {

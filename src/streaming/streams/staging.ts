@@ -13,7 +13,7 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import { indexOf, type Rollup, type StagedPublish, type Stream, type StreamChannel } from "../core/mod.ts";
 import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
-import { isOfInterest, retainArrival } from "./arrivals.ts";
+import { isOfInterest, retainArrival, retainsAll } from "./arrivals.ts";
 import { type Copied, timeKey } from "./mirror_positions.ts";
 import { type Arrival, exceededLimit, type Removed } from "./retention.ts";
 import { refusalToFire, refusalToSchedule } from "./schedules.ts";
@@ -33,8 +33,8 @@ export class Staging {
   /** By the message's index. */
   readonly #details: (AckDetails | undefined)[] = [];
   readonly #ids: string[] = [];
-  /** The messages added to the index, each with those that it removed, in order. */
-  readonly #changes: { readonly added: Sequence; readonly removed: readonly Removed[] }[] = [];
+  /** The changes to the index, in order: the sequence of each added message follows the messages that it removed. */
+  readonly #changes: (Sequence | Removed)[] = [];
   readonly #previous: Sequence[] = [];
   readonly #rollups: Rollup[] = [];
   /** The keys of the mirror or sources whose position has changed. */
@@ -43,6 +43,9 @@ export class Staging {
   readonly #replaced: [map: Map<unknown, unknown>, key: unknown, value: unknown][] = [];
   readonly #removalsBefore: number;
   readonly #scheduleChanges: ScheduleChanges = [];
+  /** Whether the configuration can refuse or change a message without conditions. It is constant during a publish. */
+  readonly #checksEach: boolean;
+  readonly #retainsAll: boolean;
   #last: Sequence;
   #skipped = 0;
 
@@ -52,6 +55,9 @@ export class Staging {
     this.#messages = messages;
     this.#last = last;
     this.time = time;
+    const { discard, allow_msg_counter: hasCounters } = stream.config;
+    this.#checksEach = discard === "new" || hasCounters === true || stream.schedules !== undefined;
+    this.#retainsAll = retainsAll(stream);
     this.#newestBefore = stream.ids.newest;
     this.#removalsBefore = stream.contents.removals?.length ?? 0;
     if (stream.schedules !== undefined) stream.schedules.changes = this.#scheduleChanges;
@@ -66,6 +72,7 @@ export class Staging {
   /** Stores a published message, or returns why not. */
   take(message: StagedMessage): Unstored["why"] | undefined {
     const { conditions, arrival } = message;
+    if (conditions === UNCONDITIONAL && !this.#checksEach) return void this.store(message);
     const refusal = refusalToSchedule(this.stream, arrival);
     const duplicateOf = conditions.id === undefined ? undefined : this.stream.ids.find(conditions.id);
     if (duplicateOf !== undefined) return { duplicateOf };
@@ -192,9 +199,10 @@ export class Staging {
   #retain(arrival: Arrival): void {
     const { contents, config } = this.stream;
     if (config.republish !== undefined) this.#previous.push(contents.subject(arrival.subject)?.last ?? 0);
-    const removed: Removed[] = [];
-    retainArrival(this.channel, this.#last, arrival, removed);
-    this.#changes.push({ added: this.#last, removed });
+    if (this.#retainsAll && arrival.rollup === undefined && arrival.goneAt === undefined) {
+      contents.add(this.#last, arrival.subject, arrival.size);
+    } else retainArrival(this.channel, this.#last, arrival, this.#changes);
+    this.#changes.push(this.#last);
     if (arrival.rollup === undefined) return;
     const subject = arrival.rollup === "all" ? undefined : arrival.subject;
     this.#rollups.push({ subject, sequence: this.#last, first: contents.first || this.#last + 1 });
@@ -225,13 +233,13 @@ export class Staging {
     }
     for (const id of this.#ids) ids.remove(id);
     ids.newest = this.#newestBefore;
-    for (const { added, removed } of this.#changes.toReversed()) {
-      contents.remove(added);
-      indexOf(this.stream).ending.delete(added);
-      for (const each of removed.toReversed()) {
-        if (typeof each === "function") each();
-        else if (each.sequence !== added) indexOf(this.stream).putBack(each.sequence, each.name, each.size);
-      }
+    let added = 0;
+    for (const change of this.#changes.toReversed()) {
+      if (typeof change === "number") {
+        contents.remove(added = change);
+        indexOf(this.stream).ending.delete(added);
+      } else if (typeof change === "function") change();
+      else if (change.sequence !== added) indexOf(this.stream).putBack(change.sequence, change.name, change.size);
     }
     this.stream.schedules?.undo(this.#scheduleChanges);
     if (contents.removals !== undefined) contents.removals.length = this.#removalsBefore;

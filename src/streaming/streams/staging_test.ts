@@ -98,3 +98,41 @@ Deno.test("a stream of an earlier operations version ignores fast batch subjects
   const outcome = apply(driverWith({}, Feature.ownTimestamps), publish);
   assert.deepEqual(outcome, { kind: "published", first: 1, count: 1, unstored: [] });
 });
+
+Deno.test("the checks that a publish skips as a whole would change no outcome of its messages", () => {
+  for (let seed = 1; seed <= rounds(60, 1_000); seed++) {
+    const random = new SeededRandom(seed);
+    const sometimes = (options: object) => random.chance(0.25) ? options : {};
+    const options = {
+      allow_rollup_hdrs: true,
+      allow_msg_ttl: true,
+      ...sometimes({ max_msgs: 7 }),
+      ...sometimes({ max_bytes: 600 }),
+      ...sometimes({ max_msgs_per_subject: 2 }),
+      ...sometimes({ retention: "interest" }),
+      ...sometimes(random.pick([{ discard: "new" }, { allow_msg_schedules: true }])),
+    };
+    // A limit that is never reached and a condition that always holds make a stream check each message.
+    const [skipping, checking] = [driverWith(options), driverWith({ max_msgs_per_subject: 1e9, ...options })];
+    const stateOf = (driver: MachineDriver) => {
+      const { index, schedules } = driver.channel(CHANNEL).stream!;
+      const subjects = [...index!.subjects()].map(({ name, sequences }) => `${name} ${sequences}`).sort();
+      return { subjects, bytes: index!.bytes, due: index!.ending.due(Infinity), schedules: schedules?.size };
+    };
+    for (let step = 1; step <= 10; step++) {
+      const messages = Array.from({ length: random.between(1, 6) }, () => ({
+        subject: `s.${random.below(3)}`,
+        lines: random.chance(0.2) ? [random.pick(["Nats-Rollup: sub", "Nats-Rollup: all", "Nats-TTL: 5"])] : [],
+      }));
+      const publishWith = (line: string) =>
+        publishOf(messages.map((each) => ({ ...each, lines: [...each.lines, line] })), BigInt(step));
+      const publish = publishWith("Other-Expected-Stream:s");
+      const before = stateOf(skipping);
+      skipping.machine.stage(publish, skipping.channel(CHANNEL).last);
+      skipping.machine.unstage(publish);
+      assert.deepEqual(stateOf(skipping).subjects, before.subjects, `seed ${seed}, step ${step}`);
+      const expected = [apply(checking, publishWith("Nats-Expected-Stream: s")), stateOf(checking)];
+      assert.deepEqual([apply(skipping, publish), stateOf(skipping)], expected, `seed ${seed}, step ${step}`);
+    }
+  }
+});
