@@ -85,8 +85,10 @@ export class RaftJournal implements ClusterJournal {
     // The other nodes receive the same requests and may execute them.
     if (this.#stopped) return Promise.reject(new NotCommitted("not-leader", Text.notLeader));
     const lack = operations.some(addsMessages) ? this.#cluster.lackOfSpace() : undefined;
-    // A leader that is handing over leaves the request to its successor.
-    if (lack !== undefined && this.mayServe) return Promise.reject(new NotCommitted("store", lack.message));
+    if (lack !== undefined) {
+      // A leader without the lease may be handing over, and leaves the request to its successor.
+      return Promise.reject(this.mayServe ? new NotCommitted("store", lack.message) : refusal("not leader"));
+    }
     const batches = inBatches(operations);
     const payloads = batches.map(encodeOperations);
     const oversized = payloads.find(({ length }) => length > MAX_ENTRY_BYTES);
