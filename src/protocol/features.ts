@@ -5,7 +5,7 @@
  */
 
 /** Grows when an operation, or the way one is applied, is added. A released version never changes. */
-export const OPERATIONS_VERSION = 4;
+export const OPERATIONS_VERSION = 5;
 
 export const Feature = {
   // Release 1.3.0.
@@ -45,7 +45,7 @@ export const Feature = {
   /** A mirror's info has no `subjects`. */
   mirrorsWithoutSubjects: 3,
 
-  // Not released yet.
+  // Release 1.5.0.
   /** Retention follows committed acks, and the digest covers them. */
   committedAcks: 4,
   /** A load carries a stream's whole state. */
@@ -58,6 +58,7 @@ export const Feature = {
   maxAgeOverTtl: 4,
   /** Turning `allow_batched` off ends the open fast batches. */
   fastBatchesEnd: 4,
+  // Release 1.6.0.
 } as const;
 
 export type Feature = typeof Feature[keyof typeof Feature];
