@@ -76,6 +76,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/stream_recovery_test.ts",
   "tests/scenarios/streams_without_cluster_test.ts",
   "tests/scenarios/three_hosts_test.ts",
+  "tests/scenarios/whole_backup_test.ts",
   "tests/scenarios/whole_numbers_test.ts",
   "tests/simulation/hosts/cut_off_test.ts",
   "tests/simulation/hosts/hosts_test.ts",

@@ -10,6 +10,9 @@
  *
  * Version 2 is written if the backup has a stream. Its channel record then has the stream's state, and `ids` records precede
  * its messages. An indexed stream has `sparse` records, whose messages are not preceded by a sequence and may have gaps.
+ *
+ * A pipe cannot be truncated. There, an attempt that is given up ends with an `abandoned` record, and the next attempt
+ * follows with its own title. The last attempt is the backup.
  */
 import { crc32 } from "node:zlib";
 import type { CopiedChannel, CopiedSubscription } from "../../protocol/administration.ts";
@@ -21,7 +24,7 @@ const VERSIONS = [1, 2] as const;
 const TITLE_LENGTH = TITLE.length + 2;
 const HEAD = 9;
 const SEQUENCE = 8;
-const KINDS = ["head", "channel", "subscription", "messages", "removed", "end", "ids", "sparse"] as const;
+const KINDS = ["head", "channel", "subscription", "messages", "removed", "end", "ids", "sparse", "abandoned"] as const;
 /** The maximum size of a record. */
 const CONTENT_MAX = 256 * 1024 * 1024;
 
@@ -51,7 +54,7 @@ export type BackupRecord =
   | { readonly kind: "messages"; readonly value: CopiedMessages }
   | { readonly kind: "ids"; readonly value: Uint8Array }
   | { readonly kind: "sparse"; readonly value: Uint8Array }
-  | { readonly kind: "removed"; readonly value: Record<string, never> }
+  | { readonly kind: "removed" | "abandoned"; readonly value: Record<string, never> }
   | { readonly kind: "end"; readonly value: BackupEnd };
 
 export class BackupWriter {
@@ -99,6 +102,22 @@ function sumAfter(sum: number, head: Uint8Array, content: Uint8Array): number {
   return crc32(content, crc32(head.subarray(0, 5), sum));
 }
 
+/** Returns the offset at which the last attempt begins. It validates nothing, because {@link readBackup} does. */
+export function lastAttempt(readAt: (into: Uint8Array, offset: number) => number): number {
+  const head = new Uint8Array(HEAD);
+  const view = new DataView(head.buffer);
+  let start = 0;
+  for (let at = TITLE_LENGTH; readAt(head, at) === HEAD;) {
+    const kind = KINDS[view.getUint8(0)];
+    if (kind === undefined || kind === "end") break;
+    at += HEAD + view.getUint32(1, true);
+    if (kind !== "abandoned") continue;
+    start = at;
+    at += TITLE_LENGTH;
+  }
+  return start;
+}
+
 /** `read` fills its argument and returns the number of bytes. Throws CommandFailed if the backup is corrupt. */
 export function* readBackup(read: (into: Uint8Array) => number): Generator<BackupRecord> {
   let at = 0;
@@ -123,7 +142,7 @@ export function* readBackup(read: (into: Uint8Array) => number): Generator<Backu
     const kind = KINDS[view.getUint8(0)];
     const length = view.getUint32(1, true);
     const corrupt = new CommandFailed(`the backup is corrupt between byte ${start} and ${start + HEAD + length}`);
-    if (kind === undefined || length > CONTENT_MAX) throw corrupt;
+    if (kind === undefined || kind === "abandoned" || length > CONTENT_MAX) throw corrupt;
     const content = take(length);
     sum = sumAfter(sum, head, content);
     if (sum !== view.getUint32(5, true)) throw corrupt;

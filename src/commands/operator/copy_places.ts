@@ -3,9 +3,12 @@ import { parentFolder } from "../../config/mod.ts";
 import { FileFailed, type FileLock, type Files, type OpenFile } from "../../ports/files.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import { CommandFailed, type CommandIo } from "../command.ts";
+import { lastAttempt } from "./backup_file.ts";
 
 export interface Target {
   write(bytes: Uint8Array): void;
+  /** Begins another attempt. A file discards what was written; a pipe cannot. */
+  rewind(): void;
   /** Completes the backup. A file is durable when this returns. */
   finish(): void;
   /** Discards what was written. */
@@ -43,6 +46,10 @@ class FileTarget implements Target {
     this.#size += bytes.length;
   }
 
+  rewind(): void {
+    this.#file.truncate(this.#size = 0);
+  }
+
   finish(): void {
     this.#file.syncNow();
     this.#file.close();
@@ -61,7 +68,8 @@ class FileTarget implements Target {
 /** `-` is standard output, where the end record marks a complete backup. Throws FileFailed if the file exists. */
 export function targetOf(path: string, io: CommandIo): Target {
   if (path !== "-") return new FileTarget(io.files, path);
-  return { write: (bytes) => streaming("write to standard output", () => io.write(bytes)), finish() {}, abandon() {} };
+  const write = (bytes: Uint8Array) => streaming("write to standard output", () => io.write(bytes));
+  return { write, rewind() {}, finish() {}, abandon() {} };
 }
 
 /** Turns an error on a pipe into CommandFailed. */
@@ -117,7 +125,7 @@ function removal(files: Files, path: string): () => void {
 function sourceIn(file: OpenFile, closed: () => void): Source {
   return {
     reader() {
-      let at = 0;
+      let at = lastAttempt((into, offset) => file.readAt(into, offset));
       return (into) => {
         const count = file.readAt(into, at);
         at += count;

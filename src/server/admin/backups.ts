@@ -14,7 +14,7 @@ import { isLoading } from "../../protocol/load_operations.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
 import { storedFields } from "../../protocol/stored_fields.ts";
 import { matches } from "../../protocol/subjects.ts";
-import { isLater, type Sequence } from "../../protocol/units.ts";
+import { isLater, type Millis, type Sequence } from "../../protocol/units.ts";
 import { type Channel, durableOf, isIndexed, ownerOf, type Subscription } from "../../streaming/mod.ts";
 import { messageIds, shapeOf, streamState } from "../../streaming/inspection.ts";
 import { type PinnedStream, whenUnstaged } from "../replica/mod.ts";
@@ -172,7 +172,6 @@ export function subscriptionCopy(members: readonly Subscription[]): CopiedSubscr
 /**
  * Returns the first contiguous run of stored messages in a range, `first` to `next` - 1, each in stored form with a
  * length prefix. The run may be empty. Missing messages below `begins` were removed; other missing ones are lost.
- * `busy` is the time that the read took, in milliseconds.
  */
 async function read(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(deps, request);
@@ -198,13 +197,23 @@ async function read(deps: AdminDependencies, request: AdminRequest): Promise<Res
     if ("kind" in present) return present;
   }
   const { first, next } = row.bytes.length === 0 ? { first: until, next: until } : row;
-  const busy = deps.clock.now() - begun;
-  return { kind: "bytes", what: { first, next, begins: firstOf(deps, channel), busy }, bytes: row.bytes };
+  const what = { first, next, begins: firstOf(deps, channel), last: channel.last, max_age: maxAgeOf(channel) };
+  return { kind: "bytes", what: { ...what, ...loadSince(deps, begun) }, bytes: row.bytes };
+}
+
+/** In milliseconds; 0 if messages do not expire. */
+function maxAgeOf({ stream, limits }: Channel): Millis {
+  return stream === undefined ? Number(limits.maxAge) / 1e6 : stream.config.max_age / 1e6;
+}
+
+/** What the command throttles itself by: the time that a read took, and a count that grows while clients publish. */
+function loadSince({ clock, recorder }: AdminDependencies, begun: Millis): { busy: Millis; batches: number } {
+  return { busy: clock.now() - begun, batches: recorder.pins.batches };
 }
 
 /**
  * Returns the messages of an indexed stream from `from` up to `next` - 1, without the removed ones. `lost` is the number of
- * those that the store could not read, and `is_pinned` says whether it still had all that a backup can keep.
+ * those that the store could not read, and `is_pinned` tells the command of release 1.5.0 whether the snapshot holds.
  */
 async function readSparse(
   deps: AdminDependencies,
@@ -230,7 +239,7 @@ async function readSparse(
   if (deps.machine.state.channels.get(channel.name) !== channel) return findAgain(deps, request);
   let lost = 0;
   contents.visitSequences(from, (sequence) => sequence < next && (sequences.has(sequence) || ++lost > 0));
-  const what = { next, lost, is_pinned: pinned?.pin.isHeld === true, busy: deps.clock.now() - begun };
+  const what = { next, lost, is_pinned: pinned?.pin.isHeld === true, ...loadSince(deps, begun) };
   return { kind: "bytes", what, bytes: row.bytes };
 }
 

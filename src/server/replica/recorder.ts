@@ -269,7 +269,8 @@ export class Recorder {
 
   /** `durably` is true if an operator requested the eviction. */
   evictBefore(channel: string, first: Sequence, durably = false): void {
-    this.#channels.get(channel)?.messages.evictBefore(first, durably);
+    const messages = this.#channels.get(channel)?.messages;
+    messages?.evictBefore(this.pins.limit(messages, first, durably), durably);
   }
 
   /** The next flush of the records waits until the channel's durable evictions are complete. */

@@ -1,6 +1,6 @@
 /**
  * Keeps the records of an indexed stream's messages in the store while a backup reads them, although acks, limits or newer
- * revisions remove them from the stream. A pin is local and changes no state. Purges, erasure and expiry by age ignore it.
+ * revisions remove them from the stream. A pin is local and changes no state. Purges and erasure ignore it.
  */
 import type { MessageLog } from "../../ports/store.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -27,6 +27,8 @@ interface Pin extends StorePin {
 export class StorePins {
   readonly #pins = new Map<PinnedLog, Set<Pin>>();
   #waiters = new Set<() => void>();
+  /** The number of batches of publishes so far. A backup is throttled only while it grows. */
+  batches = 0;
 
   /** `has` selects the records. `onRelease` must repeat the trim that the pin has limited. */
   pin(log: PinnedLog, from: Sequence, has: Pin["has"], onRelease: () => void): StorePin {
@@ -72,6 +74,7 @@ export class StorePins {
 
   /** A batch of publishes was applied. */
   published(): void {
+    this.batches++;
     if (this.#waiters.size > 0) { for (const callback of this.#waiters) callback(); }
   }
 }
