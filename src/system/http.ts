@@ -1,7 +1,7 @@
 /** A small web server for the monitoring pages. */
 import { type Address, NetworkFailed } from "../ports/network.ts";
 import { listeningHosts } from "./any_address.ts";
-import { networkFailure } from "./network_failures.ts";
+import { isFailureOfOnePeer, networkFailure } from "./network_failures.ts";
 import type { Millis } from "../protocol/units.ts";
 
 export interface HttpRequest {
@@ -113,6 +113,7 @@ async function keepListening(
     try {
       return await next().finished;
     } catch (cause) {
+      if (isFailureOfOnePeer(cause) && !stop.aborted) continue;
       onClosed?.(networkFailure("cannot accept a connection", cause));
     }
     if (!await isRunningAfter(RESTART_DELAY, stop)) return;

@@ -14,7 +14,7 @@ import type { Millis } from "../protocol/units.ts";
 import { machineAuthorities } from "./authorities.ts";
 import { listenEverywhere } from "./any_address.ts";
 import { certificatesIn } from "./certificates.ts";
-import { networkFailure, withTimeLimit } from "./network_failures.ts";
+import { isFailureOfOnePeer, networkFailure, withTimeLimit } from "./network_failures.ts";
 import { isCurrentRuntime, needsCurrentRuntime } from "./runtime_version.ts";
 import { addressOf, TcpConnection } from "./tcp_connection.ts";
 import { dialTcp } from "./tcp_dial.ts";
@@ -152,9 +152,7 @@ class TcpListener implements Listener {
         return new TcpConnection(await this.#listener.accept());
       } catch (cause) {
         if (this.#closed) return undefined;
-        // A peer that was gone before it was accepted is no reason to stop accepting.
-        const failure = networkFailure("cannot accept a connection", cause);
-        if (failure.code !== "ECONNABORTED" && failure.code !== "ECONNRESET") throw failure;
+        if (!isFailureOfOnePeer(cause)) throw networkFailure("cannot accept a connection", cause);
       }
     }
     return undefined;

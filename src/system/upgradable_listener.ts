@@ -4,9 +4,13 @@
  */
 import net from "node:net";
 import type { Address, Connection, Listener } from "../ports/network.ts";
+import type { Millis } from "../protocol/units.ts";
 import { networkFailure } from "./network_failures.ts";
 import { StreamConnection } from "./stream_connection.ts";
 import { plainHost } from "./tcp_connection.ts";
+
+const BACKLOG = 511;
+const RESUME_INTERVAL: Millis = 100;
 
 /** A connection that is not read until its reader asks, so that TLS can take over its socket. */
 export class SocketConnection extends StreamConnection {
@@ -27,10 +31,10 @@ export async function listenUpgradable(address: Address): Promise<Listener> {
   const server = net.createServer({ pauseOnConnect: true, noDelay: true });
   const listener = new SocketListener(server);
   await new Promise<void>((resolve, reject) => {
-    server.once("error", (cause) => {
+    server.on("error", (cause) => {
       reject(networkFailure(`cannot listen on ${address.host}:${address.port}`, cause));
     });
-    server.listen({ host: address.host, port: address.port, backlog: 511 }, resolve);
+    server.listen({ host: address.host, port: address.port, backlog: BACKLOG }, resolve);
   });
   return listener;
 }
@@ -40,15 +44,19 @@ class SocketListener implements Listener {
   readonly #arrived: SocketConnection[] = [];
   #waiting: ((connection: Connection | undefined) => void) | undefined;
   #address: Address | undefined;
+  #resumer: ReturnType<typeof setInterval> | undefined;
   #closed = false;
 
   constructor(server: net.Server) {
     this.#server = server;
     server.on("connection", (socket) => {
       const connection = new SocketConnection(socket);
-      if (this.#waiting === undefined) this.#arrived.push(connection);
+      // A peer that reset the connection before the accept has no address.
+      if (socket.remoteAddress === undefined) connection.close();
+      else if (this.#waiting === undefined) this.#arrived.push(connection);
       else this.#hand(connection);
     });
+    server.once("listening", () => this.#keepAccepting());
   }
 
   get address(): Address {
@@ -68,8 +76,19 @@ class SocketListener implements Listener {
     // The address is not available after the close.
     void this.address;
     this.#closed = true;
+    clearInterval(this.#resumer);
     for (const connection of this.#arrived.splice(0)) connection.close();
     this.#server.close(() => this.#hand(undefined));
+  }
+
+  /**
+   * After a failed accept, as without a free file descriptor, the runtime stops polling the socket and reports nothing.
+   * Another `listen` on the handle resumes it. The property is private, but as old as Node.
+   */
+  #keepAccepting(): void {
+    const { _handle: handle } = this.#server as unknown as { _handle: { listen(backlog: number): number } };
+    this.#resumer = setInterval(() => handle.listen(BACKLOG), RESUME_INTERVAL);
+    Deno.unrefTimer(this.#resumer);
   }
 
   #hand(connection: Connection | undefined): void {
