@@ -47,6 +47,7 @@ export class JetStreamHost {
       clusterName: cluster.name,
       storeLimits: this.#storeLimits,
       serverLimits: this.#options.jetstreamServerLimits,
+      isLenient: this.#options.jetstreamStrict === false,
     };
     return {
       ...await loadBroker(nats),

@@ -98,6 +98,8 @@ export interface NatsOptions {
   jetstreamLimits?: { file?: number; memory?: number };
   /** `limits` of the jetstream block. Absent: none. */
   jetstreamServerLimits?: ServerLimits;
+  /** Whether the JetStream API refuses unknown fields. Absent: it does. */
+  jetstreamStrict?: boolean;
   /** `key` and `cipher` of the jetstream block while files are read. They then move to the streaming options. */
   jetstreamEncryption?: { key: string; cipher: string };
   /** `prev_key` of the jetstream block. It opens what was encrypted before a change of the key. */

@@ -250,9 +250,10 @@ function streamingWarnings(before: Options, after: Options): string[] {
 }
 
 function jetStreamWarnings(before: NatsOptions, after: NatsOptions): string[] {
-  return same(before.jetstreamServerLimits, after.jetstreamServerLimits)
-    ? []
-    : ["STREAM: Reload: the change of JetStream's limits block takes effect with the next start"];
+  return [
+    ...same(before.jetstreamServerLimits, after.jetstreamServerLimits) ? [] : ["limits block"],
+    ...(before.jetstreamStrict ?? true) === (after.jetstreamStrict ?? true) ? [] : ["strict setting"],
+  ].map((what) => `STREAM: Reload: the change of JetStream's ${what} takes effect with the next start`);
 }
 
 function shown(value: unknown): string {

@@ -1,14 +1,15 @@
-/** Lenient access to unvalidated JSON: a field of the wrong type counts as absent. */
+/** Lenient access to unvalidated JSON: a field of the wrong type counts as absent. Keys match in any letter case. */
+import { isObject, otherSpellings } from "./go_json.ts";
 
-export function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
+export { isObject };
 
 export class Fields {
   readonly #fields: Readonly<Record<string, unknown>>;
+  readonly #otherSpellings: ReadonlyMap<string, unknown> | undefined;
 
   constructor(value: unknown) {
     this.#fields = isObject(value) ? value : {};
+    this.#otherSpellings = otherSpellings(this.#fields);
   }
 
   text(name: string): string {
@@ -51,6 +52,6 @@ export class Fields {
   }
 
   #of(name: string): unknown {
-    return Object.hasOwn(this.#fields, name) ? this.#fields[name] : undefined;
+    return Object.hasOwn(this.#fields, name) ? this.#fields[name] : this.#otherSpellings?.get(name);
   }
 }

@@ -28,6 +28,7 @@ export function readJetStream(entry: Entry, nats: NatsOptions, problems: NatsPro
     if (key === undefined) problems.unknownField(part);
     else if (key === "enabled") nats.jetstream = problems.boolean(part) ?? nats.jetstream;
     else if (key === "domain") nats.jetstreamDomain = problems.string(part) ?? "";
+    else if (key === "strict" && typeof part.value === "boolean") nats.jetstreamStrict = part.value;
     else if (key === "store_dir") nats.storeDir = problems.string(part) ?? nats.storeDir;
     else if (key === "streams" || key === "buckets" || key === "object_stores") sections.set(key, part);
     else if (key === "max_file_store") (nats.jetstreamLimits ??= {}).file = readStorageSize(part, problems);

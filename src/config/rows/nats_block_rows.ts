@@ -207,7 +207,12 @@ const jetstreamRows: readonly OptionRow[] = [
     help: "No effect: messages are fsynced before they are acknowledged",
     type: "any",
   },
-  { ...JETSTREAM, keys: ["strict"], help: "No effect: unknown fields are always refused", type: "any" },
+  {
+    ...JETSTREAM,
+    keys: ["strict"],
+    help: "`false` makes the API ignore unknown fields, which it refuses by default",
+    type: "any",
+  },
   { ...JETSTREAM, keys: ["max_buffered_size", "max_buffered_msgs"], help: "No effect", type: "any" },
   { ...JETSTREAM, keys: ["request_queue_limit", "info_queue_limit"], help: "No effect", type: "any" },
   { ...JETSTREAM, keys: ["meta_compact", "meta_compact_size", "meta_compact_sync"], help: "No effect", type: "any" },

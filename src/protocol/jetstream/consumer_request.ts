@@ -65,6 +65,7 @@ export function* readConsumerRequest(
   request: unknown,
   stream: StreamConfig,
   isClustered: boolean,
+  isLenient: boolean = false,
 ): Steps<ConsumerConfig | ApiError> {
   try {
     const fields = new JsonFields(request);
@@ -74,7 +75,7 @@ export function* readConsumerRequest(
       (config.deliver_subject === undefined ? pullProblem(config, stream) : pushProblem(config, stream)) ??
       limitsProblem(config, stream) ?? (yield* filtersProblem(config)) ?? startProblem(config) ??
       optionsProblem(config) ??
-      prioritiesProblem(config) ?? unsupportedOption(fields) ??
+      prioritiesProblem(config) ?? (isLenient ? undefined : unsupportedOption(fields)) ??
       withMetadataOptions(config, stream);
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);
@@ -312,7 +313,7 @@ export function workQueueProblem(config: ConsumerConfig, stream: StreamConfig): 
   return config.deliver_policy === "all" ? undefined : ApiErrors.consumerWorkQueueNeedsAll;
 }
 
-/** Names the first option that this server lacks. No option is ignored. */
+/** Names the first option that this server lacks. */
 function unsupportedOption({ unknown }: JsonFields): ApiError | undefined {
   return unknown === undefined
     ? undefined

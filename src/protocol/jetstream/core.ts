@@ -10,7 +10,7 @@ export * from "./batches.ts";
 export * from "./counters.ts";
 export { editHeaders } from "./header_edits.ts";
 export { atomicTooLarge, PublishErrors } from "./publish_errors.ts";
-export { JsonFields, WrongField } from "./json_fields.ts";
+export { JsonFields, parseRequest, WrongField } from "./json_fields.ts";
 export { isLiteralSubject, isName, isSubject, MILLISECOND, SECOND, SUBJECTS_MAX } from "./names.ts";
 export { SOURCE_HEADER, sourceKey, type StreamSource } from "./sources.ts";
 export * from "./publish_headers.ts";

@@ -1,4 +1,5 @@
 /** Typed access to the fields of a JSON object from a client. Each field is read once; the rest are unknown fields. */
+import { foldKey, isObject, otherSpellings, parseGoJson } from "../go_json.ts";
 import { parseApiTime } from "./api_time.ts";
 
 /** A field has the wrong type or is out of range. The message is the field's name. */
@@ -14,13 +15,15 @@ const INT64_MAX = 2 ** 63 - 1024;
 
 export class JsonFields {
   readonly #fields: Readonly<Record<string, unknown>>;
+  readonly #otherSpellings: ReadonlyMap<string, unknown> | undefined;
   /** The names of the present fields that have been read. */
   readonly #read: string[] = [];
 
-  /** Throws WrongField for anything but an object. A null field counts as absent. */
+  /** Throws WrongField for anything but an object. A null field counts as absent, and keys match in any letter case. */
   constructor(value: unknown) {
-    if (typeof value !== "object" || value === null || Array.isArray(value)) throw new WrongField(NOT_AN_OBJECT);
-    this.#fields = value as Record<string, unknown>;
+    if (!isObject(value)) throw new WrongField(NOT_AN_OBJECT);
+    this.#fields = value;
+    this.#otherSpellings = otherSpellings(value);
   }
 
   text(name: string): string | undefined {
@@ -56,11 +59,11 @@ export class JsonFields {
   }
 
   texts(name: string): string[] | undefined {
-    return this.#take(name, (value) => isListOf(value, isText));
+    return this.#take(name, (value) => isListOf(value, isText))?.map((each) => each ?? "");
   }
 
   wholes(name: string): number[] | undefined {
-    return this.#take(name, (value) => isListOf(value, isInt64))?.map(clamp);
+    return this.#take(name, (value) => isListOf(value, isInt64))?.map((each) => clamp(each ?? 0));
   }
 
   /** A value of any type. */
@@ -70,17 +73,22 @@ export class JsonFields {
 
   /** The first field that has not been read and has no default value. */
   get unknown(): string | undefined {
-    return Object.keys(this.#fields).find((name) => !this.#read.includes(name) && !isDefault(this.#fields[name]));
+    return Object.keys(this.#fields).find((key) => !this.#read.includes(foldKey(key)) && !isDefault(this.#fields[key]));
   }
 
   #take<T>(name: string, isValid: (value: unknown) => value is T): T | undefined {
-    if (!Object.hasOwn(this.#fields, name) || this.#read.includes(name)) return undefined;
+    const value = Object.hasOwn(this.#fields, name) ? this.#fields[name] : this.#otherSpellings?.get(name);
+    if (value === undefined || this.#read.includes(name)) return undefined;
     this.#read.push(name);
-    const value = this.#fields[name];
-    if (value === undefined || value === null) return undefined;
+    if (value === null) return undefined;
     if (!isValid(value)) throw new WrongField(name);
     return value;
   }
+}
+
+/** Parses the body of a request. An empty body and `null` have no fields. Throws SyntaxError. */
+export function parseRequest(text: string): unknown {
+  return (text === "" ? null : parseGoJson(text)) ?? {};
 }
 
 function isText(value: unknown): value is string {
@@ -99,8 +107,9 @@ function clamp(value: number): number {
   return Math.max(-INT64_MAX, Math.min(value, INT64_MAX));
 }
 
-function isListOf<T>(value: unknown, isValid: (each: unknown) => each is T): value is T[] {
-  return Array.isArray(value) && value.every(isValid);
+/** Go decodes `null` in a list as the zero value. */
+function isListOf<T>(value: unknown, isValid: (each: unknown) => each is T): value is (T | null)[] {
+  return Array.isArray(value) && value.every((each) => each === null || isValid(each));
 }
 
 /** Clients written for newer servers send the default values of options that their users never set. */

@@ -97,8 +97,9 @@ export interface LoadedStream {
 export function checkLoad<C extends Pick<LoadedConsumer, "name" | "config">>(
   given: unknown,
   consumers: readonly C[],
+  isLenient: boolean = false,
 ): { readonly config: StreamConfig; readonly consumers: readonly (C & { config: ConsumerConfig })[] } | ApiError {
-  const config = readStreamConfig(given, { replicas: Infinity });
+  const config = readStreamConfig(given, { replicas: Infinity, isLenient });
   if ("err_code" in config) return config;
   const checked = new Map<string, C & { config: ConsumerConfig }>();
   for (const consumer of consumers) {

@@ -33,13 +33,13 @@ export interface Origins {
 }
 
 /** Throws WrongField if a field has the wrong type, and returns an error if its value is invalid. */
-export function* readOrigins(fields: JsonFields): Steps<Origins | ApiError> {
+export function* readOrigins(fields: JsonFields, isLenient: boolean = false): Steps<Origins | ApiError> {
   const mirror = fields.value("mirror");
   const sources = fields.value("sources") ?? [];
   if (!Array.isArray(sources)) throw new WrongField("sources");
   if (sources.length > SOURCES_MAX) return invalidStream(`too many sources, maximum allowed is ${SOURCES_MAX}`);
-  const read = mirror === undefined ? [] : [readOrigin(mirror, "mirror")];
-  yield* findInSteps(sources, (each) => void read.push(readOrigin(each, "source")));
+  const read = mirror === undefined ? [] : [readOrigin(mirror, "mirror", isLenient)];
+  yield* findInSteps(sources, (each) => void read.push(readOrigin(each ?? {}, "source", isLenient)));
   const refusal = read.find((each) => "err_code" in each);
   if (refusal !== undefined) return refusal as ApiError;
   const origins = read as StreamSource[];
@@ -112,7 +112,7 @@ function badRequest(err_code: number, description: string): ApiError {
   return { code: 400, err_code, description };
 }
 
-function readOrigin(value: unknown, kind: "mirror" | "source"): StreamSource | ApiError {
+function readOrigin(value: unknown, kind: "mirror" | "source", isLenient: boolean): StreamSource | ApiError {
   const fields = new JsonFields(value);
   const name = fields.text("name") ?? "";
   const sequence = fields.sequence("opt_start_seq") ?? 0;
@@ -129,7 +129,7 @@ function readOrigin(value: unknown, kind: "mirror" | "source"): StreamSource | A
   const api = external?.text("api") ?? "";
   const deliver = external?.text("deliver") ?? "";
   const consumer = readConsumer(fields.value("consumer"));
-  const { unknown } = fields;
+  const unknown = isLenient ? undefined : fields.unknown;
   if (unknown !== undefined) return invalidStream(`this server does not support "${unknown}" of a stream's origin`);
   if (!isName(name)) {
     return kind === "mirror"

@@ -78,9 +78,11 @@ function readPlacement(fields: JsonFields): Pick<StreamAdditions, "placement"> {
 /** Returns the user's metadata of a stream or a consumer, if there is any. Throws WrongField. */
 export function readMetadata(fields: JsonFields): Record<string, string> | undefined {
   const metadata = fields.value("metadata") ?? {};
-  const isValid = typeof metadata === "object" && Object.values(metadata).every((each) => typeof each === "string");
-  if (!isValid) throw new WrongField("metadata");
-  return userMetadata((Array.isArray(metadata) ? { ...metadata } : metadata) as Record<string, string>);
+  if (typeof metadata !== "object") throw new WrongField("metadata");
+  const values = Object.values(metadata);
+  if (values.some((each) => each !== null && typeof each !== "string")) throw new WrongField("metadata");
+  if (!Array.isArray(metadata) && !values.includes(null)) return userMetadata(metadata as Record<string, string>);
+  return userMetadata(Object.fromEntries(Object.entries(metadata).map(([key, value]) => [key, value ?? ""])));
 }
 
 /** Removes the keys that the server sets. */
@@ -99,7 +101,7 @@ export function isMetadataTooLarge(metadata: Readonly<Record<string, string>> = 
 
 /** Returns `undefined` for an absent or empty rule. Throws WrongField. */
 export function readRule(given: unknown): RepublishRule | undefined {
-  if (given === undefined) return undefined;
+  if (given === undefined || given === null) return undefined;
   const rule = new JsonFields(given);
   const [src, dest] = [rule.text("src") ?? "", rule.text("dest") ?? ""];
   if (src === "" && dest === "") return undefined;

@@ -20,6 +20,8 @@ export interface StreamSurroundings {
   readonly clusterName?: string;
   /** The stream of this name, if it exists. It may keep subjects and replicas that a new stream could not have. */
   readonly present?: StreamConfig | undefined;
+  /** Unknown fields are ignored. */
+  readonly isLenient?: boolean | undefined;
 }
 
 const SHORTEST_DURATION = SECOND / 10;
@@ -44,7 +46,7 @@ export function* readStreamConfigInSteps(
   try {
     const fields = new JsonFields(request);
     const isPedantic = fields.flag("pedantic");
-    const origins = yield* readOrigins(fields);
+    const origins = yield* readOrigins(fields, surroundings.isLenient);
     if ("err_code" in origins) return origins;
     const config = read(fields, origins);
     // Go clients decode this field as a 32-bit integer.
@@ -52,7 +54,7 @@ export function* readStreamConfigInSteps(
     return identityProblem(config) ?? replicasProblem(config, surroundings) ??
       (isPedantic ? pedanticProblem(new JsonFields(request), config) : undefined) ??
       retentionProblem(config) ?? publishOptionsProblem(config) ?? scheduleOptionProblem(config) ??
-      mirrorProblem(config) ?? unsupportedOption(fields) ??
+      mirrorProblem(config) ?? (surroundings.isLenient ? undefined : unsupportedOption(fields)) ??
       (yield* subjectsProblem(config, surroundings)) ??
       transformProblem(config) ?? republishProblem(config) ?? placementProblem(request, config, surroundings) ?? config;
   } catch (error) {
@@ -199,7 +201,7 @@ function mirrorProblem(config: StreamConfig): ApiError | undefined {
   return undefined;
 }
 
-/** Names the first option that this server lacks. No option is ignored. */
+/** Names the first option that this server lacks. */
 function unsupportedOption(fields: JsonFields): ApiError | undefined {
   const { unknown } = fields;
   return unknown === undefined

@@ -1,7 +1,7 @@
 /** JetStream's step-down requests, which transfer the Raft leadership. */
 import type { Clock } from "../../ports/clock.ts";
 import { isClusterJournal, type Journal } from "../../ports/journal.ts";
-import { parseClientJson } from "../../protocol/client_json.ts";
+import { parseGoJson } from "../../protocol/go_json.ts";
 import { type ApiError, ApiErrors, invalidJson, JsonFields, WrongField } from "../../protocol/jetstream/core.ts";
 
 export interface StepDownDependencies {
@@ -45,7 +45,7 @@ export function metaStepDown(deps: StepDownDependencies, request: string): strin
 function stepDownOrError(deps: StepDownDependencies, request: string): ReturnType<typeof stepDown> {
   try {
     // The nats command sends `null` for a request without a placement.
-    return stepDown(deps, new JsonFields(/^[[{]/.test(request) ? parseClientJson(request) : {}));
+    return stepDown(deps, new JsonFields(/^[[{]/.test(request) ? parseGoJson(request) : {}));
   } catch (error) {
     if (error instanceof WrongField || error instanceof SyntaxError) return invalidJson(error);
     throw error;

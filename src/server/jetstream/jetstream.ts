@@ -52,6 +52,8 @@ export interface AccountDependencies
   readonly log: Log;
   /** The name of the NATS cluster; empty if it has none. */
   readonly clusterName: string;
+  /** The API ignores unknown fields. */
+  readonly isLenient?: boolean | undefined;
   /** Returns when this server became leader; `undefined` while it follows. */
   readonly leaderSince?: () => Nanos | undefined;
   /** Returns the account's name; empty if the server has no accounts. */

@@ -113,10 +113,11 @@ export interface VirtualJetStream {
 
 const FAILURE = /^FTL|This is a bug/;
 
-export async function standalone(): Promise<VirtualJetStream> {
+/** `config`: the text of a configuration file. */
+export async function standalone(config = ""): Promise<VirtualJetStream> {
   const servers = new VirtualServers();
   const start = async () => {
-    const server = servers.start("a", ["-js", "-sd", "/store"]);
+    const server = servers.start("a", ["-js", "-sd", "/store", ...config === "" ? [] : ["-c", "a.conf"]], config);
     await servers.pass(server.started);
     await servers.clock.advance(100);
     return server;

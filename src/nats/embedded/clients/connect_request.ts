@@ -1,5 +1,5 @@
 /** Reads the JSON of CONNECT. */
-import { parseClientJson } from "../../../protocol/client_json.ts";
+import { foldKey, parseGoJson } from "../../../protocol/go_json.ts";
 
 /** The options in a client's CONNECT. The initial values are the protocol's defaults. */
 export class ConnectRequest {
@@ -56,7 +56,7 @@ const decoder = new TextDecoder();
 export function readConnect(json: Uint8Array, request: ConnectRequest): string | undefined {
   let parsed: unknown;
   try {
-    parsed = parseClientJson(decoder.decode(json));
+    parsed = parseGoJson(decoder.decode(json));
   } catch {
     // The runtime's message quotes the text, which may contain a password.
     return "invalid JSON in CONNECT";
@@ -64,9 +64,9 @@ export function readConnect(json: Uint8Array, request: ConnectRequest): string |
   if (parsed === null) return undefined;
   if (typeof parsed !== "object" || Array.isArray(parsed)) return "CONNECT is no JSON object";
   for (const [key, value] of Object.entries(parsed)) {
-    const rule = keys.get(key.toLowerCase());
+    const rule = keys.get(foldKey(key));
     if (rule === undefined || value === null) continue;
-    if (!fits(rule.kind, value)) return `wrong type of ${key.toLowerCase()} in CONNECT`;
+    if (!fits(rule.kind, value)) return `wrong type of ${foldKey(key)} in CONNECT`;
     if (rule.field !== undefined) Object.assign(request, { [rule.field]: value });
   }
   return undefined;

@@ -5,7 +5,7 @@ import { replierOf, type Reply } from "./replies.ts";
 import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
-import { parseClientJson } from "../../../protocol/client_json.ts";
+import { parseGoJson } from "../../../protocol/go_json.ts";
 import type { Page } from "../../../protocol/json_page.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import { type Awaitable, isLater, type Millis } from "../../../protocol/units.ts";
@@ -345,7 +345,7 @@ function payloadOf({ buffer, payloadStart, payloadEnd }: Inbound): string {
 /** Returns `undefined` for invalid JSON. */
 function optionsIn(text: string): Fields | undefined {
   try {
-    return new Fields(text === "" ? {} : parseClientJson(text));
+    return new Fields(text === "" ? {} : parseGoJson(text));
   } catch {
     return undefined;
   }

@@ -21,6 +21,7 @@ import {
   invalidJson,
   JsonFields,
   notStored,
+  parseRequest,
   WrongField,
 } from "../../../protocol/jetstream/mod.ts";
 import { exceedsApiLevel } from "../../../protocol/jetstream_level.ts";
@@ -68,6 +69,8 @@ export interface ApiRequest {
   readonly subject?: string;
   /** For the audit advisory. */
   readonly client?: object | undefined;
+  /** Unknown fields are ignored. */
+  readonly isLenient?: boolean | undefined;
 }
 
 /** A JSON reply, or `undefined` if the handler has replied by other means. */
@@ -97,7 +100,12 @@ export type ApiOperations = Readonly<Record<string, ApiOperation>>;
 
 /** The fields of a request; an empty request has none. Throws WrongField and SyntaxError. */
 export function fieldsOf({ text }: Pick<ApiRequest, "text">): JsonFields {
-  return new JsonFields(text === "" ? {} : JSON.parse(text));
+  return new JsonFields(parseRequest(text));
+}
+
+/** As {@link fieldsOf} for a query. As on nats-server, a body that is no object and no array has no options. */
+export function optionsOf(request: Pick<ApiRequest, "text">): JsonFields {
+  return /^[[{]/.test(request.text) ? fieldsOf(request) : new JsonFields({});
 }
 
 export function isApiError(value: object): value is ApiError {
@@ -116,6 +124,8 @@ export interface ApiDependencies {
   readonly log: Log;
   readonly nuid: Nuid;
   readonly clustered: boolean;
+  /** `strict: false` in the configuration. */
+  readonly isLenient?: boolean | undefined;
   /** Commits the acks that retention has not seen yet. */
   readonly flushAcks: () => Awaitable<void>;
 }
@@ -213,7 +223,7 @@ export class Api {
     const size = payloadEnd - payloadStart;
     const text = size > JSON_LENGTH_MAX ? "" : decodeText(buffer, payloadStart, payloadEnd).trim();
     const client = route?.operation.replyType === "" ? undefined : this.#advisories.auditedClient();
-    const request = { names: route?.names ?? [], text, reply, subject, client };
+    const request = { names: route?.names ?? [], text, reply, subject, client, isLenient: this.#deps.isLenient };
     const rejection = route?.isWellFormed === true
       ? payloadRejection(size, text) ?? levelRejection(message, route.operation, text)
       : { error: badRequest(`this server does not support ${subject}`), status: "503" };
@@ -366,6 +376,6 @@ function levelRejection(message: Inbound, { replyType }: ApiOperation, text: str
   const headers = decoder.decode(buffer.subarray(headersStart, payloadStart));
   const required = /\nNats-Required-Api-Level: *(\S+)/.exec(headers)?.[1];
   if (required === undefined || !exceedsApiLevel(required)) return undefined;
-  const isForOrigin = replyType.startsWith("consumer_") && /"(direct|sourcing)": *true/.test(text);
+  const isForOrigin = replyType.startsWith("consumer_") && /"(direct|sourcing)": *true/i.test(text);
   return isForOrigin ? undefined : { error: ApiErrors.apiLevelRequired, status: "412 Required Api Level" };
 }

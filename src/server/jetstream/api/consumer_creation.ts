@@ -63,7 +63,7 @@ export function createConsumer(
   const given = fields.value("config") ?? {};
   const isPedantic = fields.flag("pedantic");
   if (fields.text("stream_name") !== stream) return ApiErrors.streamMismatch;
-  const { unknown } = fields;
+  const unknown = request.isLenient ? undefined : fields.unknown;
   if (unknown !== undefined) return invalidConsumer(`this server does not support "${unknown}"`);
   const problem = consumerNamesProblem(name, filter.join("."), new JsonFields(given), durably);
   return problem ?? onStream(deps, request, (channel) => {
@@ -71,7 +71,12 @@ export function createConsumer(
     if (changed !== undefined) return changed;
     // As on nats-server, the subject's name replaces that of a durable's configuration.
     const named = name !== "" && new JsonFields(given).text("durable_name") === name ? { ...given, name } : given;
-    const steps = readConsumerRequest(named, channel.stream.config, deps.journal.describe !== undefined);
+    const steps = readConsumerRequest(
+      named,
+      channel.stream.config,
+      deps.journal.describe !== undefined,
+      request.isLenient,
+    );
     const createFrom = (read: ConsumerConfig | ApiError) => {
       const config = isApiError(read) ? read : withinLimits(deps, channel, read, given);
       return isApiError(config) ? config : createOn(deps, channel, { name, action, config });

@@ -9,7 +9,7 @@ import {
 import type { Operation } from "../../../protocol/operations.ts";
 import type { Awaitable, Sequence } from "../../../protocol/units.ts";
 import { ackFloorOf, type Consumer, consumerInUse, type StreamChannel } from "../../../streaming/mod.ts";
-import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
+import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, optionsOf } from "./api.ts";
 import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
 import { createConsumer } from "./consumer_creation.ts";
 import { refusalByVersion } from "../errors.ts";
@@ -112,7 +112,7 @@ async function pause(
   shown: ShownConsumer,
   request: ApiRequest,
 ): Promise<ApiReply> {
-  const until = fieldsOf(request).time("pause_until");
+  const until = optionsOf(request).time("pause_until");
   const { pause_until: before, ...rest } = shown.config;
   const left = pauseLeft({ ...(until && { pause_until: until }) }, deps.clock.wall());
   const config: ConsumerConfig = left > 0n ? { ...rest, pause_until: until! } : rest;

@@ -3,7 +3,7 @@ import { isClusterJournal } from "../../../ports/journal.ts";
 import { STREAMING_ACCOUNT } from "../../../protocol/jetstream/account_channels.ts";
 import { type ApiError, ApiErrors } from "../../../protocol/jetstream/mod.ts";
 import { stepDown } from "../../failover/mod.ts";
-import { type ApiOperations, type ApiRequest, fieldsOf } from "./api.ts";
+import { type ApiOperations, type ApiRequest, optionsOf } from "./api.ts";
 import type { ConsumerDependencies } from "./consumer_commits.ts";
 import { findConsumer } from "./consumers.ts";
 import { onStream } from "./streams.ts";
@@ -19,7 +19,7 @@ export function leadershipOperations(deps: ConsumerDependencies): ApiOperations 
   const transfer = (request: ApiRequest) =>
     deps.machine.state.account !== STREAMING_ACCOUNT && isClusterJournal(deps.journal)
       ? SHARED_LEADER
-      : stepDown(deps, fieldsOf(request));
+      : stepDown(deps, optionsOf(request));
   return {
     "STREAM.LEADER.STEPDOWN": {
       replyType: "stream_leader_stepdown_response",

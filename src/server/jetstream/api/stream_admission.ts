@@ -7,6 +7,7 @@ import {
   extendedPublishOption,
   invalidStream,
   JsonFields,
+  parseRequest,
   readStreamConfigInSteps,
   settingOfNewerRelease,
   type StreamConfig,
@@ -48,12 +49,13 @@ export async function admitStream(
 ): Promise<StreamConfig | ApiError> {
   const { machine, journal, clock } = deps;
   const pauses = new Pauses(clock);
-  const given: unknown = JSON.parse(request.text || "null");
+  const given = parseRequest(request.text);
   const [name = ""] = request.names;
   const configOf = (name: string) => machine.state.streams.get(name)?.stream?.config;
   const read = (replicas: number) => {
     const isClustered = journal.describe !== undefined;
-    const surroundings = { replicas, isClustered, clusterName: deps.clusterName, present: configOf(name) };
+    const { isLenient } = request;
+    const surroundings = { replicas, isClustered, clusterName: deps.clusterName, present: configOf(name), isLenient };
     return runInSlices(readStreamConfigInSteps(given, surroundings), clock);
   };
   const unlimited = await read(Infinity);

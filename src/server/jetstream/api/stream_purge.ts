@@ -1,5 +1,11 @@
 /** Purging a stream. */
-import { ApiErrors, FIRST_SEQUENCE_MAX, isSubject, streamNotPurged } from "../../../protocol/jetstream/mod.ts";
+import {
+  ApiErrors,
+  FIRST_SEQUENCE_MAX,
+  invalidJson,
+  isSubject,
+  streamNotPurged,
+} from "../../../protocol/jetstream/mod.ts";
 import type { Operation } from "../../../protocol/operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import { matches } from "../../../protocol/subjects.ts";
@@ -38,6 +44,11 @@ export async function purge(
     before: fields.sequence("seq") ?? 0,
     keep: fields.sequence("keep") ?? 0,
   };
+  // Without its misspelled filter, the request would purge every message.
+  const unknown = request.isLenient ? undefined : fields.unknown;
+  if (unknown !== undefined) {
+    return invalidJson(new SyntaxError(`unknown field "${unknown}": a purge has "filter", "seq" and "keep"`));
+  }
   if ((asked.before > 0 && asked.keep > 0) || !isSubject(asked.filter)) return ApiErrors.badRequest;
   if (!contents.knowsSequences) {
     return streamNotPurged("the stream's messages could not be read when the server started");

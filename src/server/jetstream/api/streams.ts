@@ -25,7 +25,7 @@ import type { Outbound, Recorder } from "../../replica/mod.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { limitsOf } from "../limits/account_quota.ts";
 import type { Advisories } from "../advisories.ts";
-import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
+import { type ApiOperations, type ApiReply, type ApiRequest, isApiError, optionsOf } from "./api.ts";
 import { errorOf, refusalByAge } from "../errors.ts";
 import { KeyedQueue } from "../keyed_queue.ts";
 import { pageOf } from "./lists.ts";
@@ -85,7 +85,7 @@ export function streamOperations(deps: StreamDependencies): ApiOperations {
       replyType: "stream_info_response",
       isRepeatable: true,
       handle: (request) => {
-        const fields = fieldsOf(request);
+        const fields = optionsOf(request);
         const subjects = fields.text("subjects_filter") ?? "";
         const details = {
           deleted: fields.flag("deleted_details"),
@@ -186,7 +186,7 @@ async function infoOf(
 
 /** Returns the streams sorted by name. With `subject`, only those that capture it. */
 function streamsFor({ machine: { state } }: StreamDependencies, request: ApiRequest): StreamChannel[] {
-  const subject = fieldsOf(request).text("subject") ?? "";
+  const subject = optionsOf(request).text("subject") ?? "";
   const streams = [...state.streams.values()].filter(({ stream }) => !isLoading(stream)) as StreamChannel[];
   return streams.filter(({ stream }) => subject === "" || stream.config.subjects.some((own) => overlap(own, subject)))
     .sort((a, b) => a.stream.config.name < b.stream.config.name ? -1 : 1);

@@ -78,7 +78,7 @@ export class StreamBackups {
   }
 
   async #restore(request: ApiRequest): Promise<ApiReply> {
-    const checked = checkLoad(fieldsOf(request).value("config"), []);
+    const checked = checkLoad(fieldsOf(request).value("config"), [], request.isLenient);
     if (isApiError(checked)) return checked;
     const { config } = checked;
     if (config.name !== request.names[0]) return ApiErrors.streamMismatch;

@@ -1,6 +1,7 @@
 /** The payloads with which JetStream clients reply to a delivery. */
-import { parseClientJson } from "../../../protocol/client_json.ts";
+import { parseGoJson } from "../../../protocol/go_json.ts";
 import { MILLISECOND } from "../../../protocol/jetstream/mod.ts";
+import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { Millis } from "../../../protocol/units.ts";
 
 export type Ack =
@@ -45,8 +46,7 @@ function delayIn(text: string): Millis {
     return parts.reduce((sum, [, number, unit = ""]) => sum + Number(number) * (UNITS.get(unit) ?? 0), 0);
   }
   try {
-    const { delay } = parseClientJson(text) as { readonly delay?: unknown };
-    return typeof delay === "number" ? Math.max(0, delay / MILLISECOND) : 0;
+    return Math.max(0, new Fields(parseGoJson(text)).number("delay") / MILLISECOND);
   } catch (error) {
     if (error instanceof SyntaxError) return 0;
     throw error;

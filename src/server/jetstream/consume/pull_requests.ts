@@ -1,5 +1,5 @@
 /** The pull requests of one consumer. They are served round-robin, one message at a time. */
-import { parseClientJson } from "../../../protocol/client_json.ts";
+import { parseGoJson } from "../../../protocol/go_json.ts";
 import {
   type ConsumerConfig,
   JsonFields,
@@ -35,7 +35,7 @@ type Limits = Pick<ConsumerConfig, "max_batch" | "max_expires" | "max_bytes" | "
 export function readPullRequest(inbox: Uint8Array, text: string, limits: Limits, now: Millis): PullRequest | string {
   try {
     const isShort = !text.startsWith("{");
-    const asked = isShort ? readShort(text) : read(new JsonFields(parseClientJson(text)));
+    const asked = isShort ? readShort(text) : read(new JsonFields(parseGoJson(text)));
     // The short form cannot name a priority group, and nats-server serves it all the same.
     const refusal = refusalOf(asked, limits) ??
       (isShort ? undefined : refusalOfPriorityOptions(asked.priorityOptions, limits));
