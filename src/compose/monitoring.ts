@@ -1,10 +1,12 @@
 /** Serves one server's monitoring pages, including those of the embedded NATS server, from start-up to shutdown. */
 import { BUILD, type Options, RELEASE, VERSION } from "../config/mod.ts";
+import { sleep } from "../ports/clock.ts";
+import { LEAF_REPLY_TIMEOUT } from "../ports/leaf_links.ts";
 import type { Diagnosis, DiagnosisScope } from "../protocol/diagnosis.ts";
 import { isUpgradePending } from "../protocol/features.ts";
 import type { Refusal } from "../protocol/outcomes.ts";
 import { jsonPage, jsonPieces, type Page } from "../protocol/json_page.ts";
-import { type Awaitable, isLater } from "../protocol/units.ts";
+import { type Awaitable, isLater, type Millis } from "../protocol/units.ts";
 import {
   healthOf,
   loadReports,
@@ -22,6 +24,7 @@ import type { Lifecycle } from "./lifecycle.ts";
 import type { Host } from "./running_server.ts";
 
 const NOT_FRESH = "this node does not lead the cluster, or cannot reach a majority: ask the leader";
+const POLL_INTERVAL: Millis = 20;
 const NO_TRAFFIC = { inMessages: 0, inBytes: 0, outMessages: 0, outBytes: 0 };
 
 /** An entry of `/connz`. */
@@ -75,7 +78,23 @@ export class Monitoring {
 
   async diagnose(scope: DiagnosisScope): Promise<Diagnosis | Refusal> {
     const { diagnose } = await loadReports();
-    return await diagnose(this.#monitored(), scope, this.#host.system.clock);
+    const [unresponsive = []] = await Promise.all([
+      this.#lifecycle.server?.journal.unresponsiveMembers?.(),
+      this.#pingLeafRemotes(),
+    ]);
+    return await diagnose({ ...this.#monitored(), unresponsive }, scope, this.#host.system.clock);
+  }
+
+  /** Resolves when each connected hub has replied or is overdue. */
+  async #pingLeafRemotes(): Promise<void> {
+    const { clock } = this.#host.system;
+    const leaves = this.#lifecycle.nats?.leaves;
+    leaves?.pingRemotes();
+    // On a busy connection, a later ping may be awaited at every poll.
+    const end = clock.now() + LEAF_REPLY_TIMEOUT;
+    while (clock.now() <= end && leaves?.remotes().some(({ isAwaited }) => isAwaited)) {
+      await sleep(clock, POLL_INTERVAL);
+    }
   }
 
   /** The embedded NATS server's index page, with links relative to the root; empty with an external server. */
@@ -226,6 +245,7 @@ export class Monitoring {
       startupProblems: this.startupProblems.all,
       jetstream: server?.jetstream?.inspector,
       mqtt: server?.mqtt,
+      leaves: this.#lifecycle.nats?.leaves,
       connections: (query) => {
         const page = this.#lifecycle.nats?.page("/connz", query);
         return page?.status === 200 ? JSON.parse(page.body) : undefined;

@@ -7,6 +7,7 @@ import type { Commands } from "../ports/commands.ts";
 import type { Files } from "../ports/files.ts";
 import type { JetStreamAccounts } from "../ports/jetstream_accounts.ts";
 import type { Journal } from "../ports/journal.ts";
+import type { LeafLinks } from "../ports/leaf_links.ts";
 import type { Log } from "../ports/log.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Network } from "../ports/network.ts";
@@ -87,6 +88,8 @@ export interface Nats {
   /** Where MQTT clients connect, if they can. */
   readonly mqttUrl?: string;
   readonly mqtt?: MqttHost;
+  /** Absent with an external server. */
+  readonly leaves?: LeafLinks;
   /** A connection for one purpose; `role` names it in logs and monitoring (`general`, `raft` ...). */
   connect(role: string): Awaitable<MessageBus>;
   /** A connection that monitoring does not list. Absent with an external server. */

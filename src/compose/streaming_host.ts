@@ -295,6 +295,7 @@ export class StreamingHost {
         ...(this.#partitions === undefined ? {} : { partitions: this.#partitions }),
         failover: streaming.cluster.clustered ? await loadFailover() : undefined,
         ...(streaming.administration ? { administration: () => import("../server/admin/mod.ts") } : {}),
+        leafRemotes: () => nats.leaves?.remotes() ?? [],
         diagnose: (scope) => this.monitoring.diagnose(scope),
         ...await this.#jetstream.load(nats),
         claimStore: async (recovered) => {

@@ -30,6 +30,9 @@ export interface ClusterControl {
   /** Confirms with a quorum that this node leads, and waits until it has applied everything committed before the call. */
   confirm(): Promise<boolean>;
 
+  /** On the leader, returns the members that do not reply to a heartbeat that is sent after the call. */
+  unresponsiveMembers(): Promise<readonly string[]>;
+
   /** Absent if only the leader serves reads. */
   readonly followerReads?: FollowerReads;
 

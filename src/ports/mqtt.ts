@@ -84,6 +84,19 @@ export interface MqttHost {
   tap(account: string, handler: (message: MqttMessage) => void): AccountTap;
 }
 
+/** A session's queue that is at a limit, or near one. */
+export interface FullQueue {
+  readonly clientId: string;
+  readonly isConnected: boolean;
+  readonly messages: number;
+  readonly bytes: number;
+  /** The limit that is reached or near. */
+  readonly limit: "max_queued_messages" | "max_queued_bytes";
+  readonly isFull: boolean;
+  /** The messages that it has missed since this server began to lead. */
+  readonly missed: number;
+}
+
 export interface AccountStatus {
   readonly account: string;
   readonly sessions: number;
@@ -91,6 +104,7 @@ export interface AccountStatus {
   readonly subscriptions: number;
   readonly queuedMessages: number;
   readonly retainedMessages: number;
+  readonly fullQueues: readonly FullQueue[];
 }
 
 /** What has happened since this server started, while it led. */
@@ -108,6 +122,7 @@ export interface Counters {
 
 /** What monitoring shows. `dropped` is the sum of the broker's and the node's. */
 export interface MqttStatus extends Readonly<Counters>, Pick<MqttHost, "connections"> {
+  readonly limits: BrokerLimits;
   /** Empty on a follower. */
   readonly accounts: readonly AccountStatus[];
 }

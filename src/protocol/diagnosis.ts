@@ -1,5 +1,8 @@
 /** The findings that the `doctor` command and the status page report. */
 
+/** The share of a limit at which a warning appears. */
+export const NEAR = 0.9;
+
 export const FINDING_CODES = [
   // A consumer or a subscription
   "paused",
@@ -18,6 +21,8 @@ export const FINDING_CODES = [
   // A stream, an account or the server
   "source_failing",
   "source_lagging",
+  "source_silent",
+  "queue_full",
   "limit_near",
   // The server or the cluster
   "no_leader",
@@ -26,6 +31,8 @@ export const FINDING_CODES = [
   "node_behind",
   "upgrade_pending",
   "data_lost",
+  "disk_low",
+  "leaf_disconnected",
   "alarm",
   "configuration",
 ] as const;

@@ -18,9 +18,9 @@ import type { Awaitable, Millis } from "../protocol/units.ts";
 import type { DataKind, ProposalResult, RoleChange } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
 import type { Presence } from "./members/mod.ts";
-import { lackOn, type Proposals } from "./node/mod.ts";
+import { HEARTBEATS_PER_TIMEOUT, lackOn, type Proposals } from "./node/mod.ts";
 import { repairStore } from "./start/mod.ts";
-import { Notices } from "./watch/mod.ts";
+import { Notices, unresponsivePeers } from "./watch/mod.ts";
 import { Announcements } from "./announcements.ts";
 import { assemble, type Assembly, firstMembership } from "./assembly.ts";
 import { Leadership } from "./leadership.ts";
@@ -176,6 +176,11 @@ export class Cluster {
 
   confirm(): Promise<boolean> {
     return this.#running?.readIndex.confirm() ?? Promise.resolve(false);
+  }
+
+  unresponsiveMembers(): Promise<readonly string[]> {
+    const peers = () => this.#running?.node.raft.status().peers ?? [];
+    return unresponsivePeers(peers, this.#ports.clock, this.#options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT);
   }
 
   get followerReads(): FollowerReads {

@@ -142,6 +142,10 @@ export class RaftJournal implements ClusterJournal {
     return this.#cluster.confirm();
   }
 
+  unresponsiveMembers(): Promise<readonly string[]> {
+    return this.#cluster.unresponsiveMembers();
+  }
+
   get followerReads(): FollowerReads {
     return this.#cluster.followerReads;
   }

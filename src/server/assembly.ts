@@ -153,6 +153,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const health = new HealthMonitor({
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
+    leafRemotes: deps.leafRemotes,
   });
   const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, arrivals };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);

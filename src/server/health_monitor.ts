@@ -1,10 +1,11 @@
 /**
- * Detects this server's health problems: a store that rejects writes, low disk space, and messages that were removed before
+ * Detects this server's health problems: a store that rejects writes, low disk space, a lost hub, and messages that were removed before
  * delivery to a durable. The checks run periodically, so they also work while no client publishes.
  */
 import type { Clock } from "../ports/clock.ts";
 import type { DiskSpace } from "../ports/files.ts";
 import type { HealthProblems } from "../ports/journal.ts";
+import type { LeafRemoteState } from "../ports/leaf_links.ts";
 import { type Store, StoreFailed } from "../ports/store.ts";
 import { formatBytes } from "../protocol/measures.ts";
 import type { Millis } from "../protocol/units.ts";
@@ -28,6 +29,7 @@ export interface HealthDependencies {
   /** Empty on a standalone server. */
   readonly nodeId: string;
   readonly places: () => readonly Place[];
+  readonly leafRemotes?: (() => readonly LeafRemoteState[]) | undefined;
 }
 
 /** Disk space is low when it is below both this share and `ENOUGH_BYTES`. */
@@ -79,7 +81,8 @@ export class HealthMonitor {
     const low = found.filter((place) => place !== full && isLow(place)).map(lowSpaceText);
     const { problem } = this.#deps.deadLetters;
     const letters = machine.leading && problem !== "" ? [problem] : [];
-    const warnings = [...low.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
+    const remotes = this.#deps.leafRemotes?.().flatMap(remoteText) ?? [];
+    const warnings = [...[...low, ...remotes].map((text) => this.#named(text)), ...this.#missedText(), ...letters];
     if (cause === "") return { failure: "", warnings };
     // Followers refuse no publishes.
     if (machine.leading) return { failure: this.#named(`Publishes are refused: ${cause}`), warnings };
@@ -132,6 +135,11 @@ function subscriberText({ channel, clientId, durableName, queueName }: Durable):
   return consumer === undefined
     ? `durable group ${JSON.stringify(group)}`
     : `consumer ${JSON.stringify(consumer.name)}`;
+}
+
+function remoteText({ name, account, error }: LeafRemoteState): string[] {
+  const remote = `the leaf remote ${JSON.stringify(name)} of account ${JSON.stringify(account)}`;
+  return error === undefined ? [] : [`${remote} is not connected: ${error}`];
 }
 
 function isLow({ free, size }: Place): boolean {

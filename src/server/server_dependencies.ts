@@ -2,6 +2,7 @@
 import type { Clock } from "../ports/clock.ts";
 import type { DiskSpace } from "../ports/files.ts";
 import type { Journal } from "../ports/journal.ts";
+import type { LeafRemoteState } from "../ports/leaf_links.ts";
 import type { Log } from "../ports/log.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Random } from "../ports/random.ts";
@@ -41,6 +42,7 @@ export interface ServerDependencies {
   readonly failover?: FailoverModule | undefined;
   /** Loads the code that executes admin commands; absent if they are disabled. */
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
+  readonly leafRemotes?: () => readonly LeafRemoteState[];
   /** Examines this server for the `doctor` command. */
   readonly diagnose?: (scope: DiagnosisScope) => Promise<Diagnosis | Refusal>;
   /** The NATS account in which admin commands reach the streams of all accounts. */

@@ -1,5 +1,6 @@
 /** `cluster`: shows and changes membership and leadership. */
 import type { ClusterPage } from "../../ports/journal.ts";
+import { kindOfAlarm } from "../../protocol/alarm_kinds.ts";
 import { CommandFailed } from "../command.ts";
 import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { lines, shown, table } from "./table.ts";
@@ -18,6 +19,10 @@ const info: Verb = {
     const cluster = await look(call);
     const { leader, term, commit, members, alarms } = cluster;
     const rows = members.map(({ id, voter, match = commit, state = "", disk = "ok", silent }) => {
+      // A node reports low space as an alarm long before it has to give up its reserve.
+      const isLow = (alarm: string) =>
+        alarm.startsWith(`node ${JSON.stringify(id)}:`) && kindOfAlarm(alarm).code === "disk_low";
+      if (disk === "ok" && alarms.some(isLow)) disk = "low";
       const role = id === leader ? "leader" : voter ? "follower" : "learner";
       return [id, role, Math.max(0, commit - match), silent === undefined ? state : `silent for ${silent} s`, disk];
     });

@@ -9,8 +9,15 @@ import { shown } from "./table.ts";
 
 /** The exit code if there is an error or a warning. */
 const UNHEALTHY = 3;
-/** The findings that end by themselves once every node runs. */
-const TRANSIENT: readonly FindingCode[] = ["node_silent", "node_behind", "upgrade_pending"];
+/** The findings that end by themselves once every node, hub and origin runs. */
+const TRANSIENT: readonly FindingCode[] = [
+  "node_silent",
+  "node_behind",
+  "upgrade_pending",
+  "leaf_disconnected",
+  "source_silent",
+  "source_failing",
+];
 const RETRY_PAUSE: Millis = 250;
 
 export const doctor = singleCommand({
@@ -21,7 +28,7 @@ export const doctor = singleCommand({
     "",
     "Each finding has a cause and a remedy. A notice, such as a pause, may be intended.",
     `The exit code is ${UNHEALTHY} if there is an error or a warning. A missing leader is reported after 5s.`,
-    "--wait also waits for nodes that are down or behind, e.g. after a start or in a rolling restart.",
+    "--wait also waits for nodes, hubs and origins that are down or behind, e.g. in a rolling restart.",
   ],
   words: [0, 2],
   wait: "5s",
@@ -41,7 +48,7 @@ export const doctor = singleCommand({
   },
 });
 
-/** With `--wait`, repeats the examination while a node is missing or catching up. */
+/** With `--wait`, repeats the examination while a finding is transient. */
 async function examineWhenCurrent(call: Invocation): Promise<Diagnosis> {
   const end = call.clock.now() + durationOf(call.option("wait") ?? "0s");
   for (;;) {

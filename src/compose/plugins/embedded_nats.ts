@@ -88,6 +88,9 @@ export const embeddedNats: BusPlugin = {
       get account() {
         return account(server);
       },
+      get leaves() {
+        return server.leaves;
+      },
       jetStreamAccounts: server.localBuses.jetStream,
       get obstacleToJetStream() {
         return obstacleToJetStream(options.nats, account(server));

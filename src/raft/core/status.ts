@@ -25,6 +25,9 @@ export interface PeerStatus {
   readonly state: "probe" | "replicate" | "snapshot";
   /** The ticks since the peer's last message. */
   readonly silentTicks: number;
+  /** The newest round that the peer was sent, and the newest that it has acknowledged. */
+  readonly sentRound: number;
+  readonly round: number;
   readonly disk: DiskState;
   /** Sent and not yet acknowledged. */
   readonly bytesInFlight: number;
@@ -78,6 +81,8 @@ export function statusOf(state: NodeState, leader: Leader | undefined, applyingB
       match: peer.match,
       state: peer.state,
       silentTicks: now - peer.contact,
+      sentRound: Math.max(peer.sentRound, peer.round),
+      round: peer.round,
       disk: peer.disk,
       bytesInFlight: peer.bytesInFlight,
       messagesInFlight: peer.messagesInFlight,

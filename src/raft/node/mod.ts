@@ -10,3 +10,4 @@ export { ReadIndex } from "./read_index.ts";
 export { Snapshotter } from "./snapshotter.ts";
 export { NO_MARKS, StateDigests } from "./state_digests.ts";
 export { lackOn } from "./low_space.ts";
+export { HEARTBEATS_PER_TIMEOUT } from "./raft_node.ts";

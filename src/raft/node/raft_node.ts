@@ -39,7 +39,7 @@ import { SLICE_TIME } from "../../ports/time_slices.ts";
 /** One tick of the core. */
 const TICK_INTERVAL: Millis = 10;
 /** The heartbeat interval is the heartbeat timeout divided by this number. */
-const HEARTBEATS_PER_TIMEOUT = 10;
+export const HEARTBEATS_PER_TIMEOUT = 10;
 /** The longest delay, in ticks, for followers outside the fastest quorum. */
 const APPEND_DELAY = 3;
 /** A leader transfers its leadership after this many consecutive fsyncs that exceed its lease. */

@@ -8,3 +8,4 @@ export { Divergence } from "./divergence.ts";
 export { LeaderProbe } from "./leader_probe.ts";
 export { MembershipWatch } from "./membership_watch.ts";
 export { Notices } from "./notices.ts";
+export { unresponsivePeers } from "./roll_call.ts";

@@ -50,6 +50,7 @@ function deliveryCause(server: Monitored, consumer: Consumer, condition: Conditi
         remedy: "Make the worker acknowledge or terminate that message, or raise max_ack_pending.",
       };
     case "unasked":
+      if (isUncollected(server, consumer)) return uncollectedCause(condition);
       return { ...receiverCause(server, consumer, condition), level: isStalled(sub, "unasked") ? "warning" : "notice" };
     case "redelivery_due":
       return {
@@ -63,6 +64,22 @@ function deliveryCause(server: Monitored, consumer: Consumer, condition: Conditi
     default:
       return undefined;
   }
+}
+
+/** Whether the consumer belongs to a mirror or source that is not connected. Only the leader knows. */
+export function isUncollected({ jetstream }: Monitored, consumer: Consumer): boolean {
+  const { sourcing, ack_policy: policy } = consumer.config;
+  return sourcing === true && policy === "flow_control" && jetstream?.hasSubscriber(consumer) === false;
+}
+
+function uncollectedCause(condition: Condition): Cause {
+  return {
+    code: "no_subscriber",
+    level: "warning",
+    cause: `The mirror or source that it serves is not connected.${undeliveredText(condition)}`,
+    remedy: 'Restore the connection to the server of that stream, and run "doctor" there. If that stream is gone for ' +
+      'good, remove this consumer with "nats consumer rm".',
+  };
 }
 
 /** Why no receiver takes the messages that are available. */

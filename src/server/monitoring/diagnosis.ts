@@ -1,4 +1,4 @@
-/** Examines a server for the `doctor` command. The status page calls the same functions for the rows that it shows. */
+/** Examines a server for `doctor` and `/metrics`. The status page calls the same functions for the rows that it shows. */
 import type { Clock } from "../../ports/clock.ts";
 import { bySeverity, type Diagnosis, type DiagnosisScope, type Finding } from "../../protocol/diagnosis.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
@@ -6,6 +6,7 @@ import { type Refusal, refused } from "../../protocol/outcomes.ts";
 import type { Channel, Subscription } from "../../streaming/mod.ts";
 import { conditionOf } from "../../streaming/inspection.ts";
 import { diagnoseSubscription } from "./consumer_diagnosis.ts";
+import { diagnoseMqtt } from "./mqtt_diagnosis.ts";
 import type { Monitored } from "./pages.ts";
 import { diagnoseAccounts, diagnoseNodes, diagnoseStorage, reportedProblems } from "./server_diagnosis.ts";
 import { diagnoseStream } from "./stream_diagnosis.ts";
@@ -65,10 +66,12 @@ function serverFindings(server: Monitored, isSystem: boolean): Finding[] {
   const hidesNames = !isSystem && server.streaming.channels.keys().some(isAccountChannel);
   const cause =
     "The details can name other accounts' streams, so only the system account and the status page get them.";
+  const isIncluded = (account: string) => isSystem || account === server.account;
   return [
     ...reportedProblems(server).map((finding) => hidesNames ? { ...finding, cause } : finding),
     ...diagnoseNodes(server),
     ...diagnoseStorage(server),
-    ...diagnoseAccounts(server, (account) => isSystem || account === server.account),
+    ...diagnoseAccounts(server, isIncluded),
+    ...diagnoseMqtt(server, isIncluded),
   ];
 }

@@ -1,4 +1,5 @@
 /** Summarizes the health of a server and its cluster in one line. */
+import { kindOfAlarm } from "../../protocol/alarm_kinds.ts";
 import type { Finding } from "../../protocol/diagnosis.ts";
 import type { Client } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
@@ -14,8 +15,6 @@ export interface HealthProblem extends Pick<Finding, "code" | "remedy"> {
   readonly text: string;
 }
 
-const SEE_LOG = "Remove the stated cause. The log has the details, and docs/troubleshooting.md explains its lines.";
-
 export function healthOf(server: Monitored): Health {
   const failure = failureOf(server);
   if (failure !== undefined) return { level: "error", text: failure.text };
@@ -26,7 +25,7 @@ export function healthOf(server: Monitored): Health {
 
 /** Returns why clients are not served. */
 export function failureOf({ state, leader, cluster, problems }: Monitored): HealthProblem | undefined {
-  const notServing = (text: string): HealthProblem => ({ code: "not_serving", text, remedy: SEE_LOG });
+  const notServing = (text: string): HealthProblem => ({ code: "not_serving", text, remedy: kindOfAlarm(text).remedy });
   if (state === "FAILED") return notServing("This server has failed: see the last [FTL] line of its log");
   if (state === "SHUTDOWN") return notServing("This server is shutting down");
   if (cluster !== undefined && leader === "unknown") {
@@ -43,7 +42,7 @@ export function warningsOf({ cluster, problems, streaming, limits, files, losses
   const silent = [...streaming.clients.values()].filter(({ missedHeartbeats }) => missedHeartbeats > 0);
   const warnings: HealthProblem[] = [];
   const warn = (code: Finding["code"], text: string, remedy: string) => warnings.push({ code, text, remedy });
-  for (const text of cluster?.alarms ?? problems.warnings) warn("alarm", text, SEE_LOG);
+  for (const text of cluster?.alarms ?? problems.warnings) warnings.push({ text, ...kindOfAlarm(text) });
   if (losses.length > 0) {
     warn("data_lost", lossesText(losses), "Restore a backup under another name to get it back, and check the disk.");
   }

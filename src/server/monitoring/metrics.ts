@@ -11,9 +11,11 @@ import type { Nanos } from "../../protocol/units.ts";
 import { type Backlog, backlogOf, type Channel, durablesOf, ownerOf, type Subscription } from "../../streaming/mod.ts";
 import type { MessageTimes } from "./message_times.ts";
 import { healthOf } from "./health.ts";
+import { table } from "./metrics_table.ts";
 import { natsMetrics } from "./nats_metrics.ts";
 import { localTime, type Monitored, totals } from "./pages.ts";
 import { pageOf, paging } from "./paging.ts";
+import { problemMetrics } from "./problem_metrics.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 
 /** The maximum number of subscriptions, and of durables, in one response. Each takes about ten lines. */
@@ -61,6 +63,7 @@ export async function metricsPage(server: Measured, query: URLSearchParams, time
     body += section;
     if (pauses.isDue) await pauses.pause();
   }
+  body += await problemMetrics(server, server.address, times.clock);
   return { status: 200, headers: { "Content-Type": METRICS_TYPE }, body };
 }
 
@@ -76,24 +79,6 @@ function* sectionsOf(server: Measured, listed: Listed): Generator<string> {
   yield mqttMetrics(server);
   yield diskMetrics(server);
   if (server.cluster !== undefined) yield raftMetrics(server.cluster, server.address);
-}
-
-/** Name, type, help, and a row's value; rows without one are left out. */
-type Column<T> = readonly [string, MetricType, string, (row: T) => number | undefined];
-
-function table<T>(rows: readonly T[], labelsOf: (row: T) => string, columns: readonly Column<T>[]): string {
-  const labels = rows.map(labelsOf);
-  return columns.map(([name, type, help, numberOf]) =>
-    family(
-      name,
-      type,
-      help,
-      rows.flatMap((row, i) => {
-        const value = numberOf(row);
-        return value === undefined ? [] : [{ labels: labels[i]!, value }];
-      }),
-    )
-  ).join("");
 }
 
 function channelMetrics({ stores, address, role = "" }: Measured, channels: readonly Channel[]): string {

@@ -1,6 +1,7 @@
 /** The `/streaming` pages: pure functions of the server's current state. */
 import type { DiskSpace } from "../../ports/files.ts";
 import type { ClusterPage, HealthProblems } from "../../ports/journal.ts";
+import type { LeafLinks } from "../../ports/leaf_links.ts";
 import type { ChannelStore } from "../../ports/store.ts";
 import { jsonPage, LazyList, type Page, uptimeText } from "../../protocol/json_page.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
@@ -36,6 +37,8 @@ export interface Monitored {
   readonly cluster?: ClusterPage;
   /** Set on a leader while a member has not announced this release's operations version. */
   readonly isUpgradePending?: boolean;
+  /** The members that have not replied to a heartbeat that was sent for this diagnosis. */
+  readonly unresponsive?: readonly string[];
   /** Only the leader has the full state of subscriptions. */
   readonly leader: Leader;
   readonly now: Nanos;
@@ -61,6 +64,8 @@ export interface Monitored {
   readonly jetstream?: JetStreamState | undefined;
   /** Absent without an MQTT port. Reading `status` visits every session. */
   readonly mqtt?: { readonly status: MqttStatus } | undefined;
+  /** Absent with an external NATS server. */
+  readonly leaves?: Omit<LeafLinks, "pingRemotes"> | undefined;
   /** Returns the parsed `/connz` page, or `undefined` with an external NATS server. */
   readonly connections?: (query: URLSearchParams) => { total: number; connections: readonly object[] } | undefined;
   readonly startupProblems?: readonly StartupProblem[];

@@ -7,6 +7,7 @@ import type { Monitored } from "./pages.ts";
 import { capitalized, counted, NEAR } from "./wording.ts";
 
 type Cluster = NonNullable<Monitored["cluster"]>;
+type Member = Cluster["members"][number];
 
 /** A healthy follower can have this many log entries in flight. */
 const NODE_LAG_MAX = 100;
@@ -41,21 +42,25 @@ const UPGRADE_PENDING: Finding = {
   remedy: "Start the nodes that are down, and upgrade those of an older release.",
 };
 
-export function diagnoseNodes({ cluster, isUpgradePending }: Monitored): Finding[] {
-  const findings = cluster?.members.flatMap((member) => diagnoseNode(cluster, member) ?? []) ?? [];
+export function diagnoseNodes({ cluster, isUpgradePending, unresponsive = [] }: Monitored): Finding[] {
+  const isAbsent = ({ id, silent }: Member) => silent !== undefined || unresponsive.includes(id);
+  const findings = cluster?.members.flatMap((member) => diagnoseNode(cluster, member, isAbsent) ?? []) ?? [];
   return isUpgradePending === true ? [...findings, UPGRADE_PENDING] : findings;
 }
 
-function diagnoseNode(cluster: Cluster, { id, voter, match, silent }: Cluster["members"][number]): Finding | undefined {
+function diagnoseNode(cluster: Cluster, member: Member, isAbsent: (member: Member) => boolean): Finding | undefined {
+  const { id, voter, match, silent } = member;
   const about = `node ${JSON.stringify(id)}`;
   const lag = match === undefined || id === cluster.node_id ? 0 : Math.max(0, cluster.commit - match);
   const lacks = `lacks ${counted(lag, "log entry", "log entries")}`;
-  if (silent !== undefined) {
+  // A node that lags far may be too busy to reply at once.
+  if (silent !== undefined || (isAbsent(member) && lag <= NODE_LAG_MAX)) {
     const voters = cluster.members.filter(({ voter }) => voter);
-    const spare = voters.filter(({ silent }) => silent === undefined).length - Math.floor(voters.length / 2) - 1;
+    const spare = voters.filter((each) => !isAbsent(each)).length - Math.floor(voters.length / 2) - 1;
+    const absence = silent === undefined ? "does not respond" : `has not responded for ${silent} s`;
     return {
       ...{ code: "node_silent", level: "warning", about },
-      cause: `It has not responded for ${silent} s${lag === 0 ? "" : `, and ${lacks}`}.` +
+      cause: `It ${absence}${lag === 0 ? "" : `, and ${lacks}`}.` +
         (spare === 0 ? " One more failure stops the cluster." : ""),
       remedy: 'Start it, or repair its routes. If it is gone for good, replace it and run "cluster remove".',
     };

@@ -5,10 +5,12 @@ import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
 import { paging } from "./paging.ts";
 import type { RateOf, Rates } from "./rates.ts";
+import { reportedProblems } from "./server_diagnosis.ts";
+import { leafRows } from "./status_leaves.ts";
 import { channelRow, channelRows, clientRows, connectionRows, subscriptionRows } from "./status_lists.ts";
 import type { ListPage, ListQuery } from "./status_query.ts";
 import { STREAM_KINDS, streamDetails, streamRows } from "./status_streams.ts";
-import { headlineOf, summarize, type Summary } from "./status_summary.ts";
+import { deliveryProblems, headlineOf, summarize, type Summary } from "./status_summary.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 
 /** State that is kept between requests. */
@@ -21,7 +23,7 @@ export interface StatusMemory {
 const ROWS = 50;
 const ROWS_MAX = 200;
 /** The findings below the headline, which counts all of them. */
-const FINDINGS_MAX = 10;
+const FINDINGS_MAX = 50;
 
 /** The rate counter for deliveries. It cannot collide with a channel's counter, because channel names have no slash. */
 const SENT = "/out";
@@ -50,7 +52,8 @@ export async function statusPage(query: URLSearchParams, server: Monitored, memo
   const stream = streamDetails(server, text("stream"), rateOf);
   const page = await listPage(server, list, { ...listQuery, stream: text("stream") }, rateOf, memory.times);
   const connections = list === "connections" ? page : connectionRows(server, { ...listQuery, sort: "", limit: 1 });
-  const tabs = { ...summary.tabs, connections: connections?.total };
+  const leaves = leafRows(server, { ...listQuery, search: "", limit: 1 }).total || undefined;
+  const tabs = { ...summary.tabs, connections: connections?.total, leaves };
   return jsonPage(
     { ...overview(server, summary, rateOf), tabs, list, offset, about, stream, total: 0, rows: [], ...page },
     null,
@@ -83,6 +86,8 @@ async function listPage(
     }
     case "connections":
       return connectionRows(server, query);
+    case "leaves":
+      return leafRows(server, query);
     case "subscriptions":
       return await subscriptionRows(server, query, times);
     case "clients":
@@ -104,6 +109,7 @@ function overview(server: Monitored, summary: Summary, rateOf: RateOf): object {
   for (const channel of streaming.channels.values()) {
     if (received !== undefined) received += rateOf(channel.name) ?? 0;
   }
+  const findings = [...reportedProblems(server).filter(({ code }) => code !== "configuration"), ...summary.findings];
   return {
     cluster_id: server.clusterId,
     server_id: server.serverId,
@@ -114,7 +120,9 @@ function overview(server: Monitored, summary: Summary, rateOf: RateOf): object {
     uptime: uptimeText(server.now - server.startTime),
     health: headlineOf(server, summary),
     startup_problems: server.startupProblems,
-    findings: summary.findings.toSorted(bySeverity).slice(0, FINDINGS_MAX),
+    findings: findings.sort(bySeverity).slice(0, FINDINGS_MAX),
+    more_findings: Math.max(0, findings.length - FINDINGS_MAX),
+    delivery_problems: deliveryProblems(summary),
     in_rate: received,
     // Followers deliver nothing.
     ...(server.leader === "elsewhere" ? {} : { out_rate: rateOf(SENT) }),

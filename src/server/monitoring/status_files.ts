@@ -21,6 +21,10 @@ const files = new Map<string, readonly [type: string, read: () => Promise<{ read
     "/streaming/status_messages.js",
     ["text/javascript", () => import("./page/status_messages.js", { with: { type: "text" } })],
   ],
+  [
+    "/streaming/status_problems.js",
+    ["text/javascript", () => import("./page/status_problems.js", { with: { type: "text" } })],
+  ],
   ["/streaming/status_text.js", ["text/javascript", () => import("./page/status_text.js", { with: { type: "text" } })]],
 ]);
 

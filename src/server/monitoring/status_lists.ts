@@ -194,7 +194,8 @@ const CONNECTION_SORTS = ["subs", "pending", "msgs_to", "msgs_from", "idle", "up
 
 export function connectionRows({ connections }: Monitored, { sort, offset, limit }: ListQuery): ListPage | undefined {
   const order = CONNECTION_SORTS.includes(sort) ? sort : "cid";
-  const page = connections?.(new URLSearchParams({ sort: order, offset: `${offset}`, limit: `${limit}` }));
+  const query = { sort: order, offset: `${offset}`, limit: `${limit}`, internal: "false" };
+  const page = connections?.(new URLSearchParams(query));
   return page && { total: page.total, rows: page.connections };
 }
 

@@ -18,7 +18,8 @@ export interface JetStreamState {
     readonly lag: number;
     /** Nanoseconds since the last contact; -1 before the first. */
     readonly active: number;
-    readonly error?: { readonly description: string };
+    readonly error?: { readonly description: string; readonly err_code?: number };
+    readonly external?: { readonly api: string };
   }[];
   waitingPulls(consumer: Consumer): number | undefined;
   hasSubscriber(consumer: Consumer): boolean;

@@ -3,7 +3,9 @@ import type { Finding, FindingCode } from "../../protocol/diagnosis.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
 import { isIndexed } from "../../streaming/mod.ts";
 import { conditionNameOf, isStalled } from "../../streaming/inspection.ts";
+import { isUncollected } from "./consumer_diagnosis.ts";
 import { type Health, healthOf } from "./health.ts";
+import { diagnoseMqtt } from "./mqtt_diagnosis.ts";
 import type { Monitored } from "./pages.ts";
 import { diagnoseAccounts, diagnoseNodes, diagnoseStorage } from "./server_diagnosis.ts";
 import { kindOf, type StreamKind } from "./status_streams.ts";
@@ -23,6 +25,8 @@ export interface Summary {
   unattended: number;
   /** Consumers that have given up on a message. */
   exhausted: number;
+  /** Whether a stream has a mirror or a source. */
+  hasCopies: boolean;
   /** The findings about nodes, limits and streams. Those about a consumer are in its row. */
   readonly findings: Finding[];
 }
@@ -31,7 +35,13 @@ export function summarize(server: Monitored): Summary {
   const { streaming, stores, jetstream, leader, now } = server;
   const summary: Summary = {
     ...{ msgs: 0, bytes: 0, unattended: 0, exhausted: 0 },
-    findings: [...diagnoseNodes(server), ...diagnoseStorage(server), ...diagnoseAccounts(server, () => true)],
+    hasCopies: false,
+    findings: [
+      ...diagnoseNodes(server),
+      ...diagnoseStorage(server),
+      ...diagnoseAccounts(server, () => true),
+      ...diagnoseMqtt(server, () => true),
+    ],
     tabs: {
       ...{ streams: 0, buckets: 0, objects: 0, consumers: 0 },
       ...{ channels: 0, stream_channels: 0, subscriptions: 0, clients: streaming.clients.size },
@@ -48,6 +58,7 @@ export function summarize(server: Monitored): Summary {
     if (stream !== undefined) {
       if (!isIndexed(channel)) summary.tabs.stream_channels++;
       summary.tabs[kindOf(stream.config)]++;
+      summary.hasCopies ||= stream.config.mirror !== undefined || stream.config.sources !== undefined;
       for (const finding of diagnoseStream(server, channel)) summary.findings.push(finding);
     }
     for (const subscription of channel.subscriptions.values()) {
@@ -57,7 +68,9 @@ export function summarize(server: Monitored): Summary {
       if ((consumer?.dispatch.undeliverable.size ?? 0) > 0) summary.exhausted++;
       if (consumer !== undefined && pauseLeft(consumer.config, now) > 0n) continue;
       const state = conditionNameOf(subscription, log?.first ?? 0, leader);
-      if (isStalled(subscription, state)) summary.stalled[tab]++;
+      const isHeldUp = state === "unasked" && leader === "here" && consumer !== undefined &&
+        isUncollected(server, consumer);
+      if (isHeldUp || isStalled(subscription, state)) summary.stalled[tab]++;
       else if (state === "unasked") summary.unattended++;
     }
   }
@@ -65,16 +78,15 @@ export function summarize(server: Monitored): Summary {
 }
 
 /** Extends {@link healthOf} with problems that do not keep the server from serving clients. */
-export function headlineOf(server: Monitored, { tabs, stalled, unattended, exhausted, findings }: Summary): Health {
+export function headlineOf(server: Monitored, summary: Summary): Health {
+  const { tabs, unattended, findings } = summary;
   const health = healthOf(server);
   if (health.level === "error") return health;
   const affected = (wanted: FindingCode) =>
     new Set(findings.filter(({ code, level }) => code === wanted && level !== "notice").map(({ about }) => about)).size;
   const warnings = [
     ...(health.level === "warning" ? [health.text] : []),
-    ...counted(stalled.consumers, "consumer is stalled", "consumers are stalled"),
-    ...counted(stalled.subscriptions, "subscription is stalled", "subscriptions are stalled"),
-    ...counted(exhausted, "consumer has exhausted deliveries", "consumers have exhausted deliveries"),
+    ...deliveryProblems(summary),
     ...counted(affected("exhausted"), "stream keeps exhausted messages", "streams keep exhausted messages"),
     ...counted(
       affected("source_failing"),
@@ -82,12 +94,19 @@ export function headlineOf(server: Monitored, { tabs, stalled, unattended, exhau
       "streams cannot replicate their sources",
     ),
     ...counted(affected("source_lagging"), "stream lags its source", "streams lag their sources"),
+    ...counted(
+      affected("source_silent"),
+      "stream has no contact with its source",
+      "streams have no contact with their sources",
+    ),
+    ...counted(affected("queue_full"), "MQTT queue is full", "MQTT queues are full"),
     ...counted(affected("limit_near"), "limit is near", "limits are near"),
     ...counted(affected("node_behind"), "node is behind", "nodes are behind"),
     ...counted(server.startupProblems?.length ?? 0, "problem was found at start-up", "problems were found at start-up"),
   ];
   if (warnings.length > 0) return { level: "warning", text: warnings.join("; ") };
-  if (server.leader === "elsewhere" && server.cluster !== undefined && tabs.consumers + tabs.subscriptions > 0) {
+  const delivers = tabs.consumers + tabs.subscriptions > 0 || summary.hasCopies || server.mqtt !== undefined;
+  if (server.leader === "elsewhere" && server.cluster !== undefined && delivers) {
     return {
       level: "ok",
       text: `All is well on this follower; only the leader, ${server.cluster.leader}, monitors delivery`,
@@ -96,6 +115,15 @@ export function headlineOf(server: Monitored, { tabs, stalled, unattended, exhau
   const [waiting] = counted(unattended, "consumer has", "consumers have");
   if (waiting === undefined) return health;
   return { level: "ok", text: `Serving clients; ${waiting} messages that no client is requesting` };
+}
+
+/** Counts the problems whose findings are in the rows of consumers and subscriptions. */
+export function deliveryProblems({ stalled, exhausted }: Summary): string[] {
+  return [
+    ...counted(stalled.consumers, "consumer is stalled", "consumers are stalled"),
+    ...counted(stalled.subscriptions, "subscription is stalled", "subscriptions are stalled"),
+    ...counted(exhausted, "consumer has exhausted deliveries", "consumers have exhausted deliveries"),
+  ];
 }
 
 function counted(count: number, singular: string, plural: string): string[] {

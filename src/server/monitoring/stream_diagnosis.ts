@@ -1,5 +1,6 @@
 /** Finds the problems of a stream: a mirror or source that lags or fails, a limit that is near, and abandoned messages. */
 import type { Finding } from "../../protocol/diagnosis.ts";
+import { SECOND } from "../../protocol/jetstream/mod.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import type { Channel, Stream } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
@@ -10,12 +11,29 @@ type Cause = Omit<Finding, "about">;
 
 /** A healthy mirror or source can have this many messages in flight. */
 const SOURCE_LAG_MAX = 1_000;
+/** An idle origin sends a heartbeat every 5 s. */
+const SOURCE_SILENCE_MAX = 7 * SECOND;
+
+const REACH_ORIGIN = 'Start the server of the origin, and run "doctor" there: it says why its leaf remote is down. ' +
+  "If that server is gone for good, remove the source.";
+const CORRECT_ERROR = "Correct what the error names. The copy is retried every 10 s.";
+/** By the text of the error, which may be a nats-server's. */
+const SOURCE_REMEDIES: readonly (readonly [RegExp, string])[] = [
+  [/^(timeout|no responders)/, REACH_ORIGIN],
+  [/^stream not found/, "Create or restore the origin stream, or remove the source."],
+  [
+    /workqueue stream/,
+    'Another consumer takes these subjects from the work queue. Find it with "nats consumer ls" on the origin, and ' +
+    'remove it with "nats consumer rm".',
+  ],
+  [/^maximum (messages|bytes)|resources|resource limits/, "Purge messages from this stream, or raise its limits."],
+];
 
 export function diagnoseStream({ jetstream, leader }: Monitored, channel: Channel): Finding[] {
   const { stream } = channel;
   if (jetstream === undefined || stream === undefined) return [];
   const causes = [
-    ...jetstream.sources(channel).flatMap((source) => sourceCause(stream, source) ?? []),
+    ...jetstream.sources(channel).flatMap((source) => sourceCause(stream, source, leader === "here") ?? []),
     ...limitCauses(stream, jetstream.contents(channel)),
     ...leader === "here" ? exhaustedCause(channel, stream) : [],
   ];
@@ -24,18 +42,25 @@ export function diagnoseStream({ jetstream, leader }: Monitored, channel: Channe
 
 function sourceCause(
   { config }: Stream,
-  { name, lag, error }: ReturnType<JetStreamState["sources"]>[number],
+  { name, lag, active, error, external }: ReturnType<JetStreamState["sources"]>[number],
+  isLeader: boolean,
 ): Cause | undefined {
-  const copy = `Its ${config.mirror === undefined ? "source" : "mirror of"} ${JSON.stringify(name)}`;
+  const place = external === undefined || external.api === "$JS.API" ? "" : ` at ${external.api}`;
+  const copy = `Its ${config.mirror === undefined ? "source" : "mirror of"} ${JSON.stringify(name)}${place}`;
   const behind = counted(lag, "message", "messages");
   if (error !== undefined) {
     return {
       code: "source_failing",
       level: "warning",
       cause: `${copy} is not copying: ${error.description}.${lag > 0 ? ` It was ${behind} behind.` : ""}`,
-      remedy:
-        "Check that the origin exists and is reachable, and that this stream has space. The copy resumes by itself.",
+      remedy: SOURCE_REMEDIES.find(([pattern]) => pattern.test(error.description))?.[1] ?? CORRECT_ERROR,
     };
+  }
+  // A sealed stream has stopped copying.
+  if (isLeader && !config.sealed && (active < 0 || active > SOURCE_SILENCE_MAX)) {
+    const silence = active < 0 ? "yet" : `for ${Math.round(active / SECOND)} s`;
+    const cause = `${copy} has had no contact with the origin ${silence}.`;
+    return { code: "source_silent", level: "warning", cause, remedy: REACH_ORIGIN };
   }
   if (lag <= SOURCE_LAG_MAX) return undefined;
   return {

@@ -2,8 +2,7 @@
 import { channelLabel, streamLabel } from "../../protocol/channel_labels.ts";
 import type { Channel } from "../../streaming/mod.ts";
 
-/** The share of a limit at which a warning appears. */
-export const NEAR = 0.9;
+export { NEAR } from "../../protocol/diagnosis.ts";
 
 export function counted(count: number, singular: string, plural: string): string {
   return `${count} ${count === 1 ? singular : plural}`;

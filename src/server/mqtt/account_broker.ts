@@ -11,6 +11,7 @@ import type { AccountParts } from "./account_parts.ts";
 import { openStream } from "./broker_stream.ts";
 import { Captures } from "./captures.ts";
 import type { AccountDependencies } from "./dependencies.ts";
+import { fullQueuesOf } from "./full_queues.ts";
 import { Publications } from "./publications.ts";
 import { recover } from "./recovery.ts";
 import { Retained } from "./retained.ts";
@@ -73,6 +74,7 @@ export class AccountBroker {
       subscriptions: this.#handlers?.parts.subscriptions.count ?? 0,
       queuedMessages: sessions.reduce((sum, { queue }) => sum + queue.count, 0),
       retainedMessages: this.#handlers?.parts.retained.count ?? 0,
+      fullQueues: fullQueuesOf(sessions, this.#deps.host.limits),
     };
   }
 

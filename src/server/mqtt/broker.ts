@@ -53,9 +53,9 @@ export class Broker {
   }
 
   get status(): MqttStatus {
-    const { connections, dropped } = this.#deps.host;
+    const { connections, dropped, limits } = this.#deps.host;
     const accounts = [...this.#accounts.values()].map(({ broker }) => broker.status);
-    return { ...this.#counters, connections, dropped: dropped + this.#counters.dropped, accounts };
+    return { ...this.#counters, connections, dropped: dropped + this.#counters.dropped, limits, accounts };
   }
 
   lead(): void {

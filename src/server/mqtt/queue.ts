@@ -48,6 +48,9 @@ interface Flow {
 export class Queue {
   count = 0;
   bytes = 0;
+  /** The messages that did not fit, and the size of the last one unless an entry was added or removed since. */
+  missed = 0;
+  missedSize = 0;
   /** Whether an entry may be for a shared subscription. */
   mayHaveShared = false;
   /** No later entry has been sent to any connection. */
@@ -68,6 +71,7 @@ export class Queue {
   /** Counts an entry that has been appended. */
   added(size: number, isShared: boolean): void {
     this.mayHaveShared = isShared || (this.mayHaveShared && this.count > 0);
+    this.missedSize = 0;
     this.count++;
     this.bytes += size;
   }
@@ -157,6 +161,7 @@ export class Queue {
 
   #discard(sequence: Sequence, size: number): void {
     this.#deps.log.discard(sequence);
+    this.missedSize = 0;
     this.count--;
     this.bytes -= size;
   }

@@ -111,6 +111,8 @@ export class Router {
     const isFull = queue.count >= limits.maxQueuedMessages;
     if (!isFull && queue.bytes + payload.length <= limits.maxQueuedBytes) return true;
     counters.overflowed++;
+    queue.missed++;
+    queue.missedSize = payload.length;
     problems.error(() =>
       `MQTT: the queue of client ${JSON.stringify(record.clientId)} in account ${JSON.stringify(account)} is full, ` +
       `so it misses new messages: connect it, or raise ${isFull ? "max_queued_messages" : "max_queued_bytes"}`

@@ -180,6 +180,7 @@ export class AcceptedLeaf extends Leaf {
     this.#permissions = permissions;
     this.#rights = rightsOf(admission);
     this.remoteName = connect.serverName;
+    this.remoteDomain = connect.domain;
     const rules = permissions?.rules;
     const isSystemAccount = account.name === this.server.options.systemAccount;
     this.write(this.#port.hello(this, { account: account.name, isSystemAccount, rules }));

@@ -31,6 +31,8 @@ export interface LeafDial {
   welcomed(): void;
   /** Called after a refusal that an immediate retry would get again. */
   postpone(): void;
+  /** Called once, when the connection has closed. */
+  ended(cause: string): void;
 }
 
 /** Errors that the next connection would get too. */
@@ -39,6 +41,8 @@ const LASTING = /Loop detected|same cluster name|minimum version/i;
 export class DialedLeaf extends Leaf {
   readonly #dial: LeafDial;
   readonly #info: HubInfo;
+  /** The hub's last error that ends a connection. */
+  #refusal: string | undefined;
 
   constructor(link: LeafLink, server: LeafHost, board: LeafRegistry, dial: LeafDial, info: HubInfo) {
     super(link, server, board, dial.compression);
@@ -105,6 +109,12 @@ export class DialedLeaf extends Leaf {
   protected override errorReceived(text: string): void {
     if (!this.isQuiet) this.server.log.error(`${this} - Leafnode Error ${text}`);
     if (LASTING.test(text)) this.#dial.postpone();
+    if (!/Permissions Violation/i.test(text)) this.#refusal = text;
+  }
+
+  protected override left(reason: string): void {
+    super.left(reason);
+    this.#dial.ended(this.#refusal === undefined ? reason : `the hub replied ${this.#refusal}`);
   }
 
   protected override logClose(text: string): void {

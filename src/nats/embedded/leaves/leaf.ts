@@ -78,6 +78,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   leafCluster = NO_BYTES;
   /** The peer's server name; empty until it is known. */
   remoteName = "";
+  /** The JetStream domain that a leaf node has announced. */
+  remoteDomain = "";
   protected readonly board: LeafRegistry;
   protected readonly link: LeafLink;
   protected readonly compressionOptions: LeafCompression;
@@ -152,6 +154,15 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     return this.#keepalive.roundTrip || super.roundTrip;
   }
 
+  /** See {@link LeafKeepalive.silence}. */
+  get silence(): Millis | undefined {
+    return this.#keepalive.silence;
+  }
+
+  get heardAt(): Millis {
+    return this.#heardAt;
+  }
+
   /** A write may take long on a slow line. It counts as stalled only while the peer is silent too. */
   override get stalledSince(): Millis {
     const { writingSince, pending } = this.outbox;
@@ -195,6 +206,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.board.joined(this);
     if (this.closed) return;
     this.link.maxWrite = this.#keepalive.spacing;
+    this.#heardAt = this.server.clock.now();
     this.#keepalive.start();
     void this.#told.announceAll(account, this.board.markOf(account), () => this.#pause());
   }

@@ -42,6 +42,7 @@ export interface LeafConnect {
   readonly proxySignature: string;
   readonly jwt: string;
   readonly serverName: string;
+  readonly domain: string;
   readonly version: string;
   readonly headers: boolean;
   /** Whether it traces the messages that it receives. */
@@ -203,6 +204,7 @@ export function readLeafConnect(json: Uint8Array): LeafConnect | undefined {
     proxySignature: text(raw["proxy_sig"]),
     jwt: text(raw["jwt"]),
     serverName: text(raw["name"]) || text(raw["server_id"]),
+    domain: text(raw["domain"]),
     version: text(raw["version"]),
     headers: raw["headers"] === true,
     traces: Number(raw["protocol"]) >= TRACING_PROTOCOL,

@@ -38,6 +38,8 @@ export class LeafKeepalive {
   #pongs = 0;
   /** One ping at a time is timed. */
   #timed: { readonly number: number; readonly sentAt: Millis; readonly isUrgent: boolean } | undefined;
+  /** The first ping since bytes last arrived, with the bytes that had arrived by then. */
+  #unanswered: { readonly sentAt: Millis; readonly received: number } | undefined;
   #timer: Cancel | undefined;
 
   constructor(connection: KeptConnection, clock: Clock) {
@@ -54,6 +56,12 @@ export class LeafKeepalive {
     this.#timer?.();
   }
 
+  /** For how long a ping has been followed by no byte; `undefined` if there is no such ping. */
+  get silence(): Millis | undefined {
+    const ping = this.#unanswered;
+    return ping?.received === this.#connection.receivedBytes() ? this.#clock.now() - ping.sentAt : undefined;
+  }
+
   /** A message of this size was queued. */
   queued(bytes: number): void {
     if ((this.#bytesSincePing += bytes) < this.spacing) return;
@@ -63,6 +71,8 @@ export class LeafKeepalive {
 
   ping(isUrgent: boolean): void {
     this.#pings++;
+    const received = this.#connection.receivedBytes();
+    if (this.#unanswered?.received !== received) this.#unanswered = { sentAt: this.#clock.now(), received };
     this.#timed ??= { number: this.#pings, sentAt: this.#clock.now(), isUrgent };
     this.#connection.sendPing(isUrgent);
   }

@@ -1,4 +1,5 @@
 /** The leaf connections as the rest of the server sees them. */
+import type { LeafLinks } from "../../../ports/leaf_links.ts";
 import { type Address, type Connection, NetworkFailed } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { LeafNodeOptions } from "../embedded_nats_options.ts";
@@ -29,7 +30,7 @@ export interface LeafView {
   close(reason: string, flush: boolean): void;
 }
 
-export interface LeafTable {
+export interface LeafTable extends LeafLinks {
   list(): readonly LeafView[];
   /** The traffic of closed connections. */
   readonly past: { inMessages: number; outMessages: number; inBytes: number; outBytes: number };
@@ -57,6 +58,9 @@ export interface LeafTable {
 /** A server that is neither a hub nor a leaf. */
 export const noLeaves: LeafTable = {
   list: () => [],
+  remotes: () => [],
+  connections: () => [],
+  pingRemotes() {},
   past: { inMessages: 0, outMessages: 0, inBytes: 0, outBytes: 0 },
   address: undefined,
   urls: [],

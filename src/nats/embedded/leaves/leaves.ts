@@ -2,6 +2,7 @@
 import { utf8 } from "../../wire/frames.ts";
 import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Cancel } from "../../../ports/clock.ts";
+import type { LeafConnectionState, LeafRemoteState } from "../../../ports/leaf_links.ts";
 import type { Address, Connection, Listener } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Account } from "../delivery/mod.ts";
@@ -83,6 +84,28 @@ export class Leaves implements LeafTable, LeafRegistry {
 
   list(): readonly Leaf[] {
     return [...this.#leaves];
+  }
+
+  remotes(): readonly LeafRemoteState[] {
+    return this.#hubs.map(({ state }) => state);
+  }
+
+  connections(): readonly LeafConnectionState[] {
+    const now = this.#host.clock.now();
+    return this.list().map((leaf) => ({
+      id: leaf.id,
+      name: leaf.remoteName,
+      domain: leaf.remoteDomain,
+      isHub: leaf.relation === "hub",
+      account: leaf.accountName,
+      address: hostPort(leaf.host, leaf.port),
+      roundTrip: leaf.roundTrip,
+      idle: now - leaf.heardAt,
+    }));
+  }
+
+  pingRemotes(): void {
+    for (const hub of this.#hubs) hub.ping();
   }
 
   announce(): void {

@@ -1,5 +1,6 @@
 /** Keeps a connection to one hub, and reconnects with exponential backoff. */
 import type { Cancel } from "../../../ports/clock.ts";
+import { LEAF_REPLY_TIMEOUT, type LeafRemoteState } from "../../../ports/leaf_links.ts";
 import { NetworkFailed } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { LeafRemoteOptions } from "../embedded_nats_options.ts";
@@ -44,6 +45,8 @@ export class RemoteHub {
   #handshake: HubHandshake | undefined;
   #session: DialedLeaf | undefined;
   #isStopped = false;
+  /** Why the last attempt or connection ended. */
+  #lastError = "the first attempt has not ended";
 
   /** Throws RangeError for an invalid URL. */
   constructor(options: LeafRemoteOptions, host: LeafHost, board: LeafRegistry, deps: DialingDependencies) {
@@ -58,6 +61,27 @@ export class RemoteHub {
   /** Dials until it is stopped. */
   start(): void {
     void this.#pursue();
+  }
+
+  get state(): LeafRemoteState {
+    const session = this.#connected;
+    const silence = session?.silence;
+    const isSilent = silence !== undefined && silence >= LEAF_REPLY_TIMEOUT;
+    return {
+      name: this.#urls.map(nameOf).join(),
+      account: this.#host.accountOf(this.options.account).name,
+      error: session === undefined ? this.#lastError : isSilent ? "the hub does not reply to a ping" : undefined,
+      isAwaited: silence !== undefined && !isSilent,
+    };
+  }
+
+  ping(): void {
+    this.#connected?.ping();
+  }
+
+  /** The session, from the hub's acceptance of the login until it closes. */
+  get #connected(): DialedLeaf | undefined {
+    return this.#session?.account === undefined || this.#session.closed ? undefined : this.#session;
   }
 
   /** Reconnects at once, because what CONNECT says of this server has changed. */
@@ -85,6 +109,7 @@ export class RemoteHub {
       } catch (error) {
         if (!(error instanceof NetworkFailed)) throw error;
         if (this.#isStopped) return;
+        this.#lastError = error.message;
         this.#report(
           `Error trying to connect as leafnode to remote server ${JSON.stringify(nameOf(url))}`,
           error.message,
@@ -144,6 +169,7 @@ export class RemoteHub {
         this.#wasReached = true;
       },
       postpone: () => this.#mustWait = true,
+      ended: (cause) => this.#lastError = cause,
     }, info);
     this.#session = session;
     this.#hears(info);

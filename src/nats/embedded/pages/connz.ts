@@ -71,9 +71,11 @@ export function connz(server: ShownServer, query: URLSearchParams): Steps<object
   const { offset, limit } = pageParameters(query);
   const id = idParameter(query, "cid");
   const subject = subjectParameter(query);
+  // The status page leaves out the server's own connections.
+  const withOwn = query.get("internal") !== "false";
   const isWanted = rowFilter(query, subject);
   function* steps(): Steps<object> {
-    const all = rowsOf(server, id > 0 ? "any" : state).filter((row) => id === 0 || row.id === id);
+    const all = rowsOf(server, id > 0 ? "any" : state, withOwn).filter((row) => id === 0 || row.id === id);
     const rows = isWanted === undefined && keyOf === byId ? all : yield* selected(all, isWanted, keyOf, now);
     const page = rows.slice(offset, offset + limit);
     return {
@@ -137,10 +139,12 @@ function* selected(rows: readonly Row[], isWanted: RowFilter | undefined, keyOf:
 }
 
 /** Returns the connections in the order of their ids. */
-function rowsOf(server: ShownServer, state: "open" | "closed" | "any"): Row[] {
+function rowsOf(server: ShownServer, state: "open" | "closed" | "any", withOwn: boolean): Row[] {
   const rows: Row[] = state === "open" ? [] : [...server.clients.closedClients.list()];
   if (state !== "closed") {
-    for (const bus of server.localBuses.all) if (bus.id > 0) rows.push(viewOfBus(bus, server.address, server.version));
+    for (const bus of withOwn ? server.localBuses.all : []) {
+      if (bus.id > 0) rows.push(viewOfBus(bus, server.address, server.version));
+    }
     for (const session of server.sessions.values()) rows.push(session);
   }
   return rows.sort((a, b) => a.id - b.id);

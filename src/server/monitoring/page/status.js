@@ -1,16 +1,8 @@
 /** The status page: polls the server and renders the response. Names are only ever set as text. */
 
-import {
-  channelFacts,
-  COLUMNS,
-  defaultSort,
-  displayName,
-  findingText,
-  rowKey,
-  stateName,
-  streamFacts,
-} from "./status_columns.js";
+import { channelFacts, COLUMNS, defaultSort, displayName, rowKey, stateName, streamFacts } from "./status_columns.js";
 import { refresh } from "./status_console.js";
+import { headlineOf, showProblems } from "./status_problems.js";
 import { byId, count, make, rate, size, whole, words } from "./status_text.js";
 
 const INTERVAL = 2_000;
@@ -177,22 +169,8 @@ function showTabs({ tabs, stalled, jetstream, stream }, list) {
   byId("search").hidden = list === "connections" || stream !== undefined;
 }
 
-function showProblems({ startup_problems: startup = [], findings = [] }) {
-  const problems = [...startup, ...findings.map((each) => ({ ...each, text: `${each.about}: ${findingText(each)}` }))];
-  const list = byId("problems");
-  list.hidden = problems.length === 0;
-  const seen = JSON.stringify(problems);
-  if (list.seen === seen) return;
-  list.seen = seen;
-  list.replaceChildren(...problems.map(({ level, text }) => {
-    const item = make("li", `${level[0].toUpperCase()}${level.slice(1)}: ${text}`);
-    item.dataset.level = level;
-    return item;
-  }));
-}
-
 function emptyText({ stream, tabs }, list, query) {
-  const noun = list === "objects" ? "object stores" : list;
+  const noun = { objects: "object stores", leaves: "leaf nodes" }[list] ?? list;
   if (list === "consumers" && query.has("stream")) {
     if (stream === undefined) return `Stream ${query.get("stream")} does not exist.`;
     if (stream.consumers === 0) return stream.kind === "streams" ? "This stream has no consumers." : "";
@@ -300,7 +278,7 @@ function render(status, query) {
   shownList = list;
   document.body.classList.remove("stale");
   document.body.classList.toggle("follower", status.leader === "elsewhere");
-  showHealth(health.level, health.text);
+  showHealth(health.level, headlineOf(status));
   const name = cluster_id === "" ? "nats-streaming-deno" : cluster_id;
   setText(byId("cluster"), name);
   document.title = node_id === undefined ? name : `${node_id} · ${name}`;

@@ -14,7 +14,7 @@ const STATE_NAMES = new Map([["unasked", "no requests"], ["full", "in-flight lim
 export const stateName = (state, isConsumer) =>
   isConsumer && state === "full" ? "max ack pending" : STATE_NAMES.get(state) ?? words(state);
 
-export const findingText = ({ cause, remedy }) => `${cause} ${remedy}`;
+const findingText = ({ cause, remedy }) => `${cause} ${remedy}`;
 
 function stateCell({ state, reason, stalled, missed, findings, consumer, paused_until: pausedUntil }) {
   const name = stateName(state, consumer !== undefined);
@@ -64,8 +64,11 @@ const streamCell = (row) => ({
   noteLevel: row.sources.some(({ error }) => error !== undefined) ? "warning" : undefined,
 });
 
-/** The server connects to its embedded NATS server under these names. */
-const isInternal = ({ name = "", lang }) => lang === "deno" && name.startsWith("_NSS-");
+/** A domain without a connection to this node may be reached through another server. */
+function leafState({ id, error }) {
+  if (error === undefined) return noted(id === undefined ? "reachable" : "connected", "", "ok");
+  return noted(id === undefined ? "disconnected" : "not copying", error, "warning");
+}
 
 const RATE = ["Rate", "rate", (row) => rate(row.rate)];
 const SIZE = ["Size", "bytes", (row) => size(row.bytes)];
@@ -125,7 +128,8 @@ export const COLUMNS = {
           row.name ?? row.mqtt_client ?? `#${row.cid}`,
           joined(
             (row.name ?? row.mqtt_client) && `#${row.cid}`,
-            ...isInternal(row) ? ["internal"] : [row.lang, row.version],
+            row.lang,
+            row.version,
           ),
         ),
       "name",
@@ -146,6 +150,23 @@ export const COLUMNS = {
     ["Pending", "pending", (row) => size(row.pending_bytes)],
     ["Idle", "idle", (row) => row.idle],
     ["Uptime", "uptime", (row) => row.uptime],
+  ],
+  leaves: [
+    [
+      "Leaf node",
+      "name",
+      (row) =>
+        noted(
+          row.domain || row.name,
+          joined(row.hub && "hub", row.domain && row.id && row.name, row.account !== "$G" && `account ${row.account}`),
+        ),
+      "name",
+    ],
+    ["State", "", leafState, "wide"],
+    ["Address", "", (row) => noted(row.address ?? "", row.rtt > 0 ? `${row.rtt.toFixed(1)} ms` : ""), "text"],
+    ["Last contact", "", (row) => row.idle === undefined ? "" : age(0, row.idle)],
+    ["Sources", "", (row) => count(row.sources ?? 0)],
+    ["Lag", "lag", (row) => row.lag === undefined ? "" : count(row.lag)],
   ],
   channels: [
     ["Channel", "name", (row) => ({
@@ -181,7 +202,7 @@ export const defaultSort = (list) =>
   list === "subscriptions" ? "state" : COLUMNS[list].find(([, key]) => key !== "")[1];
 
 /** Identifies a row across refreshes. */
-export const rowKey = (row) => JSON.stringify([row.cid, row.name, row.id, row.channel]);
+export const rowKey = (row) => JSON.stringify([row.cid, row.name, row.id, row.channel, row.account]);
 
 const sequencesText = ({ first, last }) => first === undefined ? `next ${last + 1}` : `${first} – ${last}`;
 

@@ -1,0 +1,52 @@
+/** The code and the remedy of an alarm. Nodes exchange alarms as texts, and some may run an earlier release. */
+import type { Finding } from "./diagnosis.ts";
+
+type AlarmKind = Pick<Finding, "code" | "remedy">;
+
+const SEE_LOG = "Look up the last [ERR] or [WRN] line of the log in docs/troubleshooting.md.";
+
+const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
+  {
+    pattern: /^(node ".*?": )?the leaf remote /,
+    code: "leaf_disconnected",
+    remedy: "Start the hub, or correct the remote's URL, credentials, CA or proxy in leafnodes.remotes and reload. " +
+      "Messages in local streams wait meanwhile.",
+  },
+  {
+    pattern: /left on the disk of |no space|^the disk of node .* is (almost )?full/i,
+    code: "disk_low",
+    remedy: 'Enlarge the disk, delete other files on it, or remove messages ("nats stream purge", "channel purge"). ' +
+      "No restart is needed.",
+  },
+  {
+    pattern: /^the disk of node .* is slow/,
+    code: "alarm",
+    remedy: "Stop other work on that disk, or move the node to a faster one.",
+  },
+  {
+    pattern: /^node .* does not vote/,
+    code: "node_behind",
+    remedy: "Keep the other nodes running until it has caught up.",
+  },
+  {
+    pattern: /^the state of node .* differs/,
+    code: "alarm",
+    remedy: "Stop that node, move its directories away, and start it. It copies the leader's data.",
+  },
+  { pattern: /^the clocks? of nodes? /, code: "alarm", remedy: "Synchronize the clocks of all nodes, e.g. with NTP." },
+  {
+    pattern: /^The cluster has \d+ voters/,
+    code: "alarm",
+    remedy: 'Start one more node, or remove one with "cluster remove".',
+  },
+  {
+    pattern: / removed from .* before delivery to /,
+    code: "alarm",
+    remedy: "Raise the limits, or consume faster. This warning ends after an hour.",
+  },
+];
+
+export function kindOfAlarm(text: string): AlarmKind {
+  const { code = "alarm", remedy = SEE_LOG } = KINDS.find(({ pattern }) => pattern.test(text)) ?? {};
+  return { code, remedy };
+}

@@ -1,0 +1,17 @@
+/** Finds the sessions whose queues miss messages, or soon will. */
+import type { BrokerLimits, FullQueue } from "../../ports/mqtt.ts";
+import { NEAR } from "../../protocol/diagnosis.ts";
+import type { Session } from "./session.ts";
+
+export function fullQueuesOf(sessions: readonly Session[], limits: BrokerLimits): FullQueue[] {
+  const { maxQueuedMessages, maxQueuedBytes } = limits;
+  const found: FullQueue[] = [];
+  for (const { record: { clientId }, peer, queue: { count, bytes, missed, missedSize } } of sessions) {
+    const isFull = count >= maxQueuedMessages || bytes + missedSize > maxQueuedBytes;
+    const isLong = count >= NEAR * maxQueuedMessages;
+    if (!isFull && !isLong && bytes < NEAR * maxQueuedBytes) continue;
+    const limit = isLong ? "max_queued_messages" : "max_queued_bytes";
+    found.push({ clientId, isConnected: peer !== undefined, messages: count, bytes, limit, isFull, missed });
+  }
+  return found;
+}
