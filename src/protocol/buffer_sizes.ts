@@ -48,3 +48,18 @@ export function bufferSizes(memory = 0): BufferSizes {
     unconfirmed: sized(32 * MB, 2 * MB),
   };
 }
+
+/** What an idle server takes. */
+const BASE_MEMORY = 64 * MB;
+
+/** The limits of the process and of its JavaScript heap, in bytes. Absent or 0: unknown. */
+export interface MemoryLimits {
+  readonly memoryLimit?: number;
+  readonly heapLimit?: number;
+}
+
+/** Returns the bytes that one account's subscriptions may take. Its MQTT sessions may take as many. */
+export function accountMemory({ memoryLimit, heapLimit }: MemoryLimits = {}): number {
+  const memory = Math.min(memoryLimit || Infinity, heapLimit || 4 * FULL_SIZE_MEMORY);
+  return Math.max(8 * MB, Math.floor((memory - BASE_MEMORY) / 3));
+}

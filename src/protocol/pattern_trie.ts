@@ -15,6 +15,9 @@ class Node {
   /** Whether a pattern ends here, and whether one continues with `>`. */
   isEnd = false;
   isOpen = false;
+  /** During a match, the nodes that remain to be tried form a stack. Recursion would fail for a deep subject. */
+  earlierFork: Node | undefined;
+  resumeAt = 0;
 
   /** The token is `[start, end)` of the trie's text. */
   constructor(readonly start: number, readonly end: number, readonly hash: number) {}
@@ -37,17 +40,27 @@ export class PatternTrie {
   }
 
   matches({ bytes, start, end }: ByteRun): boolean {
-    return this.#matches(this.#root, bytes, start, end);
-  }
-
-  /** `at`: where the next token begins; beyond `end` if there is none. */
-  #matches(node: Node, bytes: Uint8Array, at: number, end: number): boolean {
-    if (at > end) return node.isEnd;
-    if (node.isOpen && at < end) return true;
-    const stop = tokenEnd(bytes, at, end);
-    const literal = this.#child(node, bytes, at, stop);
-    return (literal !== undefined && this.#matches(literal, bytes, stop + 1, end)) ||
-      (node.star !== undefined && stop > at && this.#matches(node.star, bytes, stop + 1, end));
+    /** The last `*` that was passed over for a literal token. */
+    let fork: Node | undefined;
+    // `at` is where the next token begins, and beyond `end` if there is none.
+    for (let node: Node | undefined = this.#root, at = start;;) {
+      if (node === undefined) {
+        if (fork === undefined) return false;
+        node = fork;
+        at = fork.resumeAt;
+        fork = fork.earlierFork;
+      }
+      if (at > end ? node.isEnd : node.isOpen && at < end) return true;
+      const stop = tokenEnd(bytes, at, end);
+      const literal: Node | undefined = at > end ? undefined : this.#child(node, bytes, at, stop);
+      const star: Node | undefined = stop > at ? node.star : undefined;
+      at = stop + 1;
+      node = literal ?? star;
+      if (literal === undefined || star === undefined) continue;
+      star.resumeAt = at;
+      star.earlierFork = fork;
+      fork = star;
+    }
   }
 
   #child({ only, children }: Node, bytes: Uint8Array, start: number, end: number): Node | undefined {

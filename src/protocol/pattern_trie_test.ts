@@ -29,3 +29,13 @@ Deno.test("a pattern trie tells tokens with the same hash apart", () => {
   assert.deepEqual(matched("other", `${first}.1`), [true, false, false]);
   assert.deepEqual(matched(`${first}.1`, `${second}.2`), [true, false, true]);
 });
+
+Deno.test("a pattern trie matches at any depth", () => {
+  const [literal, wild] = ["a.", "*."].map((level) => level.repeat(100_000));
+  const trie = new PatternTrie([`${literal}x`, `${wild}y`]);
+  const matched = [..."xyz"].map((last) => {
+    const bytes = new TextEncoder().encode(literal + last);
+    return trie.matches({ bytes, start: 0, end: bytes.length });
+  });
+  assert.deepEqual(matched, [true, true, false]);
+});

@@ -78,7 +78,7 @@ export class SubjectMap<T> {
 
   /** Returns an entry that `accept`s and whose pattern matches some subject that `pattern` matches too. */
   findOverlapping(pattern: string, accept: (entry: SubjectEntry<T>) => boolean = always): SubjectEntry<T> | undefined {
-    return find(this.#root, 0, { tokens: pattern.split("."), expands: true, accept });
+    return find(this.#root, { tokens: pattern.split("."), expands: true, accept });
   }
 
   /** Whether `test` holds for an entry and one of `other` whose patterns match a common subject. `other` may be this map. */
@@ -88,7 +88,7 @@ export class SubjectMap<T> {
 
   /** Returns an entry that `accept`s and whose pattern matches every subject that `pattern` matches. */
   findCovering(pattern: string, accept: (entry: SubjectEntry<T>) => boolean = always): SubjectEntry<T> | undefined {
-    return find(this.#root, 0, { tokens: pattern.split("."), expands: false, accept });
+    return find(this.#root, { tokens: pattern.split("."), expands: false, accept });
   }
 }
 
@@ -103,23 +103,41 @@ interface Query<T> {
   readonly accept: (entry: SubjectEntry<T>) => boolean;
 }
 
-/** Matches the query's tokens from position `at` on against the descendants of `node`. */
-function find<T>(node: Node<T> | undefined, at: number, query: Query<T>): SubjectEntry<T> | undefined {
-  if (node === undefined) return undefined;
-  const { tokens, expands, accept } = query;
-  if (at === tokens.length) return node.entry !== undefined && accept(node.entry) ? node.entry : undefined;
-  const token = tokens[at]!;
-  if (token === ">" && expands) return findBelow([node], accept);
-  const rest = node.child(">");
-  if (rest !== undefined && accept(rest.entry!)) return rest.entry;
-  if (token === ">") return undefined;
-  if (token !== "*") return find(node.child(token), at + 1, query) ?? find(node.child("*"), at + 1, query);
-  if (!expands) return find(node.child("*"), at + 1, query);
-  for (const child of node.children()) {
-    const found = child === rest ? undefined : find(child, at + 1, query);
-    if (found !== undefined) return found;
+/** Searches depth first, and literal tokens before `*`. It does not recurse, because clients choose the depth. */
+function find<T>(root: Node<T>, { tokens, expands, accept }: Query<T>): SubjectEntry<T> | undefined {
+  /** The nodes that remain to be tried, each with the position of the next token. */
+  let forks: [Iterator<Node<T>>, number][] | undefined;
+  for (let node: Node<T> | undefined = root, at = 0;; at++) {
+    while (node === undefined) {
+      const fork = forks?.at(-1);
+      if (fork === undefined) return undefined;
+      node = fork[0].next().value;
+      at = fork[1];
+      if (node === undefined) forks?.pop();
+    }
+    const parent: Node<T> = node;
+    const token = tokens[at];
+    node = undefined;
+    if (token === undefined) {
+      if (parent.entry !== undefined && accept(parent.entry)) return parent.entry;
+    } else if (token === ">" && expands) {
+      const found = findBelow([parent], accept);
+      if (found !== undefined) return found;
+    } else {
+      const rest = parent.child(">");
+      if (rest?.entry !== undefined && accept(rest.entry)) return rest.entry;
+      if (token === "*" && expands) (forks ??= []).push([childrenBut(parent, rest), at + 1]);
+      else if (token !== ">") {
+        const any = parent.child("*");
+        node = parent.child(token) ?? any;
+        if (any !== undefined && any !== node) (forks ??= []).push([[any].values(), at + 1]);
+      }
+    }
   }
-  return undefined;
+}
+
+function* childrenBut<T>(node: Node<T>, except: Node<T> | undefined): Iterator<Node<T>> {
+  for (const child of node.children()) if (child !== except) yield child;
 }
 
 /** Searches all descendants of `nodes`, which it consumes. */

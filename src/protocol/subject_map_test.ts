@@ -50,3 +50,10 @@ Deno.test("comparing wildcards with literals in the same place takes a linear nu
     assert.ok(few > 0 && many <= 12 * few, `${first} and ${second}: ${few} and ${many} steps`);
   }
 });
+
+Deno.test("a subject map is searched at any depth", () => {
+  const [literal, wild] = ["a.", "*."].map((level) => level.repeat(100_000)) as [string, string];
+  const map = mapOf([`${literal}x`, `${wild}y`]);
+  assert.equal(map.findCovering(`${literal}y`)?.pattern, `${wild}y`);
+  assert.equal(map.findOverlapping(`${wild}x`)?.pattern, `${literal}x`);
+});

@@ -67,6 +67,12 @@ export function isChannelPattern(name: string): boolean {
   );
 }
 
+export function tokenCount(subject: string): number {
+  let count = 1;
+  for (let i = 0; i < subject.length; i++) if (subject.charCodeAt(i) === DOT) count++;
+  return count;
+}
+
 /** Whether `pattern` has a wildcard token. */
 export function hasWildcard(pattern: string): boolean {
   return /(^|\.)[*>](\.|$)/.test(pattern);

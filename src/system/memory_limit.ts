@@ -1,10 +1,16 @@
 /** The process's memory limit: the smaller of its control groups' limits and the machine's memory. */
 
 let limit: number | undefined;
+let ofHeap: number | undefined;
 
 /** Returns bytes, or 0 if the limit is unknown. */
 export function memoryLimit(): number {
   return limit ??= leastOf([...groupLimits(), machineMemory()]);
+}
+
+/** Returns the bytes of JavaScript objects at which the runtime ends the process. */
+export function heapLimit(): number {
+  return ofHeap ??= process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit;
 }
 
 function groupLimits(): number[] {

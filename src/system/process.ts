@@ -1,7 +1,7 @@
 /** This process: its arguments, environment, standard streams and exit. */
 import { savedText } from "../protocol/saved_text.ts";
 import { openFileLimits } from "./file_limit.ts";
-import { memoryLimit } from "./memory_limit.ts";
+import { heapLimit, memoryLimit } from "./memory_limit.ts";
 import { nodeFs } from "./node_modules.ts";
 import { obstacleToSending } from "./signals.ts";
 
@@ -180,7 +180,7 @@ let measured = 0;
 let share = 0;
 
 /** Returns the resident bytes, the number of cores, and the CPU use of about the last second in percent of one core. */
-export function resourceUsage(): { memory: number; memoryLimit: number; cores: number; cpu: number } {
+export function resourceUsage(): Record<"memory" | "memoryLimit" | "heapLimit" | "cores" | "cpu", number> {
   const now = performance.now();
   if (now - measuredAt >= MEASURING_INTERVAL) {
     const used = cpuMillis();
@@ -188,7 +188,13 @@ export function resourceUsage(): { memory: number; memoryLimit: number; cores: n
     measuredAt = now;
     measured = used;
   }
-  return { memory: residentMemory(), memoryLimit: memoryLimit(), cores: navigator.hardwareConcurrency, cpu: share };
+  return {
+    memory: residentMemory(),
+    memoryLimit: memoryLimit(),
+    heapLimit: heapLimit(),
+    cores: navigator.hardwareConcurrency,
+    cpu: share,
+  };
 }
 
 function cpuMillis(): number {

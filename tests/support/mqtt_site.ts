@@ -32,6 +32,8 @@ export interface SiteOptions {
   /** Added to the configuration, and to its `mqtt` block. */
   readonly config?: string;
   readonly mqtt?: string;
+  /** The memory limit that the servers are told, in bytes. */
+  readonly memory?: number;
 }
 
 export class MqttSite {
@@ -177,8 +179,9 @@ export class SiteNode {
       this.kill();
       this.fatal = reason;
     };
+    const usage = () => ({ memory: 0, memoryLimit: site.options.memory, cores: 0, cpu: 0 });
     serve(this.#options(), {
-      system: { clock, random: site.random.fork(), files, network, log, natsLog: log } as unknown as System,
+      system: { clock, random: site.random.fork(), files, network, log, natsLog: log, usage } as unknown as System,
       registry: builtIns(),
       runtime: "test",
       openFiles: () => ({ open: 0, max: 0 }),

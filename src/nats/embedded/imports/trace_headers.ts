@@ -4,17 +4,19 @@
 type Headers = Readonly<Record<string, readonly string[]>>;
 
 const B3 = ["X-B3-Sampled", "X-B3-Traceid", "X-B3-Parentspanid", "X-B3-Spanid"] as const;
+const OF_TRACING = /^(uber|x-b3-|b3:|trace)/i;
 
 /** Returns the tracing headers if they ask for sampling. */
 export function traceIn(block: string): Headers | undefined {
   const headers = headersIn(block);
   const first = (name: string) => headers.get(name)?.[0];
-  const these = (...names: readonly string[]) =>
-    Object.fromEntries([...headers].filter(([name]) => names.includes(name)));
+  const where = (test: (name: string) => boolean) =>
+    Object.fromEntries(headers.entries().filter(([name]) => test(name)));
+  const these = (...names: readonly string[]) => where((name) => names.includes(name));
   const jaeger = first("Uber-Trace-Id");
   if (jaeger !== undefined) {
-    const baggage = [...headers.keys()].filter((name) => name.startsWith("Uberctx-"));
-    return /^[^:]*:[^:]*:[^:]*:[\da-f]?[13579bdf]$/i.test(jaeger) ? these("Uber-Trace-Id", ...baggage) : undefined;
+    const isOfJaeger = (name: string) => name === "Uber-Trace-Id" || name.startsWith("Uberctx-");
+    return /^[^:]*:[^:]*:[^:]*:[\da-f]?[13579bdf]$/i.test(jaeger) ? where(isOfJaeger) : undefined;
   }
   const sampled = first("X-B3-Sampled");
   if (sampled === "0") return undefined;
@@ -28,9 +30,11 @@ function headersIn(block: string): Map<string, string[]> {
   const headers = new Map<string, string[]>();
   for (const line of block.split("\r\n").slice(1)) {
     const colon = line.indexOf(":");
-    if (colon <= 0) continue;
+    if (colon <= 0 || !OF_TRACING.test(line)) continue;
     const name = line.slice(0, colon).toLowerCase().replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
-    headers.set(name, [...headers.get(name) ?? [], line.slice(colon + 1).trim()]);
+    const values = headers.get(name) ?? [];
+    values.push(line.slice(colon + 1).trim());
+    headers.set(name, values);
   }
   return headers;
 }

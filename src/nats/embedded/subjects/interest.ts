@@ -21,6 +21,11 @@ export abstract class Interest {
     this.queue = queue;
   }
 
+  /** The bytes of its texts. */
+  get textLength(): number {
+    return this.subject.length + (this.queue?.length ?? 0);
+  }
+
   /** Whether the tree holds it. */
   get active(): boolean {
     return this.place !== undefined;

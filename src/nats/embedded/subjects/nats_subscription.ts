@@ -39,6 +39,10 @@ export class NatsSubscription extends Interest {
     return this.#sidBytes ??= latin1Bytes(this.sid);
   }
 
+  override get textLength(): number {
+    return super.textLength + this.sid.length;
+  }
+
   /** `HMSG <subject> <sid> `, for a literal subscription. */
   get prefix(): Uint8Array {
     return this.#prefix ??= messagePrefix(this.subject, this.sid);

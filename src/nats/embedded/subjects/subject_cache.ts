@@ -21,8 +21,11 @@ interface Entry<Result> {
   next: Entry<Result> | undefined;
 }
 
-/** Entries of one generation. */
+/** Entries of one generation, and the bytes of their keys and results. */
 const GENERATION_SIZE = 2048;
+const GENERATION_BYTES = 2 * 1024 * 1024;
+const INTEREST_BYTES = 8;
+const GROUP_BYTES = 256;
 const DOORKEEPER_SIZE = 4096;
 /** V8 keeps a typed array of this size on its heap. */
 const SMALL_DOORKEEPER_SIZE = 16;
@@ -40,6 +43,7 @@ export class SubjectCache<Local extends Interest, Route> {
   /** The key is a prefix that ends in a dot. */
   #byPrefix: Entry<Match<Local, RemoteInterest<Route>>> | undefined;
   #sinceSweep = 0;
+  #youngBytes = 0;
   #lookups = 0;
   #hits = 0;
 
@@ -95,8 +99,10 @@ export class SubjectCache<Local extends Interest, Route> {
       this.#byPrefix = this.#entryOf(result, buffer, start, start + result.prefixLength);
     }
     if (entry !== undefined && (result.anyLastToken || entry.key.length === end - start)) {
+      this.#youngBytes += Math.max(0, bytesOf(result) - bytesOf(entry.result));
       entry.result = result;
       entry.version = this.#tree.version(entry.slot);
+      this.#ageIfFull();
     } else this.#recordMiss(result, buffer, start, result.anyLastToken && lastToken > start ? lastToken : end);
     return result;
   }
@@ -137,15 +143,20 @@ export class SubjectCache<Local extends Interest, Route> {
 
   #remember(hash: number, entry: Entry<Match<Local, RemoteInterest<Route>>>): void {
     if (++this.#sinceSweep >= SWEEP_INTERVAL) this.#sweep();
-    if (this.#young.size >= GENERATION_SIZE) {
-      this.#old = this.#young;
-      this.#young = new Map();
-    }
+    this.#ageIfFull();
+    this.#youngBytes += entry.key.length + bytesOf(entry.result);
     const known = this.#young.get(hash);
     // A chain has at most two entries, and the oldest is evicted.
     if (known !== undefined) known.next = undefined;
     entry.next = known;
     this.#young.set(hash, entry);
+  }
+
+  #ageIfFull(): void {
+    if (this.#young.size < GENERATION_SIZE && this.#youngBytes < GENERATION_BYTES) return;
+    this.#old = this.#young;
+    this.#young = new Map();
+    this.#youngBytes = 0;
   }
 
   #sweep(): void {
@@ -161,6 +172,12 @@ export class SubjectCache<Local extends Interest, Route> {
       }
     }
   }
+}
+
+function bytesOf({ locals, remotes, groups }: Match<unknown, unknown>): number {
+  let bytes = INTEREST_BYTES * (locals.length + remotes.length);
+  for (const group of groups) bytes += GROUP_BYTES + INTEREST_BYTES * (group.locals.length + group.remotes.length);
+  return bytes;
 }
 
 /** Returns the offset of the last token: `start` if it is the only one, and `end` if it is empty. */

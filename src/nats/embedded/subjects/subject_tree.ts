@@ -4,6 +4,7 @@
  * caller checks that each subscription is still active.
  */
 import type { ByteText } from "../../../protocol/byte_text.ts";
+import { tokenCount } from "../../../protocol/subjects.ts";
 import type { Interest, RemoteInterest } from "./interest.ts";
 
 /** The shared empty list. It is never written to. */
@@ -86,12 +87,18 @@ interface MatchInProgress<Local, Remote> {
   groups: MatchedGroup<Local, Remote>[];
   anyLastToken: boolean;
   prefixLength: number;
+  groupsByName: Map<string, MatchedGroup<Local, Remote>> | undefined;
 }
 
 /** Version counters by the first token, so that churn of inboxes leaves results for other subjects valid. */
 const VERSION_SLOTS = 256;
 /** The number of empty nodes that are kept for reuse. Repeatedly deleting and adding one key of a large map is slow. */
 const MAX_IDLE_NODES = 256;
+/** The nodes of a longer subject are not kept, because they can be many. */
+const MAX_IDLE_LENGTH = 128;
+/** What a node, and an interest besides its texts, take in memory. */
+const NODE_BYTES = 112;
+const INTEREST_BYTES = 320;
 
 export class SubjectTree<Local extends Interest, Route> {
   readonly #root = new Node(undefined, "");
@@ -104,6 +111,7 @@ export class SubjectTree<Local extends Interest, Route> {
   #inserts = 0;
   #removes = 0;
   #matches = 0;
+  #bytes = 0;
 
   /** The number of local interests. */
   get localCount(): number {
@@ -122,6 +130,11 @@ export class SubjectTree<Local extends Interest, Route> {
   /** How often the trie was walked. */
   get matchCount(): number {
     return this.#matches;
+  }
+
+  /** Whether the tree would take at most `limit` bytes with another interest in the subject. */
+  hasSpaceFor(subject: ByteText, limit: number): boolean {
+    return this.#bytes + INTEREST_BYTES + subject.length + NODE_BYTES * tokenCount(subject) <= limit;
   }
 
   /** Returns the slot whose version validates cached results for this subject. */
@@ -179,12 +192,15 @@ export class SubjectTree<Local extends Interest, Route> {
     if (interest.remote) this.#remotes--;
     else this.#locals--;
     this.#removes++;
+    this.#bytes -= bytesOf(interest);
     this.#changed(interest.subject);
     if (lists.locals.length > 0 || lists.remotes.length > 0) return;
     const node = lists.node;
     if (lists.queue === undefined) node.plain = undefined;
     else if (node.groups!.delete(lists.queue) && node.groups!.size === 0) node.groups = undefined;
-    if (node.empty && !node.idle) this.#pruneLater(node);
+    if (!node.empty || node.idle) return;
+    if (interest.subject.length > MAX_IDLE_LENGTH) this.#bytes -= NODE_BYTES * prune(node);
+    else this.#pruneLater(node);
   }
 
   #pruneLater(node: Node): void {
@@ -194,7 +210,7 @@ export class SubjectTree<Local extends Interest, Route> {
     node.idle = true;
     if (oldest === undefined) return;
     oldest.idle = false;
-    prune(oldest);
+    this.#bytes -= NODE_BYTES * prune(oldest);
   }
 
   /**
@@ -208,11 +224,13 @@ export class SubjectTree<Local extends Interest, Route> {
       groups: [],
       anyLastToken: false,
       prefixLength: Infinity,
+      groupsByName: undefined,
     };
     if (!validLiteral(subject)) return found;
     found.anyLastToken = true;
     found.prefixLength = 0;
-    walk(this.#root, subject, 0, found);
+    walk(this.#root, subject, found);
+    found.groupsByName = undefined;
     return found;
   }
 
@@ -261,6 +279,7 @@ export class SubjectTree<Local extends Interest, Route> {
     else if (interest.remote) lists.remotes = [interest];
     else lists.locals = [interest];
     this.#inserts++;
+    this.#bytes += bytesOf(interest);
     this.#changed(interest.subject);
   }
 
@@ -274,12 +293,16 @@ export class SubjectTree<Local extends Interest, Route> {
   #findOrMake(subject: string): Node {
     let node = this.#root;
     for (const token of subject.split(".")) {
-      if (token === "*") node = node.star ??= new Node(node, token);
-      else if (token === ">") node = node.rest ??= new Node(node, token);
-      else node = childOf(node, token) ?? addChild(node, token);
+      const known = token === "*" ? node.star : token === ">" ? node.rest : childOf(node, token);
+      if (known === undefined) this.#bytes += NODE_BYTES;
+      node = known ?? addChild(node, token);
     }
     return node;
   }
+}
+
+function bytesOf({ queue, textLength }: Interest): number {
+  return (queue === undefined ? 1 : 2) * INTEREST_BYTES + textLength;
 }
 
 function plainOf(node: Node): Lists {
@@ -310,7 +333,9 @@ function childOf(node: Node, token: string): Node | undefined {
 
 function addChild(parent: Node, token: string): Node {
   const child = new Node(parent, token);
-  if (parent.children !== undefined) parent.children.set(keyOf(token), child);
+  if (token === "*") parent.star = child;
+  else if (token === ">") parent.rest = child;
+  else if (parent.children !== undefined) parent.children.set(keyOf(token), child);
   else if (parent.only === undefined) parent.only = child;
   else {
     parent.children = new Map([[keyOf(parent.only.token), parent.only], [keyOf(token), child]]);
@@ -319,9 +344,10 @@ function addChild(parent: Node, token: string): Node {
   return child;
 }
 
-function prune(from: Node): void {
-  let node = from;
-  while (node.parent !== undefined && node.empty) {
+/** Returns the number of removed nodes. One that waits to be pruned stays until its turn. */
+function prune(from: Node): number {
+  let count = 0;
+  for (let node = from; node.parent !== undefined && node.empty && !node.idle; count++) {
     const parent: Node = node.parent;
     if (parent.star === node) parent.star = undefined;
     else if (parent.only === node) parent.only = undefined;
@@ -329,26 +355,38 @@ function prune(from: Node): void {
     else if (parent.children!.delete(keyOf(node.token)) && parent.children!.size === 0) parent.children = undefined;
     node = parent;
   }
+  return count;
 }
 
 type Found<Local, Route> = MatchInProgress<Local, RemoteInterest<Route>>;
 
-function walk<Local, Route>(node: Node, subject: string, at: number, found: Found<Local, Route>): void {
-  if (node.rest !== undefined) collectMatches(node.rest, found);
-  if (node.star === undefined && node.children === undefined && node.only === undefined) return;
-  const dot = subject.indexOf(".", at);
-  const last = dot < 0;
-  found.prefixLength = Math.max(found.prefixLength, last ? Infinity : dot + 1);
-  if (node.star !== undefined) {
-    if (last) collectMatches(node.star, found);
-    else walk(node.star, subject, dot + 1, found);
+/** Visits `*` before a literal token. It does not recurse, because clients choose the depth. */
+function walk<Local, Route>(root: Node, subject: string, found: Found<Local, Route>): void {
+  let forks: [Node, number][] | undefined;
+  // `at` is where the next token begins, and 0 after the last.
+  for (let node = root, at = 0;;) {
+    let next: Node | undefined;
+    const hasLiterals = node.children !== undefined || node.only !== undefined;
+    if (at === 0 && node !== root) collectMatches(node, found);
+    else {
+      if (node.rest !== undefined) collectMatches(node.rest, found);
+      if (hasLiterals || node.star !== undefined) {
+        const dot = subject.indexOf(".", at);
+        found.prefixLength = Math.max(found.prefixLength, dot < 0 ? Infinity : dot + 1);
+        if (dot < 0 && hasLiterals) found.anyLastToken = false;
+        const literal = hasLiterals ? childOf(node, subject.slice(at, dot < 0 ? subject.length : dot)) : undefined;
+        at = dot + 1;
+        next = node.star ?? literal;
+        if (literal !== undefined && literal !== next) (forks ??= []).push([literal, at]);
+      }
+    }
+    if (next !== undefined) node = next;
+    else {
+      const fork = forks?.pop();
+      if (fork === undefined) return;
+      [node, at] = fork;
+    }
   }
-  if (node.children === undefined && node.only === undefined) return;
-  if (last) found.anyLastToken = false;
-  const child = childOf(node, last ? subject.slice(at) : subject.slice(at, dot));
-  if (child === undefined) return;
-  if (last) collectMatches(child, found);
-  else walk(child, subject, dot + 1, found);
 }
 
 function collectMatches<Local, Route>(node: Node, found: Found<Local, Route>): void {
@@ -358,11 +396,13 @@ function collectMatches<Local, Route>(node: Node, found: Found<Local, Route>): v
   }
   if (node.groups === undefined) return;
   // Names are unique within a node: only groups from other patterns can be the same.
-  const others = found.groups.length;
+  if (found.groups.length > 0) found.groupsByName ??= new Map(found.groups.map((group) => [group.name, group]));
   for (const [name, lists] of node.groups) {
-    let group: MatchedGroup<Local, RemoteInterest<Route>> | undefined;
-    for (let i = 0; i < others; i++) if (found.groups[i]!.name === name) group = found.groups[i];
-    if (group === undefined) found.groups.push(group = emptyGroup(name));
+    let group = found.groupsByName?.get(name);
+    if (group === undefined) {
+      found.groups.push(group = emptyGroup(name));
+      found.groupsByName?.set(name, group);
+    }
     append(group.locals, lists.locals as unknown as Local[]);
     for (const remote of lists.remotes as RemoteInterest<Route>[]) {
       if (remote.weight <= 0) continue;
