@@ -120,6 +120,8 @@ export interface WebSocketRequest {
   readonly origin: string | undefined;
   /** The Cookie header; empty if there is none. */
   readonly cookies: string;
+  /** The subprotocols that the client offers; absent if it offers none. */
+  readonly protocols?: readonly string[];
   readonly isEncrypted: boolean;
 }
 
@@ -132,6 +134,10 @@ export interface WebSocketOptions {
   readonly timeout: number;
   /** Returns why the request is refused, if it is. */
   refusalOf(request: WebSocketRequest): string | undefined;
+  /** Returns the subprotocol to select, if any. By default it is the first one offered. */
+  protocolOf?(request: WebSocketRequest): string | undefined;
+  /** Whether a text frame closes the connection. */
+  isBinaryOnly?(request: WebSocketRequest): boolean;
 }
 
 /** The server side of the WebSocket handshake. Rejects with NetworkFailed, and closes the connection, if it fails. */

@@ -79,6 +79,11 @@ export function claimsIn(text: string): Claims | undefined {
   }
 }
 
+/** Whether the text has the form of a user's JWT. An identity provider's token does not. */
+export function isUserJwt(text: string): boolean {
+  return claimsIn(text)?.kind === "user";
+}
+
 /** Returns the JWT in a file, which may have decorations such as `-----BEGIN NATS OPERATOR JWT-----`. */
 export function jwtIn(file: string): string {
   return /-{3,}[^\n]*BEGIN[^\n]*JWT[^\n]*-{3,}\s*\n\s*(\S+)/i.exec(file)?.[1] ?? file.trim();

@@ -7,6 +7,7 @@ const DRIVER = "./web_socket_driver.ts";
 /** Compressing a smaller message costs more than it saves. nats-server requires that no context is kept. */
 export const DEFLATE_OPTIONS = { threshold: 64, serverNoContextTakeover: true, clientNoContextTakeover: true } as const;
 export const NORMAL_CLOSURE = 1000;
+export const UNSUPPORTED_DATA = 1003;
 
 export interface WebSocketEnd {
   /** 3 once it is closed. */
@@ -15,6 +16,7 @@ export interface WebSocketEnd {
   readonly extensions: string;
   close(code: number): void;
   once(event: "close", listener: () => void): void;
+  on(event: "message", listener: (data: unknown, isBinary: boolean) => void): void;
 }
 
 export interface UpgradeRequest {

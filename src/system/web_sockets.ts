@@ -21,6 +21,7 @@ import {
   DEFLATE_OPTIONS,
   loadWebSocketLibrary,
   NORMAL_CLOSURE,
+  UNSUPPORTED_DATA,
   type UpgradeRequest,
   type WebSocketEnd,
   type WebSocketLibrary,
@@ -99,7 +100,9 @@ function upgrade(
   const { connection, stream, options } = handshake;
   const { url, headers } = upgradeRequest;
   const { host = "", origin = headers["sec-websocket-origin"], cookie: cookies = "" } = headers;
-  const request = { path: url.split("?")[0]!, host, origin, cookies, isEncrypted: connection.tls !== undefined };
+  const protocols = headers["sec-websocket-protocol"]?.split(",").map((name) => name.trim());
+  const isEncrypted = connection.tls !== undefined;
+  const request = { path: url.split("?")[0]!, host, origin, cookies, isEncrypted, ...protocols && { protocols } };
   const refusal = options.refusalOf(request);
   if (refusal !== undefined) return refuse(handshake, 403, refusal);
   const server = new library.WebSocketServer({
@@ -107,10 +110,20 @@ function upgrade(
     clientTracking: false,
     maxPayload: options.maxMessageOf(request),
     perMessageDeflate: options.allowsCompression(request) && DEFLATE_OPTIONS,
+    handleProtocols: () => (options.protocolOf === undefined ? protocols?.[0] : options.protocolOf(request)) ?? false,
   });
   server.on("wsClientError", (error) => refuse(handshake, 400, error.message));
   server.handleUpgrade(upgradeRequest, stream, rest, (socket) => {
-    handshake.resolve(new WebSocketConnection(handshake, socket, library.createWebSocketStream(socket)));
+    // This listener must precede the stream's, which would pass the text on.
+    if (options.isBinaryOnly?.(request) === true) {
+      socket.on("message", (_, isBinary) => {
+        if (isBinary) return;
+        socket.close(UNSUPPORTED_DATA);
+        payloads.destroy();
+      });
+    }
+    const payloads = library.createWebSocketStream(socket);
+    handshake.resolve(new WebSocketConnection(handshake, socket, payloads));
   });
 }
 

@@ -76,13 +76,14 @@ export class CalloutAuthorization implements Authenticator {
     const account = this.#deps.account(this.#callout.account);
     const user = local?.user || request.nkey || request.user || (request.token === "" ? "" : "[REDACTED]");
     const name = request.nkey === "" ? local?.user || request.user : request.user;
+    const jwt = peer.type === "mqtt" && request.jwt === request.password ? request.jwt : "";
     const callout = {
       ...{ account, subject: issuer, xkey, user, peer },
-      attempt: { ...attempt, request: { ...request, user: name, jwt: "" } },
+      attempt: { ...attempt, request: { ...request, user: name, jwt } },
       maySign: (key: string) => key === issuer,
     };
     if (authUsers.includes(user)) return callouts.refuse(callout, "Authentication Failure");
-    return await callouts.admit(callout, (jwt) => this.#grant(jwt, attempt, user));
+    return await callouts.admit(callout, (issued) => this.#grant(issued, attempt, user));
   }
 
   /** Returns the admission of a configured user, unless the service decides on that user. */

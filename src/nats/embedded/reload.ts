@@ -111,7 +111,8 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
   if (session.login !== "none") session.login = "outdated";
   if (session.login !== "none" || !session.isAdmitted) return;
   const { request } = session;
-  const name = request.nkey || request.user || session.user;
+  // An MQTT client also sends a name where a token or a certificate identifies it.
+  const name = session.type === "mqtt" ? session.user : request.nkey || request.user || session.user;
   const part = (why: string) => {
     host.log.notice(`${session} - closed by the reload: ${why}`);
     session.revoked();
@@ -132,5 +133,10 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
     return session.refusalReason === REVOCATION ? session.fail(...USER_REVOKED) : session.refuse();
   }
   if (admission.account !== session.account) return part("its user belongs to another account now");
+  const isRescoped = admission.scope !== session.scope;
+  // The new rights also decide on an MQTT client's will.
   session.admit(admission);
+  if (!isRescoped) return;
+  host.log.notice(`${session} - closed: the scope of its signing key has changed`);
+  session.close("Authentication Failure");
 }

@@ -14,6 +14,8 @@ const HANDSHAKE_TIMEOUT: Millis = 5_000;
 const FRAME_OVERHEAD = 16 * 1024 * 1024;
 const NO_LEAF_PORT = 'leaf nodes are not accepted: set "port" in "leafnodes", which enables them here too';
 const MQTT_PATH = "/mqtt";
+/** Clients of MQTT 3.1 offer the second one. */
+const MQTT_PROTOCOLS = ["mqtt", "mqttv3.1"];
 
 /** The port could not be opened. */
 export class WebSocketPortFailed extends NetworkFailed {}
@@ -23,7 +25,7 @@ export interface WebSocketPortDependencies {
   readonly handshake: WebSocketHandshake;
   /** Takes the connections that ask for `/leafnode`. */
   leaves(): Pick<LeafTable, "address" | "acceptWebSocket">;
-  /** Takes the connections that ask for `/mqtt`. Without it, NATS clients may use that path like any other. */
+  /** Takes the connections that ask for `/mqtt` or for MQTT's subprotocol. Without it, NATS clients may use that path like any other. */
   mqtt(): { accept(connection: Connection): void } | undefined;
   authorizationOf(options: EmbeddedNatsOptions): Authenticator;
 }
@@ -94,9 +96,12 @@ export class WebSocketPort {
       allowsCompression: () => compression || (isLeaf && options.leafNodes?.port?.compression?.mode !== "off"),
       timeout: handshakeTimeout,
       maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + FRAME_OVERHEAD,
+      protocolOf: ({ protocols = [] }) => protocolAmong(protocols, isMqtt),
+      isBinaryOnly: () => isMqtt,
       refusalOf: (request) => {
-        isLeaf = request.path.endsWith(WEB_SOCKET_PATH);
-        isMqtt = request.path.endsWith(MQTT_PATH);
+        const wantsMqtt = request.path.endsWith(MQTT_PATH) || request.protocols?.some(isMqttProtocol) === true;
+        isMqtt = wantsMqtt && this.#deps.mqtt() !== undefined;
+        isLeaf = !isMqtt && request.path.endsWith(WEB_SOCKET_PATH);
         if (isLeaf && this.#deps.leaves().address === undefined) return NO_LEAF_PORT;
         if (cookies !== undefined) shown = cookieCredentials(request.cookies, cookies);
         return originFault(request, rules);
@@ -107,6 +112,16 @@ export class WebSocketPort {
     const mqtt = isMqtt ? this.#deps.mqtt() : undefined;
     return mqtt === undefined ? inside : void mqtt.accept(inside);
   }
+}
+
+function isMqttProtocol(name: string): boolean {
+  return MQTT_PROTOCOLS.includes(name.toLowerCase());
+}
+
+/** NATS has no subprotocol, but a browser fails unless one of those that it offers is selected. */
+function protocolAmong(offered: readonly string[], isMqtt: boolean): string | undefined {
+  if (!isMqtt) return offered.find((name) => !isMqttProtocol(name));
+  return offered.includes("mqtt") ? "mqtt" : offered.find((name) => /^mqtt/i.test(name));
 }
 
 function overWebSocket(options: EmbeddedNatsOptions): EmbeddedNatsOptions {

@@ -6,7 +6,7 @@ export { decodePacket, packetLength } from "./decode.ts";
 export * from "./encode.ts";
 export { BadPacket, isText, NOTHING, textOf } from "./fields.ts";
 export { Link, type LinkItem } from "./link.ts";
-export { fromNats, type NatsParts, REPLY_MAX, responseSubjectOf, toNats } from "./nats_messages.ts";
+export { fromNats, type NatsParts, REPLY_MAX, responseSubjectOf, toNats, withoutVouched } from "./nats_messages.ts";
 export { retainedOfNatsServer } from "./nats_server_retained.ts";
 export * from "./packets.ts";
 export { checkProperties, Property, type PropertyList } from "./properties.ts";

@@ -5,7 +5,14 @@
 import { Buffer } from "node:buffer";
 import { base64Of } from "../bytes.ts";
 import { isText, NOTHING, textOf } from "./fields.ts";
-import { encodeProperties, propertiesIn, Property, type PropertyId, type PropertyValue } from "./properties.ts";
+import {
+  encodeProperties,
+  propertiesIn,
+  Property,
+  type PropertyId,
+  type PropertyValue,
+  withoutUserProperties,
+} from "./properties.ts";
 import type { MqttMessage } from "./requests.ts";
 import { isReservedSubject, subjectOfTopic, topicOfSubject } from "./topics.ts";
 
@@ -14,6 +21,8 @@ const CORRELATION_DATA = "Mqtt-Correlation-Data";
 const PAYLOAD_FORMAT = "Mqtt-Payload-Format";
 /** Headers that a server vouches for, or that would make it act beyond storing this one message. */
 const WITHHELD = /^Nats-(Request-Info$|Trace-|Batch-)/i;
+/** A subscriber trusts this property, and may ignore case and white space in its name. */
+const VOUCHED = /^\s*Nats-Request-Info\s*$/i;
 const FIELD_MAX = 0xffff;
 /** A longer reply subject would not fit into a default control line. */
 export const REPLY_MAX = 1_024;
@@ -27,6 +36,11 @@ export interface NatsParts {
 }
 
 const NO_PARTS: NatsParts = { reply: "", headers: NOTHING };
+
+/** Returns a copy of a client's properties without those that only a server may set. */
+export function withoutVouched(properties: Uint8Array): Uint8Array {
+  return properties.length === 0 ? NOTHING : withoutUserProperties(properties, VOUCHED);
+}
 
 /** `id` becomes the `Nats-Msg-Id`, unless a user property has that name. */
 export function toNats({ properties }: MqttMessage, id?: string): NatsParts {

@@ -105,6 +105,20 @@ export function* propertiesIn(bytes: Uint8Array): Iterable<readonly [id: number,
   }
 }
 
+/** Returns a copy of encoded properties without the user properties whose name matches. Throws BadPacket. */
+export function withoutUserProperties(bytes: Uint8Array, names: RegExp): Uint8Array {
+  const kept = new Uint8Array(bytes.length);
+  let length = 0;
+  for (const reader = new FieldReader(bytes); !reader.isDone;) {
+    const start = reader.at;
+    const value = readValue(reader, reader.byte());
+    if (Array.isArray(value) && names.test(value[0])) continue;
+    kept.set(bytes.subarray(start, reader.at), length);
+    length += reader.at - start;
+  }
+  return length === kept.length ? kept : kept.slice(0, length);
+}
+
 /** Throws BadPacket unless the bytes are encoded properties. */
 export function checkProperties(bytes: Uint8Array): void {
   if (bytes.length > 0) Array.from(propertiesIn(bytes));

@@ -12,7 +12,7 @@ import { clientVerbs } from "../../wire/verbs.ts";
 import type { Account, ClientLimits, Delivery } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { slowDown } from "../output/mod.ts";
-import { type Admission, type Permissions, USER_EXPIRED } from "../security/mod.ts";
+import { type Admission, closeReasonOf, type Permissions, USER_EXPIRED } from "../security/mod.ts";
 import { CLIENT_BUFFERS, Session, type SessionHost } from "../sessions/mod.ts";
 import { type NatsSubscription, sidKey, type Target } from "../subjects/mod.ts";
 import type { TraceLoader } from "../trace_loader.ts";
@@ -91,6 +91,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
   /** See {@link Admission.review}. */
   review: Admission["review"];
   proxyKey: Admission["proxyKey"];
+  scope: Admission["scope"];
   /** Whether a login is being checked. It becomes `outdated` if the users change meanwhile, and is then repeated. */
   login: "none" | "pending" | "outdated" = "none";
   /** Empty for a NATS client. */
@@ -281,6 +282,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.#user = admission.user;
     this.review = admission.review;
     this.proxyKey = admission.proxyKey;
+    this.scope = admission.scope;
     this.#admitted = true;
     if (this.subscriptions.size > this.claimedSubscriptionLimit) {
       return this.fail("maximum subscriptions exceeded", "Maximum Subscriptions Exceeded");
@@ -367,7 +369,8 @@ export abstract class Client extends Session<ClientHost> implements Target {
   override refuse(): void {
     if (!this.closed) this.server.clientRefused(this);
     const reason = this.refusalReason === "" ? "" : `: ${this.refusalReason}`;
-    this.fail("Authorization Violation", "Authentication Failure", this.server.clientPorts.refusalOf(this) + reason);
+    const logged = this.server.clientPorts.refusalOf(this) + reason;
+    this.fail("Authorization Violation", closeReasonOf(this.refusalReason), logged);
   }
 
   protected override logFailure(reason: string, logged: string): void {

@@ -6,6 +6,7 @@ import { hostPort } from "../../../protocol/addresses.ts";
 import { required } from "../../../protocol/assert.ts";
 import { MQTT_ACCOUNT } from "../../../protocol/mqtt_names.ts";
 import type { MqttMessage } from "../../../protocol/mqtt/mod.ts";
+import { isUserJwt } from "../../../protocol/nats_jwt.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { type AcceptingServer, ClientAcceptor } from "../client_acceptor.ts";
 import type { Client } from "../clients/mod.ts";
@@ -100,7 +101,7 @@ export class MqttPort implements MqttHost, ClientPort {
 
   /** MQTT has only a user name and a password, so the password is also the token or the bearer JWT. */
   credentialsOf(given: Credentials): Credentials {
-    const isJwt = this.#deps.server.options.operators !== undefined && given.password.startsWith("eyJ");
+    const isJwt = given.password.startsWith("eyJ") && isUserJwt(given.password);
     const { user, password, token, nkey, signature, jwt = "" } = given;
     return { user, password, token: token || password, nkey, signature, jwt: isJwt ? password : jwt };
   }

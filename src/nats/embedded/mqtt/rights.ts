@@ -5,13 +5,13 @@ import {
   type Delivery,
   isReservedSubject,
   type MqttMessage,
-  NOTHING,
   parseFilter,
   Reason,
   REPLY_MAX,
   responseSubjectOf,
   textOf,
   toNats,
+  withoutVouched,
 } from "../../../protocol/mqtt/mod.ts";
 import type { Client } from "../clients/mod.ts";
 import type { Name, Names } from "./names.ts";
@@ -45,7 +45,7 @@ export function admitMessage(user: User, names: Names, name: Name, content: Cont
     return refusal(Reason.notAuthorized, name, "is not among the user's publish permissions");
   }
   const { qos, retain, lifetime } = content;
-  const properties = content.properties.length === 0 ? NOTHING : content.properties.slice();
+  const properties = withoutVouched(content.properties);
   const message = { subject: mapped.subject, payload: content.payload.slice(), properties, qos, retain, lifetime };
   return fits(message, user.limits.maxPayload) ? message : refusal(
     Reason.tooLarge,

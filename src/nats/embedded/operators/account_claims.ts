@@ -1,7 +1,7 @@
 /** The claims of an account's JWT. */
 import { assert } from "../../../protocol/assert.ts";
 import { type Claims, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
-import { Fields } from "../../../protocol/unchecked_fields.ts";
+import { Fields, isObject } from "../../../protocol/unchecked_fields.ts";
 import type { AccountExport, AccountImport, LatencyReports } from "../../../protocol/imports_exports.ts";
 import { mappingFault, type SubjectMapping } from "../../../protocol/subject_mappings.ts";
 import { covers, hasWildcard } from "../../../protocol/subjects.ts";
@@ -34,6 +34,8 @@ export interface AccountClaims {
   /** Seconds since 1970; 0: never. */
   readonly expires: number;
   readonly signers: Signers;
+  /** The scope of each scoped signing key as JSON, which shows whether it has changed. */
+  readonly scopeTexts: ReadonlyMap<string, string>;
   /** The revocation times of users; `*` stands for all. */
   readonly revoked: ReadonlyMap<string, number>;
   readonly takesBearers: boolean;
@@ -67,6 +69,11 @@ export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | st
   const [maxConnections, maxLeafNodes] = [limitOf(limits, "conn"), limitOf(limits, "leaf")];
   return {
     ...{ jwt, key, name, expires, signers, tags: claims.texts("tags"), revoked: timesOf(claims, "revocations") },
+    scopeTexts: new Map(
+      claims.list("signing_keys").filter(isObject).map((
+        scope,
+      ) => [new Fields(scope).text("key"), JSON.stringify(scope)]),
+    ),
     takesBearers: !limits.isSet("disallow_bearer"),
     defaultPermissions: rulesOf(claims.fields("default_permissions")),
     calloutUsers: claims.fields("authorization").texts("auth_users"),

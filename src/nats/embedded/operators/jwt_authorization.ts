@@ -1,6 +1,6 @@
 /** Authenticates users by a JWT that their account has signed. A claim that cannot be enforced refuses the login. */
 import type { Clock } from "../../../ports/clock.ts";
-import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
+import { BadJwt, isUserJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import { isPublicKey } from "../../../protocol/nkeys.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
@@ -61,7 +61,8 @@ export class JwtAuthorization implements Authenticator {
 
   async check(given: LoginAttempt): Promise<Admission | undefined> {
     const { defaultSentinel } = this.#deps;
-    const usesDefault = defaultSentinel !== undefined && given.peer !== undefined && !given.request.jwt;
+    const usesDefault = defaultSentinel !== undefined && given.peer !== undefined &&
+      !isUserJwt(given.request.jwt ?? "");
     const attempt = usesDefault ? { ...given, request: { ...given.request, jwt: defaultSentinel } } : given;
     let result: Admission | string | undefined;
     try {
@@ -126,6 +127,7 @@ export class JwtAuthorization implements Authenticator {
       account: this.#deps.account(account.key),
       permissions: this.#permissions(rules),
       user: claims.subject,
+      scope: account.scopeTexts.get(claims.issuer),
       limits: {
         maxSubscriptions: Math.min(limit("subs"), account.connectionLimits.maxSubscriptions),
         maxPayload: Math.min(limit("payload"), account.connectionLimits.maxPayload),
@@ -142,12 +144,13 @@ export class JwtAuthorization implements Authenticator {
     attempt: LoginAttempt,
   ): Awaitable<Admission | string | undefined> {
     const { accounts, callouts, clock } = this.#deps;
-    const { peer } = attempt;
+    const { peer, request } = attempt;
     if (home.calloutUsers.includes(sentinel.user)) return inCalloutAccount(sentinel, true, clock);
     if (peer === undefined) return 'the account has an auth callout, so the user must be one of its "auth_users"';
     const maySign = (key: string, account: string) =>
       ["", home.key].includes(account) && (key === home.key || accounts.get(home.key)?.signers.has(key) === true);
-    const callout = { account: sentinel.account, subject: home.key, xkey: home.calloutKey, user: sentinel.user };
+    const user = request.nkey || request.user || sentinel.user;
+    const callout = { account: sentinel.account, subject: home.key, xkey: home.calloutKey, user };
     const names = { name: claims.name, tags: new Fields(claims.nats).texts("tags") };
     return callouts.admit(
       { ...callout, attempt, peer, maySign, sentinel: names },
@@ -182,6 +185,7 @@ export class JwtAuthorization implements Authenticator {
     const admission = {
       ...(sentinel.until === undefined ? {} : { until: sentinel.until }),
       ...{ ...rights, account: this.#deps.account(key), user: claims.name || sentinel.user },
+      scope: account.scopeTexts.get(claims.issuer),
       limits: {
         maxSubscriptions: Math.min(rights.limits.maxSubscriptions, account.connectionLimits.maxSubscriptions),
         maxPayload: Math.min(rights.limits.maxPayload, account.connectionLimits.maxPayload),

@@ -14,6 +14,14 @@ export const REVOCATION = "the user is revoked";
 
 export const PROXY_REQUIRED = 'Proxy connection required: "proxy_required" is set, and no trusted proxy has signed';
 
+export const PROXY_NOT_TRUSTED = 'Proxy is not trusted: no key of "proxies" has made the signature';
+
+/** Returns the reason that monitoring and events give for a refused login, from its explanation. */
+export function closeReasonOf(explanation: string): string {
+  if (explanation === PROXY_REQUIRED) return "Proxy Required";
+  return explanation === PROXY_NOT_TRUSTED ? "Proxy Not Trusted" : "Authentication Failure";
+}
+
 /** How a peer connects, in the terms of `allowed_connection_types`. */
 export type ConnectionType = "STANDARD" | "WEBSOCKET" | "LEAFNODE" | "LEAFNODE_WS" | "MQTT" | "MQTT_WS";
 
@@ -107,6 +115,8 @@ export interface Admission {
   readonly user: string;
   /** Limits from the user's and the account's JWT. `Infinity` means unlimited, and 0 allows nothing. */
   readonly limits?: { readonly maxSubscriptions: number; readonly maxPayload: number };
+  /** The scope of the key that has signed the user. A change closes the connection. */
+  readonly scope?: string | undefined;
   /** When the credentials expire, on the monotonic clock. */
   readonly until?: Millis;
   /** Set after an auth callout. Applies its response to the current accounts, without asking the service again. */

@@ -3,7 +3,7 @@
  * Knows the configured users and the credentials in CONNECT.
  * Must not know sessions, sockets or messages.
  */
-export { ACCOUNT_EXPIRED, PROXY_REQUIRED, REVOCATION, USER_EXPIRED, USER_REVOKED } from "./admission.ts";
+export { ACCOUNT_EXPIRED, closeReasonOf, PROXY_REQUIRED, REVOCATION, USER_EXPIRED, USER_REVOKED } from "./admission.ts";
 export type {
   Admission,
   Authenticator,

@@ -7,11 +7,10 @@ import {
   type Authenticator,
   type Credentials,
   type LoginAttempt,
+  PROXY_NOT_TRUSTED,
   PROXY_REQUIRED,
 } from "./admission.ts";
 import { loadVerifier } from "./nkeys.ts";
-
-const NOT_TRUSTED = 'Proxy is not trusted: no key of "proxies" has made the signature';
 
 export class ProxyAuthorization implements Authenticator {
   readonly #inner: Authenticator;
@@ -72,7 +71,7 @@ export class ProxyAuthorization implements Authenticator {
     // A connection from before the first trusted key has no nonce, and a signature of nothing could be replayed.
     const key = this.#options.trusted.find((key) => attempt.nonce !== "" && verify(key, attempt.nonce, signature));
     if (key !== undefined) return this.#whileTrusted(key, await this.#inner.check({ ...attempt, isProxied: true }));
-    attempt.explain?.(NOT_TRUSTED);
+    attempt.explain?.(PROXY_NOT_TRUSTED);
     return undefined;
   }
 
