@@ -1,7 +1,13 @@
 /** The command: arguments → options → a server, until a signal ends it. What `deno compile` compiles. */
 import { runCommand } from "./src/commands/mod.ts";
 import { STORES } from "./src/compose/mod.ts";
-import { configurationProblems, runProcess, signalServer, systemWith } from "./src/process/mod.ts";
+import {
+  configurationProblems,
+  configurationWarnings,
+  runProcess,
+  signalServer,
+  systemWith,
+} from "./src/process/mod.ts";
 import { type CommandLineResult, interpretCommandLine, needsFileReader, type Options } from "./src/config/mod.ts";
 import {
   applyRuntimeEnvironment,
@@ -67,7 +73,7 @@ async function main(): Promise<number> {
   }
   if (parsed.isCheck) {
     const problems = await configurationProblems(parsed, readText);
-    for (const problem of problems) printError(`${problem}\n`);
+    for (const problem of [...problems, ...configurationWarnings(parsed)]) printError(`${problem}\n`);
     if (problems.length === 0) print("The configuration is valid.\n");
     return problems.length === 0 ? 0 : 1;
   }

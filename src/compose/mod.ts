@@ -21,3 +21,4 @@ export {
 } from "./registry.ts";
 export { connectAsUser, type UserLogin } from "./user_connection.ts";
 export { type Host, type RunningServer, serve, VERSION } from "./serve.ts";
+export { loginWarnings } from "./plugins/login_warnings.ts";

@@ -1,7 +1,7 @@
 /** Fills in what is decided at start: values of the NATS block that were not set, the store, Raft timeouts, the environment's encryption key. */
 import { DEFAULT_CLUSTER_ID, emptyRemote, emptyTls, mqttDefaults } from "./defaults.ts";
 import { variableOf } from "./language/mod.ts";
-import type { NatsOptions } from "./nats_options.ts";
+import type { NatsMqttOptions, NatsOptions } from "./nats_options.ts";
 import type { Options } from "./options.ts";
 
 /**
@@ -33,6 +33,9 @@ export const NATS_FILLED_IN = {
 /** Seconds. */
 const DEFAULT_TLS_TIMEOUT = 2;
 const DEFAULT_AUTH_TIMEOUT = 2;
+/** A microcontroller on a slow link takes many seconds for a handshake. */
+const MQTT_TLS_TIMEOUT = 30;
+const MQTT_AUTH_TIMEOUT = 10;
 
 /** Returns a copy of `options` with all defaults filled in. `env` looks up an environment variable. */
 export function effectiveOptions(options: Options, env: Environment): Options {
@@ -65,6 +68,7 @@ function fillNats(nats: NatsOptions): void {
     if (nats[field] === 0 || nats[field] === "") Object.assign(nats, { [name]: value });
   }
   if (nats.noSystemAccount) nats.systemAccount = "";
+  fillMqtt(nats, nats.mqtt ??= mqttDefaults());
   if (nats.tls !== undefined && nats.tls.timeout === 0) nats.tls.timeout = DEFAULT_TLS_TIMEOUT;
   if (nats.authTimeout === 0) {
     nats.authTimeout = nats.tls === undefined ? DEFAULT_AUTH_TIMEOUT : nats.tls.timeout + 1;
@@ -81,12 +85,26 @@ function fillNats(nats: NatsOptions): void {
     if (tls !== undefined && tls.timeout === 0) tls.timeout = DEFAULT_TLS_TIMEOUT;
   }
   if (leafNodes.authTimeout === 0) leafNodes.authTimeout = (leafNodes.tls?.timeout ?? 1) + 1;
-  for (const listener of [webSocket, nats.mqtt ??= mqttDefaults()]) {
+  for (const listener of [webSocket, nats.mqtt]) {
     if (listener.port !== 0 && listener.host === "") listener.host = NATS_FILLED_IN.host;
     if (listener.tls !== undefined && listener.tls.timeout === 0) listener.tls.timeout = DEFAULT_TLS_TIMEOUT;
   }
   if (nats.httpBasePath === "") nats.httpBasePath = "/";
   if (nats.httpHost === "") nats.httpHost = nats.host;
+}
+
+/** Runs before the defaults of the other ports, so that it can tell what the file has set. */
+function fillMqtt(nats: NatsOptions, mqtt: NatsMqttOptions): void {
+  const { tlsListen } = mqtt;
+  if (tlsListen !== undefined) tlsListen.host ||= mqtt.host || NATS_FILLED_IN.host;
+  // Without a plain port, the TLS port is the only one.
+  if (tlsListen !== undefined && mqtt.port === 0) {
+    Object.assign(mqtt, tlsListen);
+    if (mqtt.tls !== undefined) delete mqtt.tlsListen;
+  }
+  if (mqtt.port === 0) return;
+  for (const { tls } of [mqtt, nats.webSocket]) if (tls !== undefined) tls.timeout ||= MQTT_TLS_TIMEOUT;
+  if (nats.authTimeout === 0) mqtt.authTimeout ||= MQTT_AUTH_TIMEOUT;
 }
 
 function fillStreaming(options: Options, env: Environment): void {

@@ -9,6 +9,7 @@ export { interpretCommandLine, needsFileReader } from "./command_line.ts";
 export { parseListenAddress } from "./addresses.ts";
 export type { CommandLineResult, RunRequest } from "./command_line.ts";
 export { checkFiles } from "./file_checks.ts";
+export { hasMqttUsers, mqttAccountsOf } from "./login_checks.ts";
 export { isNatsOnly } from "./nats_only.ts";
 export { checkStart } from "./start_checks.ts";
 export type { StartRefusal } from "./start_checks.ts";

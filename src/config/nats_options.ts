@@ -1,4 +1,5 @@
 /** The NATS server's part of the options as one plain object. */
+import type { MqttLoginOptions } from "./mqtt_login_options.ts";
 import type { AccountTrace } from "../protocol/account_trace.ts";
 import type { AccountExport, AccountImport } from "../protocol/imports_exports.ts";
 import type { DeclaredStream } from "../protocol/declared_streams.ts";
@@ -231,7 +232,7 @@ export interface PortLogins {
 }
 
 /** The MQTT listener and broker. `mqtt_rows.ts` describes the settings. */
-export interface NatsMqttOptions extends PortLogins {
+export interface NatsMqttOptions extends PortLogins, MqttLoginOptions {
   host: string;
   /** 0: none. -1: a free port. */
   port: number;

@@ -56,6 +56,8 @@ export interface StreamingOptions {
   encryptionCipher: string;
   /** `null` if none was given. If encryption is on, the environment's key is already applied. */
   encryptionKey: string | null;
+  /** Replaces the key when the store erases it, so that a reload can tell a new one. */
+  erasedKeyChecksum?: number;
   replaceDurable: boolean;
   /** Whether admin commands over NATS are enabled. */
   administration: boolean;

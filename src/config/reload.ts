@@ -7,6 +7,7 @@ import { ConfigError, millisText } from "./language/mod.ts";
 import { parseFlags } from "./flags.ts";
 import type { NatsOptions } from "./nats_options.ts";
 import type { Options } from "./options.ts";
+import { fnv1a } from "../protocol/text.ts";
 import { same } from "./same.ts";
 import { parseOptionsWithFiles } from "./with_files.ts";
 
@@ -105,6 +106,8 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
   const listener = fixedListener("websocket", before.nats.webSocket, after.nats.webSocket) ??
     fixedListener("mqtt", before.nats.mqtt ?? mqttDefaults(), after.nats.mqtt ?? mqttDefaults());
   if (listener !== undefined) return listener;
+  const [oldTls, newTls] = [before, after].map(({ nats }) => Object.values(nats.mqtt?.tlsListen ?? {}).join(":"));
+  if (oldTls !== newTls) return refused("mqtt tls_listen", oldTls, newTls);
   const leafNodes = fixedLeafPort(before.nats, after.nats);
   if (leafNodes !== undefined) return leafNodes;
   const changes = RELOADABLE.filter(({ field }) => !same(before.nats[field], after.nats[field]));
@@ -243,8 +246,9 @@ function streamingWarnings(before: Options, after: Options): string[] {
   const names = Object.keys(before.streaming) as (keyof Options["streaming"])[];
   return names.flatMap((name) => {
     if (same(before.streaming[name], after.streaming[name]) || name in credentials(after)) return [];
-    // The store erases the key from the options in use.
-    if (name === "encryptionKey" && before.streaming.encrypt) return [];
+    const { erasedKeyChecksum } = before.streaming;
+    if (name === "erasedKeyChecksum") return [];
+    if (name === "encryptionKey" && erasedKeyChecksum === fnv1a(after.streaming.encryptionKey ?? "")) return [];
     return [`STREAM: Reload: the change of the streaming options (${name}) takes effect with the next start`];
   });
 }
@@ -253,6 +257,7 @@ function jetStreamWarnings(before: NatsOptions, after: NatsOptions): string[] {
   return [
     ...same(before.jetstreamServerLimits, after.jetstreamServerLimits) ? [] : ["limits block"],
     ...(before.jetstreamStrict ?? true) === (after.jetstreamStrict ?? true) ? [] : ["strict setting"],
+    ...before.jetstreamPreviousKey === after.jetstreamPreviousKey ? [] : ["prev_key"],
   ].map((what) => `STREAM: Reload: the change of JetStream's ${what} takes effect with the next start`);
 }
 

@@ -11,6 +11,7 @@ import { nestedGroupOf } from "./streaming_binder.ts";
 const SECURITY_KEYS: readonly string[] = [
   ...["authorization", "accounts", "users", "user", "username", "password", "token", "nkey", "auth_callout"],
   ...["permissions", "default_permissions", "no_auth_user", "system_account"],
+  ...["password_file", "acl_file", "allow_anonymous", "use_identity_as_username"],
   ...["operator", "trusted_keys", "resolver", "resolver_tls", "resolver_pinned_accounts"],
   ...["tls", "cert_file", "key_file", "ca_file", "verify", "verify_and_map", "pinned_certs"],
   ...["client_cert", "client_key", "client_ca", "secure", "credentials", "nkey_seed_file"],

@@ -3,6 +3,8 @@ import { parseNatsUrl, splitHostPort } from "./addresses.ts";
 import { hasWildcard, isChannelPattern, matches } from "../protocol/subjects.ts";
 import { ENCRYPTION_KEY_VARIABLE } from "./effective_options.ts";
 import { type ConfigError, type ConfigIo, millisText, variableOf } from "./language/mod.ts";
+import { mqttLoginFault, secretFault } from "./login_checks.ts";
+import { isHash } from "../protocol/password_hashes.ts";
 import { isNatsOnly } from "./nats_only.ts";
 import { isPublicKey } from "../protocol/nkeys.ts";
 import type { NatsOptions, PortLogins } from "./nats_options.ts";
@@ -209,7 +211,7 @@ function natsHint(nats: NatsOptions): string | undefined {
       `(${millisText(nats.lameDuckDuration)})`;
   }
   return operatorFault(nats) ?? systemAccountFault(nats) ?? guestFault(nats, nats.noAuthUser) ?? webSocketFault(nats) ??
-    mqttFault(nats) ?? leafNodesFault(nats) ?? calloutFault(nats) ?? defaultDomainFault(nats);
+    mqttFault(nats) ?? leafNodesFault(nats) ?? calloutFault(nats) ?? defaultDomainFault(nats) ?? secretFault(nats);
 }
 
 function defaultDomainFault(
@@ -308,7 +310,7 @@ function mqttFault(nats: NatsOptions): string | undefined {
   if (nats.systemAccount === MQTT_ACCOUNT || nats.accounts.some(({ name }) => name === MQTT_ACCOUNT)) {
     return `mqtt reserves the account name "${MQTT_ACCOUNT}": rename the account`;
   }
-  return portLoginFault("mqtt", nats, nats.mqtt);
+  return portLoginFault("mqtt", nats, nats.mqtt) ?? mqttLoginFault(nats, nats.mqtt);
 }
 
 function checkModes(
@@ -359,7 +361,7 @@ function checkCredentials(options: Options): StartRefusal | undefined {
   if (types.length > 0 && !types.includes("STANDARD")) {
     return refusal(`allowed_connection_types of the user "${name}" must include STANDARD`);
   }
-  if (BCRYPT.test(user.password) || user.password === password) return undefined;
+  if (BCRYPT.test(user.password) || isHash(user.password) || user.password === password) return undefined;
   return refusal(`streaming.password is not that of the user "${name}"`);
 }
 

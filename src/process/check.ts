@@ -1,5 +1,5 @@
 /** `-check`: validates a configuration without opening a port or the store. */
-import { choiceOf, loadPlugins, STORES } from "../compose/mod.ts";
+import { choiceOf, loadPlugins, loginWarnings, STORES } from "../compose/mod.ts";
 import { checkFiles, checkStart, type Options, type RunRequest } from "../config/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
 
@@ -17,6 +17,11 @@ export async function configurationProblems(
     ...warnings,
     ...await refusalsOf(options, read),
   ];
+}
+
+/** Returns the warnings of settings that may be intended, and so do not fail the check. */
+export function configurationWarnings({ options: { nats, streaming } }: RunRequest): string[] {
+  return streaming.natsServer === "" ? loginWarnings(nats).map((warning) => `warning: ${warning}`) : [];
 }
 
 async function refusalsOf(options: Options, read: (path: string) => string): Promise<string[]> {

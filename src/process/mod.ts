@@ -5,7 +5,7 @@
  */
 export { openServerLog } from "./logging.ts";
 export { ProcessFiles } from "./process_files.ts";
-export { configurationProblems } from "./check.ts";
+export { configurationProblems, configurationWarnings } from "./check.ts";
 export { hostOf, systemWith } from "./host.ts";
 export { runProcess } from "./run.ts";
 export { signalServer } from "./signal_command.ts";

@@ -1,7 +1,10 @@
-/** Compares a password with a bcrypt hash; slow by design. */
+/** Compares a password with a bcrypt or Mosquitto hash; slow by design. */
 // The version is here and not in the import map, which is not read when the server is run from a web address.
 // deno-lint-ignore no-import-prefix
 import bcrypt from "npm:bcryptjs@3.0.3";
+import { Buffer } from "node:buffer";
+import { createHash, pbkdf2Sync, timingSafeEqual } from "node:crypto";
+import { type MosquittoHash, parseMosquittoHash } from "../protocol/password_hashes.ts";
 
 /** A request to the worker thread. */
 export interface BcryptRequest {
@@ -17,6 +20,16 @@ export interface BcryptResult {
 
 /** Whether the password matches the hash. A corrupt hash matches nothing. */
 export async function sameAsHash({ password, hash }: BcryptRequest): Promise<boolean> {
+  const mosquitto = parseMosquittoHash(hash);
+  if (mosquitto !== undefined) return sameAsMosquittoHash(password, mosquitto);
   // The library knows every prefix except the rare `$2x$`, which the Go server treats like the others.
   return await bcrypt.compare(password, hash.replace(/^\$2x\$/, "$2b$")).catch(() => false);
+}
+
+function sameAsMosquittoHash(password: string, { rounds, salt, digest }: MosquittoHash): boolean {
+  const [saltBytes, wanted] = [Buffer.from(salt, "base64"), Buffer.from(digest, "base64")];
+  const computed = rounds === undefined
+    ? createHash("sha512").update(password).update(saltBytes).digest()
+    : pbkdf2Sync(Buffer.from(password), saltBytes, rounds, wanted.length, "sha512");
+  return timingSafeEqual(computed, wanted);
 }

@@ -59,7 +59,7 @@ const LOGINS: readonly (readonly [hub: string, webSocket: string, login: string,
   [LEAF_PORT, "authorization { token: t }", "t@"],
   [`${LEAF_PORT}\n${user("LEAFNODE")}`, "", "u:p@", /Authorization Violation/],
   [`${LEAF_PORT}\n${user("LEAFNODE_WS")}`, "", "u:p@"],
-  [`leafnodes { host: 127.0.0.1, port: -1, ${VERIFYING} }`, "", "", /the leaf port requires a certificate/],
+  [`leafnodes { host: 127.0.0.1, port: -1, ${VERIFYING} }`, "", "", /own port requires a certificate/],
 ];
 
 Deno.test("the WebSocket port admits only the leaf nodes that the configuration allows", async () => {

@@ -17,6 +17,7 @@ import type { BusPlugin, Nats, NatsPage, StoreOwner, System } from "../registry.
 import { certificateWarnings } from "./certificate_warnings.ts";
 import { embeddedOptions } from "./embedded_options.ts";
 import { leafNodesOf } from "./leaf_nodes.ts";
+import { loginWarnings } from "./login_warnings.ts";
 import { announceNats, introduceNats } from "./nats_banner.ts";
 import { ownLogin } from "./own_login.ts";
 import { foreignStoreText, logInAsOwner } from "./store_owner.ts";
@@ -42,7 +43,10 @@ export const embeddedNats: BusPlugin = {
     const started = startNatsServer(await optionsOf(options, system), ports, opening.promise);
     const server = await started.catch((error: unknown) => {
       if (!(error instanceof NetworkFailed)) throw error;
-      const { cluster, webSocket, leafNodes, mqtt } = options.nats;
+      const { cluster, webSocket, leafNodes } = options.nats;
+      const mqtt = error instanceof MqttPortFailed && error.isTlsPort
+        ? options.nats.mqtt?.tlsListen
+        : options.nats.mqtt;
       const line = error instanceof RoutePortFailed
         ? `Error listening on router port: ${cluster.port} - ${listenFailure(cluster.host, cluster.port, error)}`
         : error instanceof LeafPortFailed
@@ -203,7 +207,7 @@ function hasPlainLinks({ nats, streaming: { cluster } }: Options): boolean {
 }
 
 function warningsOf(nats: NatsOptions, system: System): readonly string[] {
-  return [...ineffectiveNats(nats), ...certificateWarnings(nats, system)];
+  return [...ineffectiveNats(nats), ...loginWarnings(nats), ...certificateWarnings(nats, system)];
 }
 
 /** Warns if no client, or not every account, can reach the streaming server. */

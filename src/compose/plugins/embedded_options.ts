@@ -1,21 +1,14 @@
 /** Translates the NATS configuration into the embedded server's options, and reads the files that it names. */
-import type { NatsOptions, NatsPermissions, NatsTlsOptions, Options } from "../../config/mod.ts";
-import type {
-  AccountOptions,
-  AuthorizationOptions,
-  EmbeddedNatsOptions,
-  PermissionRules,
-  RouteTlsOptions,
-  TlsRules,
-} from "../../nats/embedded/mod.ts";
+import type { NatsOptions, NatsTlsOptions, Options } from "../../config/mod.ts";
+import type { AccountOptions, EmbeddedNatsOptions, RouteTlsOptions, TlsRules } from "../../nats/embedded/mod.ts";
 import type { TlsOptions } from "../../ports/network.ts";
-import { ADMIN_SUBJECTS } from "../../protocol/administration.ts";
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { ALL_TIERS, UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import type { System } from "../registry.ts";
 import { accountSource } from "./account_resolver.ts";
 import { given } from "./given.ts";
+import { loginsOf, permissionsOf } from "./port_logins.ts";
 import { optionalTextFile, readTextFile } from "./texts.ts";
 
 const SECOND: Millis = 1000;
@@ -40,7 +33,7 @@ export function embeddedOptions({ nats, streaming }: Options, system: System): E
     maxUnconfirmed: bufferSizes(system.usage?.().memoryLimit).unconfirmed,
     localAddresses: system.network.addresses(),
     http: httpOf(nats),
-    authorization: authorizationOf(nats),
+    authorization: loginsOf(nats, "STANDARD"),
     ...given({ operators: operatorsOf(nats, system) }),
     accounts: [...nats.accounts.map(accountOf), ...globalAccountOf(nats)],
     ...given({
@@ -77,51 +70,6 @@ export function portOf(port: number): number {
   return port === -1 ? 0 : port;
 }
 
-/** The user of anonymous connections when only the system account has users. */
-const GUEST = "nats-guest";
-
-/** Returns whether only the system account has users. Other clients then need no credentials. */
-function isOpenBesideSystem(nats: NatsOptions): boolean {
-  const { accounts, systemAccount, noAuthUser, user, token, users, nkeys } = nats;
-  const everybody = [...users, ...nkeys];
-  return accounts.length === 1 && accounts[0]!.name === systemAccount && noAuthUser === "" && user === "" &&
-    token === "" && everybody.length > 0 && everybody.every(({ account }) => account === systemAccount);
-}
-
-/** `type`: the connection type, as `allowed_connection_types` names it. */
-export function authorizationOf(nats: NatsOptions, type = "STANDARD"): AuthorizationOptions {
-  const { user, password, token } = nats;
-  const guests = nats.authCallout === undefined && isOpenBesideSystem(nats) ? [{ user: GUEST, password: "" }] : [];
-  const noAuthUser = guests.length > 0 ? GUEST : nats.noAuthUser;
-  const users = nats.users.map(({ user, password, ...rest }) => ({ user, password, ...rightsOf(rest, type) }));
-  return {
-    ...(user === "" ? {} : { user, password }),
-    ...given({ token: token || undefined, noAuthUser: noAuthUser || undefined, callout: nats.authCallout }),
-    ...given({ defaultSentinel: nats.defaultSentinel || undefined }),
-    ...proxiesOf(nats, nats.proxyRequired),
-    users: [...users, ...guests],
-    nkeys: nats.nkeys.map(({ nkey, ...rest }) => ({ nkey, ...rightsOf(rest, type) })),
-    reserved: ADMIN_SUBJECTS,
-    timeout: nats.authTimeout * SECOND,
-  };
-}
-
-export function proxiesOf(
-  { trustedProxies: trusted = [] }: NatsOptions,
-  isRequired = false,
-): Pick<AuthorizationOptions, "proxies"> {
-  return trusted.length > 0 || isRequired ? { proxies: { trusted, isRequired } } : {};
-}
-
-type Rights = Omit<NatsOptions["nkeys"][number], "nkey">;
-
-function rightsOf({ account, permissions, allowedConnectionTypes: types, proxyRequired }: Rights, type: string) {
-  return {
-    barred: types !== undefined && types.length > 0 && !types.includes(type),
-    ...given({ account, proxyRequired, permissions: permissions && permissionsOf(permissions) }),
-  };
-}
-
 /** Returns the global account, which holds the users outside of configured accounts. */
 function globalAccountOf({ mappings }: NatsOptions): AccountOptions[] {
   return mappings.length === 0 ? [] : [{ name: "$G", mappings }];
@@ -141,10 +89,6 @@ function accountOf(account: NatsOptions["accounts"][number]): AccountOptions {
     ...(maxPayload < 0 ? {} : { maxPayload }),
     ...(maxLeafNodes < 0 ? {} : { maxLeafNodes }),
   };
-}
-
-function permissionsOf({ publish, subscribe, allowResponses: responses }: NatsPermissions): PermissionRules {
-  return given({ publish, subscribe, responses });
 }
 
 function tlsOf(tls: NatsTlsOptions, { files }: System): TlsOptions & TlsRules {
@@ -190,33 +134,24 @@ function webSocketOf(nats: NatsOptions, system: System): EmbeddedNatsOptions["we
       tls: clientTlsOf(tls, false, system),
       handshakeTimeout: handshakeTimeout || undefined,
     }),
-    authorization: authorizationOf(withOwnLogins(nats, nats.webSocket), "WEBSOCKET"),
+    authorization: loginsOf(nats, "WEBSOCKET"),
     ...([jwt, user, password, token].every((name) => name === "") ? {} : { cookies: { jwt, user, password, token } }),
   };
 }
 
 function mqttOf({ nats, streaming }: Pick<Options, "nats" | "streaming">, system: System): EmbeddedNatsOptions["mqtt"] {
   if (nats.mqtt === undefined || nats.mqtt.port === 0) return undefined;
-  const { port, tls, ...settings } = nats.mqtt;
-  const logins = withOwnLogins(nats, nats.mqtt);
+  const { port, tls, tlsListen, passwords: _, ...settings } = nats.mqtt;
+  const tlsPort = tlsListen &&
+    { ...tlsListen, port: portOf(tlsListen.port), authorization: loginsOf(nats, "MQTT_TLS") };
   const { clusterId, cluster, ftGroup } = streaming;
   const node = cluster.clustered ? cluster.nodeId : ftGroup === "" ? clusterId : "";
   return {
     ...{ ...settings, port: portOf(port), group: clusterId },
-    ...given({ tls: clientTlsOf(tls, false, system), node: node || undefined }),
+    ...given({ tls: clientTlsOf(tls, false, system), tlsPort, node: node || undefined }),
     maxSessionExpiry: Math.ceil(settings.inactiveThreshold / SECOND),
-    authorization: authorizationOf(logins, "MQTT"),
-    webSocketAuthorization: authorizationOf(logins, "MQTT_WS"),
-  };
-}
-
-/** If a port's block sets a user, token or `no_auth_user`, it replaces all three. `users` are shared. */
-function withOwnLogins(nats: NatsOptions, port: NonNullable<NatsOptions["webSocket" | "mqtt"]>): NatsOptions {
-  const { user, password, token, noAuthUser, authTimeout } = port;
-  const isOwn = user !== "" || token !== "" || noAuthUser !== "";
-  return {
-    ...{ ...nats, authTimeout: authTimeout || nats.authTimeout },
-    ...(isOwn ? { user, password, token, noAuthUser } : {}),
+    authorization: loginsOf(nats, "MQTT"),
+    webSocketAuthorization: loginsOf(nats, "MQTT_WS"),
   };
 }
 

@@ -1,12 +1,14 @@
 /** Options → encryption at rest. */
 import type { Options } from "../../config/mod.ts";
 import type { MetadataDecryptor } from "../../protocol/sealed_metadata.ts";
+import { fnv1a } from "../../protocol/text.ts";
 import { encrypted, type EncryptionOptions, logSeal, metadataDecryptor } from "../../store/encryption/mod.ts";
 import type { EncryptionPlugin, System } from "../registry.ts";
 
 export const encryption: EncryptionPlugin = {
   wrap(store, options, system) {
     const settings = settingsOf(options, system);
+    options.streaming.erasedKeyChecksum ??= fnv1a(options.streaming.encryptionKey ?? "");
     options.streaming.encryptionKey = null;
     return encrypted(store, settings);
   },

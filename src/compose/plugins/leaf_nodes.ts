@@ -3,8 +3,9 @@ import type { NatsOptions } from "../../config/mod.ts";
 import type { LeafNodeOptions, LeafPortOptions, LeafRemoteOptions } from "../../nats/embedded/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { System } from "../registry.ts";
-import { authorizationOf, clientTlsOf, portOf, proxiesOf, reportsOf, routeTlsOf } from "./embedded_options.ts";
+import { clientTlsOf, portOf, reportsOf, routeTlsOf } from "./embedded_options.ts";
 import { given } from "./given.ts";
+import { hasOwnLeafUsers, loginsOf } from "./port_logins.ts";
 import { optionalTextFile } from "./texts.ts";
 
 const SECOND: Millis = 1_000;
@@ -25,13 +26,11 @@ export async function leafNodesOf(nats: NatsOptions, system: System): Promise<Le
 }
 
 function leafPortOf(nats: NatsOptions, system: System): LeafPortOptions {
-  const { host, port, advertise, noAdvertise, tls, account, minVersion, authTimeout, compression } = nats.leafNodes;
-  const own = ownUsersOf(nats);
-  const proxies = proxiesOf(nats, nats.leafNodes.proxyRequired === true || (own === undefined && nats.proxyRequired));
+  const { host, port, advertise, noAdvertise, tls, account, minVersion, compression } = nats.leafNodes;
   return {
-    ...{ host, port: portOf(port), noAdvertise, usesClientCredentials: own === undefined },
-    authorization: { ...own ?? authorizationOf(nats, "LEAFNODE"), ...proxies, timeout: authTimeout * SECOND },
-    webSocketAuthorization: { ...own ?? authorizationOf(withWebSocketLogins(nats), "LEAFNODE_WS"), ...proxies },
+    ...{ host, port: portOf(port), noAdvertise, usesClientCredentials: !hasOwnLeafUsers(nats) },
+    authorization: loginsOf(nats, "LEAFNODE"),
+    webSocketAuthorization: loginsOf(nats, "LEAFNODE_WS"),
     ...given({
       compression,
       isolates: nats.leafNodes.isolate,
@@ -43,33 +42,12 @@ function leafPortOf(nats: NatsOptions, system: System): LeafPortOptions {
   };
 }
 
-/**
- * Leaf nodes on the WebSocket port log in as other leaf nodes do, with that port's `no_auth_user`. If those need no
- * credentials, the port's own user or token applies: `/leafnode` must not be a way around it.
- */
-function withWebSocketLogins(nats: NatsOptions): NatsOptions {
-  const { user, password, token, noAuthUser } = nats.webSocket;
-  const isOpen = nats.user === "" && nats.token === "" && nats.users.length === 0 && nats.nkeys.length === 0;
-  return { ...nats, ...(isOpen ? { user, password, token } : {}), noAuthUser: noAuthUser || nats.noAuthUser };
-}
-
 function proxyOf({ proxy }: NatsOptions["leafNodes"]["remotes"][number]): LeafRemoteOptions["proxy"] {
   if (proxy === undefined || proxy.url === "") return undefined;
   const { url, username, password, timeout } = proxy;
   const { hostname, port } = new URL(url);
   const address = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 80 };
   return { ...address, username, password, ...given({ timeout: timeout || undefined }) };
-}
-
-/** Returns the block's own users, or `undefined` if leaf nodes log in as clients do. */
-function ownUsersOf({ leafNodes }: NatsOptions): LeafPortOptions["authorization"] | undefined {
-  const { user, password, nkey, users } = leafNodes;
-  if (user !== "") return { user, password };
-  if (nkey !== "") return { nkeys: [{ nkey }] };
-  if (users.length === 0) return undefined;
-  return {
-    users: users.map(({ account, ...login }) => ({ ...login, ...(account === "" ? {} : { account }) })),
-  };
 }
 
 async function remoteOf(

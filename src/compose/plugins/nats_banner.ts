@@ -3,6 +3,7 @@ import type { NatsOptions } from "../../config/mod.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Address } from "../../ports/network.ts";
 import { formatBytes } from "../../protocol/measures.ts";
+import { isHash } from "../../protocol/password_hashes.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 
 /** Larger messages noticeably delay all others. */
@@ -16,7 +17,7 @@ export interface NatsIdentity {
   readonly address: Address;
   /** Empty: there is no such port. */
   readonly webSocketUrl: string;
-  readonly mqtt?: { readonly url: string } | undefined;
+  readonly mqtt?: { readonly url: string; readonly tlsUrl?: string | undefined } | undefined;
   readonly cluster: { readonly name: string | undefined };
 }
 
@@ -48,7 +49,9 @@ export function announceNats(
       log.warn("Websocket not configured with TLS. DO NOT USE IN PRODUCTION!");
     }
   }
-  if (mqtt !== undefined) log.notice(`Listening for MQTT clients on ${mqtt.url}`);
+  for (const url of [mqtt?.url, mqtt?.tlsUrl]) {
+    if (url !== undefined) log.notice(`Listening for MQTT clients on ${url}`);
+  }
   log.notice(`Listening for client connections on ${hostPort(options.host, address.port)}`);
   if (options.tls !== undefined) log.notice("TLS required for client connections");
   log.notice("Server is ready");
@@ -56,6 +59,6 @@ export function announceNats(
 
 /** Returns whether a user has a plain-text password. */
 function hasPlainPasswords({ password, users }: NatsOptions): boolean {
-  const isPlain = (text: string) => text !== "" && !/^\$2[abxy]\$\d\d\$/.test(text);
+  const isPlain = (text: string) => text !== "" && !/^\$2[abxy]\$\d\d\$/.test(text) && !isHash(text);
   return isPlain(password) || users.some((user) => isPlain(user.password));
 }

@@ -1,8 +1,9 @@
 /** Reads the `mqtt` block of the NATS server. */
-import { type ConfigIo, ConfigMap, type Entry, natsKind } from "../language/mod.ts";
+import { type ConfigIo, ConfigMap, type Entry, natsKind, openErrorText } from "../language/mod.ts";
 import type { NatsMqttOptions, NatsOptions } from "../nats_options.ts";
 import { canonicalKey } from "../rows/mod.ts";
-import { readAddressKey } from "./listen.ts";
+import { parseAccessFile, parsePasswordFile } from "./mosquitto_files.ts";
+import { readAddressKey, readListen } from "./listen.ts";
 import type { NatsProblems } from "./problems.ts";
 import { readTls } from "./tls.ts";
 import { readPortLogins, readTimeout } from "./web_socket.ts";
@@ -40,9 +41,14 @@ export function readMqtt(entry: Entry, nats: NatsOptions, problems: NatsProblems
 function readPart(part: Entry, to: NatsMqttOptions, problems: NatsProblems, io: ConfigIo): void {
   const key = canonicalKey("nats.mqtt", part.key) ?? "";
   if (readAddressKey(key, part, to, problems) || readNumber(key, part, to, problems)) return;
+  if (key === "password_file" || key === "acl_file") return readMosquittoFile(key, part, to, problems, io);
   if (key === "tls") to.tls = readTls(part, false, problems, io) ?? to.tls;
   else if (key === "authorization") readPortLogins(part, to, problems);
   else if (key === "no_auth_user") to.noAuthUser = problems.string(part) ?? to.noAuthUser;
+  else if (key === "allow_anonymous") to.allowsAnonymous = problems.boolean(part) ?? false;
+  else if (key === "use_identity_as_username") to.usesCommonName = problems.boolean(part) ?? false;
+  else if (key === "account") to.account = problems.string(part) ?? "";
+  else if (key === "tls_listen") readTlsAddress(part, to, problems);
   else if (key === "js_domain") to.domain = problems.string(part) ?? to.domain;
   else if (key === "reject_qos2_publish") to.rejectsQos2 = problems.boolean(part) ?? to.rejectsQos2;
   else if (key === "downgrade_qos2_subscribe") to.downgradesQos2 = problems.boolean(part) ?? to.downgradesQos2;
@@ -50,6 +56,25 @@ function readPart(part: Entry, to: NatsMqttOptions, problems: NatsProblems, io: 
   else if (part.value !== false && part.value !== 0n) {
     problems.error(part, `"${part.key}" is not supported: every node stores the sessions on disk, so remove it`);
   }
+}
+
+function readTlsAddress(part: Entry, to: NatsMqttOptions, problems: NatsProblems): void {
+  const address = readListen(part, problems);
+  if (address !== undefined && address.port !== 0) to.tlsListen = address;
+}
+
+/** A command that only connects to the server may not be allowed to read the file. */
+function readMosquittoFile(key: string, part: Entry, to: NatsMqttOptions, problems: NatsProblems, io: ConfigIo): void {
+  const path = problems.string(part);
+  if (path === undefined) return;
+  let text: string;
+  try {
+    text = io.startsNothing ? "" : io.read(path);
+  } catch (cause) {
+    return problems.error(part, `error reading "${key}": ${openErrorText(path, cause)}`);
+  }
+  if (key === "acl_file") to.accessFile = parseAccessFile(text, path, problems);
+  else to.passwords = parsePasswordFile(text, path, problems);
 }
 
 /** Returns `false` for a key that is neither an integer nor a duration. */

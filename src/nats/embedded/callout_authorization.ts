@@ -3,9 +3,16 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Jwt } from "../../protocol/nats_jwt.ts";
 import { Fields } from "../../protocol/unchecked_fields.ts";
 import { type Account, GLOBAL_ACCOUNT } from "./delivery/mod.ts";
-import type { CalloutOptions, EmbeddedNatsOptions } from "./embedded_nats_options.ts";
-import { calloutRights, type Callouts, inCalloutAccount } from "./operators/mod.ts";
-import type { Admission, Authenticator, ConnectionType, Credentials, LoginAttempt } from "./security/mod.ts";
+import type { CalloutOptions, EmbeddedNatsOptions, PermissionRules } from "./embedded_nats_options.ts";
+import { calloutRights, type Callouts, inCalloutAccount, recalledRules } from "./operators/mod.ts";
+import type {
+  Admission,
+  Authenticator,
+  ConnectionType,
+  Credentials,
+  LoginAttempt,
+  StoredLogin,
+} from "./security/mod.ts";
 import { type Authorization, PROXY_REQUIRED } from "./security/mod.ts";
 
 export interface CalloutAuthorizationDependencies {
@@ -58,6 +65,12 @@ export class CalloutAuthorization implements Authenticator {
 
   anonymous(): Admission | undefined {
     return this.#local.configured ? this.#withoutCallout(this.#local.anonymous()) : undefined;
+  }
+
+  recall(login: StoredLogin): PermissionRules | undefined {
+    if (login.claims === undefined) return this.#local.recall(login);
+    const account = this.#deps.options().accounts?.find(({ name }) => name === login.account.name);
+    return recalledRules(login.claims, account?.defaultPermissions);
   }
 
   someoneMayPublish(): boolean {
@@ -120,7 +133,7 @@ export class CalloutAuthorization implements Authenticator {
       defaultPermissions: configured?.defaultPermissions,
     });
     if (typeof rights === "string") return rights;
-    const admission = { ...rights, account: this.#deps.account(name), user: claims.name || user };
+    const admission = { ...rights, account: this.#deps.account(name), user: claims.name || user, claims };
     return name === own ? inCalloutAccount(admission, false, clock) : admission;
   }
 }

@@ -93,7 +93,7 @@ export class ClientPorts implements ClientLogin {
   stop(): void {
     this.#acceptor.stop();
     this.#webSocketPort?.acceptor.stop();
-    this.mqtt?.acceptor.stop();
+    this.mqtt?.stop();
   }
 
   /** Stops accepting and aborts handshakes in progress. Resolves when the ports are free. */
@@ -128,6 +128,7 @@ export class ClientPorts implements ClientLogin {
     return this.#authenticatorFor(client).check({
       ...{ request, nonce, certificate: connection.tls?.peer, address: connection.remote.host },
       peer: { id, kind: "Client", type, mqttClientId, name, lang, version, protocol, tls: connection.tls },
+      matchedHash: client.matchedHash,
       explain: (reason) => client.refusalReason = reason,
     });
   }
@@ -169,7 +170,7 @@ export class ClientPorts implements ClientLogin {
   }
 
   #authenticatorFor(client: Pick<Client, "connection"> & Partial<Pick<Client, "type">>): Authenticator {
-    return this.#mqttPortOf(client)?.authenticatorOf(client.connection) ?? this.#portOf(client)?.authorization ??
+    return this.#mqttPortOf(client)?.logins.authenticatorOf(client.connection) ?? this.#portOf(client)?.authorization ??
       this.#authenticator;
   }
 }

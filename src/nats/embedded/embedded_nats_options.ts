@@ -4,6 +4,7 @@ import type { AccountTrace } from "../../protocol/account_trace.ts";
 import type { Address, TlsOptions } from "../../ports/network.ts";
 import type { ImportingAccount } from "../../protocol/imports_exports.ts";
 import type { SubjectMapping } from "../../protocol/subject_mappings.ts";
+import type { SubjectAccess } from "../../protocol/topic_rules.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import type { LeafNodeOptions } from "./leaf_options.ts";
@@ -34,17 +35,21 @@ export interface PermissionRules {
   readonly subscribe?: SubjectRules;
   /** When set and `publish` is not, only replies may be published. */
   readonly responses?: ResponseRules;
+  /** Rules that each message must pass too. They refuse no subscription. */
+  readonly ordered?: readonly SubjectAccess[];
 }
 
 export interface UserOptions {
   readonly user: string;
-  /** Plain or bcrypt; absent for a user who is identified by a certificate alone. */
+  /** Plain or hashed; absent for a user who is identified by a certificate alone. */
   readonly password?: string;
   readonly permissions?: PermissionRules;
   /** Name of one of the configured accounts. */
   readonly account?: string;
   /** Whether the user cannot log in on the port that these options are for. */
   readonly barred?: boolean;
+  /** Whether the user can log in only where a certificate selects it. */
+  readonly needsCertificate?: boolean;
   /** Whether the user must connect through a trusted proxy, also if an auth callout admits it. */
   readonly proxyRequired?: boolean;
 }
@@ -101,6 +106,14 @@ export interface AuthorizationOptions {
   readonly reserved?: string;
   /** The configured user that connections without credentials log in as. */
   readonly noAuthUser?: string;
+  /** Without `noAuthUser`: admits connections without credentials, as no user. */
+  readonly anonymous?: Pick<UserOptions, "account">;
+  /** Whether credentials are required even if none are configured here. */
+  readonly isClosed?: boolean;
+  /** The common name of a certificate selects the user. With `unlisted` it need not be one of `users`. */
+  readonly commonNames?: { readonly unlisted?: Pick<UserOptions, "account"> };
+  /** A login without a secret needs a verified certificate that meets these rules. */
+  readonly certificateRules?: Pick<TlsRules, "pinnedCerts">;
   /** How long a connection may take to send CONNECT; 2 s by default, `tls.timeout` + 1 s with TLS. */
   readonly timeout?: Millis;
 }

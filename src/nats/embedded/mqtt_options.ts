@@ -1,5 +1,6 @@
 /** The options of the MQTT port. */
 import type { BrokerLimits } from "../../ports/mqtt.ts";
+import type { AccessFile } from "../../protocol/topic_rules.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { AuthorizationOptions, ClientTlsOptions } from "./embedded_nats_options.ts";
 
@@ -9,6 +10,10 @@ export interface MqttOptions extends BrokerLimits {
   readonly port: number;
   /** Absent: connections are not encrypted. */
   readonly tls?: ClientTlsOptions;
+  /** A second port. If there is one, `tls` applies only to it. */
+  readonly tlsPort?: { readonly host: string; readonly port: number; readonly authorization: AuthorizationOptions };
+  /** Restricts every client, in addition to its user's permissions. */
+  readonly accessFile?: AccessFile;
   /** The credentials for the MQTT port, and for MQTT on the WebSocket port. */
   readonly authorization: AuthorizationOptions;
   readonly webSocketAuthorization: AuthorizationOptions;

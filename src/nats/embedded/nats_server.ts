@@ -70,6 +70,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
       accountChanged: (name) => {
         reauthorizeAll(this.sessions.values(), name, clients);
         this.leaves.reauthorize(name);
+        if (this.mqtt !== undefined) this.mqtt.rightsVersion++;
         buses.applyAccount();
       },
       accountExpired: (name) => {

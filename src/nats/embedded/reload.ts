@@ -1,6 +1,7 @@
 /** Which options can change at run time, and how a change affects connected clients. */
 import type { Client, ClientHost } from "./clients/mod.ts";
 import { clientLimitOf, type ClientTlsOptions, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
+import type { Address } from "../../ports/network.ts";
 import { isLater } from "../../protocol/units.ts";
 import { effectiveCluster, fixedInCluster } from "./routes/mod.ts";
 import { ACCOUNT_EXPIRED, REVOCATION, tlsFault, USER_REVOKED } from "./security/mod.ts";
@@ -39,11 +40,15 @@ export function effectiveOptions(current: EmbeddedNatsOptions, next: EmbeddedNat
 }
 
 /** A WebSocket or MQTT port's address, its presence and its use of TLS cannot change. */
-function effectivePort<Port extends Pick<EmbeddedNatsOptions, "host" | "port" | "tls">>(
+function effectivePort<
+  Port extends Pick<EmbeddedNatsOptions, "host" | "port" | "tls"> & { readonly tlsPort?: Address },
+>(
   current: Port | undefined,
   next: Port | undefined,
 ): Port | undefined {
-  const isSame = current?.host === next?.host && (current?.port === next?.port || next?.port === 0) &&
+  const isKept = (old?: Address, now?: Address) =>
+    old?.host === now?.host && (old?.port === now?.port || now?.port === 0);
+  const isSame = isKept(current, next) && isKept(current?.tlsPort, next?.tlsPort) &&
     (current?.tls === undefined) === (next?.tls === undefined);
   return isSame ? next : current;
 }
@@ -92,7 +97,8 @@ export function expireAll(sessions: Iterable<Client>, account: string): void {
 function sameAuthorization(before: EmbeddedNatsOptions, after: EmbeddedNatsOptions): boolean {
   const said = ({ authorization, accounts, tls, webSocket, mqtt }: EmbeddedNatsOptions) => {
     const overWebSocket = [webSocket?.authorization ?? {}, webSocket?.tls?.verifyAndMap === true];
-    const overMqtt = [mqtt?.authorization, mqtt?.webSocketAuthorization, mqtt?.tls?.verifyAndMap];
+    const overMqtt = mqtt &&
+      [mqtt.authorization, mqtt.webSocketAuthorization, mqtt.tlsPort, mqtt.accessFile, mqtt.tls?.verifyAndMap];
     return JSON.stringify([authorization ?? {}, accounts ?? [], tls?.verifyAndMap === true, overWebSocket, overMqtt]);
   };
   return said(before) === said(after);

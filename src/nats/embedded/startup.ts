@@ -1,5 +1,5 @@
 /** Starts a NATS server: the client, MQTT, WebSocket and leaf ports, and then the routes. */
-import { type Listener, NetworkFailed } from "../../ports/network.ts";
+import { type Address, type Listener, NetworkFailed } from "../../ports/network.ts";
 import { demandsCertificates, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 import { loadLeaves } from "./leaves/mod.ts";
 import { loadOperatorMode } from "./operators/mod.ts";
@@ -13,7 +13,10 @@ import { loadMqtt } from "./mqtt/mod.ts";
 import type { MqttOptions } from "./mqtt_options.ts";
 
 /** The port could not be opened. */
-export class MqttPortFailed extends NetworkFailed {}
+export class MqttPortFailed extends NetworkFailed {
+  /** Whether it is the second port. */
+  isTlsPort = false;
+}
 
 /**
  * Starts a server, and resolves when clients can connect. They get INFO once `opening` has resolved. Rejects with
@@ -57,16 +60,24 @@ export async function startNatsServer(
 
 async function openMqttPort(
   server: NatsServer,
-  { host, port, tls }: MqttOptions,
+  { host, port, tls, tlsPort }: MqttOptions,
   opening: Promise<void>,
 ): Promise<void> {
   const { MqttPort } = await loadMqtt();
-  const listener = await server.network.listen({ host, port, upgradable: demandsCertificates(tls) }).catch((cause) => {
-    throw cause instanceof NetworkFailed ? new MqttPortFailed(cause.code, cause.message, { cause }) : cause;
+  const listen = (address: Address, upgradable: boolean) =>
+    server.network.listen({ host: address.host, port: address.port, upgradable }).catch((cause) => {
+      if (!(cause instanceof NetworkFailed)) throw cause;
+      throw Object.assign(new MqttPortFailed(cause.code, cause.message, { cause }), { isTlsPort: address === tlsPort });
+    });
+  const listener = await listen({ host, port }, tlsPort === undefined && demandsCertificates(tls));
+  const tlsListener = tlsPort && await listen(tlsPort, demandsCertificates(tls)).catch((error) => {
+    listener.close();
+    throw error;
   });
   server.clients.clientPorts.mqtt = new MqttPort({
     server: server.clients,
     listener: openFrom(opening, listener),
+    tlsListener: tlsListener && openFrom(opening, tlsListener),
     account: (name) => server.account(name),
     clusterName: () => server.clients.cluster.name,
     authenticatorOf: (options, type) => server.clients.clientPorts.authority.authenticatorOf(options, type),

@@ -92,6 +92,8 @@ export abstract class Client extends Session<ClientHost> implements Target {
   review: Admission["review"];
   proxyKey: Admission["proxyKey"];
   scope: Admission["scope"];
+  /** Valid for the credentials in the last CONNECT. */
+  matchedHash: Admission["matchedHash"];
   /** Whether a login is being checked. It becomes `outdated` if the users change meanwhile, and is then repeated. */
   login: "none" | "pending" | "outdated" = "none";
   /** Empty for a NATS client. */
@@ -149,6 +151,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
 
   /** Checks the credentials, and passes the result to `done`. Returns a promise if that is slow. */
   protected logIn(done: (admission: Admission | undefined) => void): Promise<void> | undefined {
+    this.matchedHash = undefined;
     const admission = this.server.clientPorts.authenticate(this);
     return isLater(admission) ? this.#awaitLogin(admission, done) : void done(admission);
   }
@@ -283,6 +286,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.review = admission.review;
     this.proxyKey = admission.proxyKey;
     this.scope = admission.scope;
+    this.matchedHash = admission.matchedHash;
     this.#admitted = true;
     if (this.subscriptions.size > this.claimedSubscriptionLimit) {
       return this.fail("maximum subscriptions exceeded", "Maximum Subscriptions Exceeded");

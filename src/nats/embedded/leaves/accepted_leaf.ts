@@ -7,7 +7,7 @@ import type { FrameParser } from "../../wire/parser.ts";
 import { Verb } from "../../wire/verbs.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
-import { type Admission, type Permissions, USER_EXPIRED } from "../security/mod.ts";
+import { type Admission, closeReasonOf, type Permissions, USER_EXPIRED } from "../security/mod.ts";
 import { hasWhitespace } from "../subjects/mod.ts";
 import { agreesOnS2, compressesAt } from "./compression.ts";
 import { Leaf, type LeafRegistry } from "./leaf.ts";
@@ -158,7 +158,7 @@ export class AcceptedLeaf extends Leaf {
 
   override refuse(): void {
     const reason = this.refusalReason === "" ? "" : `: ${this.refusalReason}`;
-    this.fail("Authorization Violation", "Authentication Failure", `Authorization Violation${reason}`);
+    this.fail("Authorization Violation", closeReasonOf(this.refusalReason), `Authorization Violation${reason}`);
   }
 
   protected override left(reason: string): void {

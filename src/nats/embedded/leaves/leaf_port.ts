@@ -7,7 +7,7 @@ import { demandsCertificates, type LeafCompression, type LeafPortOptions } from 
 import { ownUrls } from "../addresses.ts";
 import { acceptHandshake } from "../tls_handshake.ts";
 import { newNonce } from "../identity.ts";
-import { type Admission, type Authenticator, tlsFault } from "../security/mod.ts";
+import type { Admission, Authenticator } from "../security/mod.ts";
 import { AcceptedLeaf, type LeafAcceptor } from "./accepted_leaf.ts";
 import { DEFAULT_COMPRESSION } from "./compression.ts";
 import type { LeafRegistry } from "./leaf.ts";
@@ -22,8 +22,6 @@ const AUTH_TIMEOUT: Millis = 2_000;
 const MAX_UNAUTHENTICATED = 256;
 const CLIENT_CREDENTIALS_NEEDED = '"leafnodes" names no users, so a leaf node needs the credentials of a client: ' +
   'add them to its remote, or set "authorization" in "leafnodes" on this server';
-const CERTIFICATE_NEEDED = "the leaf port requires a certificate, and this leaf node showed none that fits to the " +
-  'WebSocket port: set "verify" in "websocket.tls", or "authorization" in "leafnodes"';
 
 export interface LeafPortDependencies {
   readonly listener: Listener;
@@ -123,15 +121,6 @@ export class LeafPort implements LeafAcceptor {
     const explain = (reason: string) => leaf.refusalReason = reason;
     if (this.#options.usesClientCredentials === true) explain(CLIENT_CREDENTIALS_NEEDED);
     const authenticator = connection.isWebSocket === true ? this.#webSocketAuthorization : this.#authorization;
-    const { tls = {} } = this.#options;
-    // Where a certificate is all that the leaf port asks for, the WebSocket port must not be a way around it.
-    if (connection.isWebSocket === true && !authenticator.configured && demandsCertificates(tls)) {
-      const { pinnedCerts = [] } = tls;
-      if (connection.tls?.peer === undefined || tlsFault(connection.tls, { pinnedCerts }) !== undefined) {
-        explain(CERTIFICATE_NEEDED);
-        return undefined;
-      }
-    }
     // Older leaf nodes send the token in `nats://token@host` only as a user name.
     const token = request.token || (request.password === "" ? request.user : "");
     return authenticator.check({

@@ -20,6 +20,7 @@ import { connackProperties, connectRefusal, keepAliveOf, sessionExpiryOf } from 
 import { Deliveries } from "./deliveries.ts";
 import type { Established } from "./established.ts";
 import { Filters } from "./filters.ts";
+import type { Logins } from "./logins.ts";
 import { MqttTransport, NO_BROKER } from "./mqtt_transport.ts";
 import { Publishes } from "./publishes.ts";
 import { admitMessage, mayPublish, type Refusal } from "./rights.ts";
@@ -31,7 +32,7 @@ const WINDOW_BYTES = 4 * 1024 * 1024;
 const BUFFERS: BufferSizes = { ...CLIENT_BUFFERS, first: 256 };
 const TAKEN_OVER = "another connection has the same client id";
 
-export type ClientPort = Established["port"] & { readonly uplink: Uplink; uniqueId(): string };
+export type ClientPort = Established["port"] & { readonly uplink: Uplink; readonly logins: Logins; uniqueId(): string };
 
 interface Handlers {
   readonly requests: BrokerRequests;
@@ -71,7 +72,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
 
   /** After a reload, the will and the shared subscriptions follow the new permissions. */
   override admit(admission: Admission): void {
-    super.admit(admission);
+    super.admit(this.#port.logins.restricted(admission, this.mqttClientId));
     this.#handlers?.filters.restrictGroups();
     this.#checkWill();
   }
@@ -124,7 +125,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
 
   #connect(packet: ConnectPacket): void {
     this.maxPacketSize = packet.maxPacketSize;
-    this.mqttClientId = packet.clientId;
+    this.mqttClientId = packet.clientId || this.#port.uniqueId();
     Object.assign(this.request, { user: packet.user, password: packet.password });
     this.introduced();
     const refusal = connectRefusal(packet, this.#port.options);
@@ -148,7 +149,6 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     if (will !== undefined && "reason" in will) return this.disconnect(will);
     this.#willSubject = will?.subject;
     this.#endsWithConnection = packet.sessionExpiry === 0;
-    this.mqttClientId ||= port.uniqueId();
     const requests = new BrokerRequests(port.uplink, this, {
       account: this.account.name,
       clientId: this.mqttClientId,

@@ -1,6 +1,7 @@
 /** The MQTT port of one server: it accepts connections, links them to the broker, and hosts the broker on the leader. */
 import { type Cancel, sleep } from "../../../ports/clock.ts";
 import type { AccountTap, MqttHost, NodeListener } from "../../../ports/mqtt.ts";
+import type { SessionRights } from "../../../ports/mqtt_rights.ts";
 import type { Address, Connection, Listener } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import { required } from "../../../protocol/assert.ts";
@@ -17,6 +18,7 @@ import type { MqttOptions } from "../mqtt_options.ts";
 import type { Authenticator, ConnectionType, Credentials } from "../security/mod.ts";
 import { secure } from "../tls_handshake.ts";
 import { BrokerLinks } from "./broker_links.ts";
+import { Logins } from "./logins.ts";
 import { type ClientPort, MqttClient } from "./mqtt_client.ts";
 import { Names } from "./names.ts";
 import { NodeChannel, TICK } from "./node_channel.ts";
@@ -30,6 +32,8 @@ const FAREWELL_POLL_INTERVAL: Millis = 5;
 export interface MqttPortDependencies {
   readonly server: AcceptingServer & { readonly serverId: string; uniqueId(): string };
   readonly listener: Listener;
+  /** For {@link MqttOptions.tlsPort}. */
+  readonly tlsListener: Listener | undefined;
   account(name: string): Account;
   /** `undefined` for a server without routes. */
   clusterName(): string | undefined;
@@ -41,10 +45,12 @@ export class MqttPort implements MqttHost, ClientPort {
   readonly names = new Names();
   readonly uplink: Uplink;
   dropped = 0;
+  logins: Logins;
+  rightsVersion = 0;
+  readonly #tlsAcceptor: ClientAcceptor | undefined;
   readonly #deps: MqttPortDependencies;
   readonly #channel: NodeChannel | undefined;
   readonly #rate: ConnectionRate;
-  #authenticators: readonly [direct: Authenticator, overWebSocket: Authenticator];
   #links: BrokerLinks | undefined;
   #cancelTick: Cancel | undefined;
   #isStopping = false;
@@ -52,13 +58,15 @@ export class MqttPort implements MqttHost, ClientPort {
   constructor(deps: MqttPortDependencies) {
     const { server, server: { clock, delivery, limits, serverId } } = deps;
     this.#deps = deps;
-    this.#authenticators = this.#currentAuthenticators();
+    this.logins = this.#currentLogins();
     const { group, node = serverId } = this.options;
     this.#channel = server.options.cluster &&
       new NodeChannel({ account: deps.account(MQTT_ACCOUNT), clock, delivery, limits, serverId, group });
     this.uplink = new Uplink(this.#channel, { node, process: serverId });
     this.#rate = new ConnectionRate(clock, server.log);
-    this.acceptor = new ClientAcceptor(deps.listener, server, (connection) => this.#handshake(connection));
+    const { listener, tlsListener } = deps;
+    this.acceptor = new ClientAcceptor(listener, server, (each) => this.#handshake(each, tlsListener === undefined));
+    this.#tlsAcceptor = tlsListener && new ClientAcceptor(tlsListener, server, (each) => this.#handshake(each, true));
     this.#tickLater();
   }
 
@@ -76,7 +84,14 @@ export class MqttPort implements MqttHost, ClientPort {
 
   /** For example `mqtt://127.0.0.1:1883`. */
   get url(): string {
-    return `${this.options.tls === undefined ? "mqtt" : "mqtts"}://${hostPort(this.address.host, this.address.port)}`;
+    const isPlain = this.options.tls === undefined || this.#tlsAcceptor !== undefined;
+    return `${isPlain ? "mqtt" : "mqtts"}://${hostPort(this.address.host, this.address.port)}`;
+  }
+
+  /** `undefined` without a second port. */
+  get tlsUrl(): string | undefined {
+    const address = this.#tlsAcceptor?.address;
+    return address && `mqtts://${hostPort(address.host, address.port)}`;
   }
 
   get connections(): number {
@@ -95,10 +110,6 @@ export class MqttPort implements MqttHost, ClientPort {
     return this.#deps.server.uniqueId();
   }
 
-  authenticatorOf({ isWebSocket }: Connection): Authenticator {
-    return this.#authenticators[isWebSocket === true ? 1 : 0];
-  }
-
   /** MQTT has only a user name and a password, so the password is also the token or the bearer JWT. */
   credentialsOf(given: Credentials): Credentials {
     const isJwt = given.password.startsWith("eyJ") && isUserJwt(given.password);
@@ -108,7 +119,12 @@ export class MqttPort implements MqttHost, ClientPort {
 
   /** Applies the server's current options. */
   reload(): void {
-    this.#authenticators = this.#currentAuthenticators();
+    this.logins = this.#currentLogins();
+    this.rightsVersion++;
+  }
+
+  rightsOf(account: string, login: string, clientId: string): SessionRights | undefined {
+    return this.logins.rightsOf(login, this.#deps.account(account), clientId);
   }
 
   /** Serves a connection whose TLS or WebSocket handshake is complete. */
@@ -151,32 +167,31 @@ export class MqttPort implements MqttHost, ClientPort {
     while (this.uplink.attachments.size > 0 && clock.now() < deadline) await sleep(clock, FAREWELL_POLL_INTERVAL);
   }
 
-  /** Resolves when the port is free. */
-  close(): Promise<void> {
+  /** Stops accepting. Handshakes in progress continue. */
+  stop(): void {
+    this.acceptor.stop();
+    this.#tlsAcceptor?.stop();
+  }
+
+  /** Resolves when the ports are free. */
+  async close(): Promise<void> {
     this.#isStopping = true;
     this.#cancelTick?.();
     this.#rate.close();
-    return this.acceptor.close();
+    await Promise.all([this.acceptor.close(), this.#tlsAcceptor?.close()]);
   }
 
-  async #handshake(connection: Connection): Promise<undefined> {
-    const { tls } = this.options;
+  async #handshake(connection: Connection, usesTls: boolean): Promise<undefined> {
+    const tls = usesTls ? this.options.tls : undefined;
     if (tls === undefined) this.accept(connection);
     else if (!this.#rate.admits(tls.connectionRateLimit ?? 0)) void connection.close();
     else this.accept(await secure(connection, { network: this.#deps.server.network, tls }));
     return undefined;
   }
 
-  #currentAuthenticators(): readonly [Authenticator, Authenticator] {
-    const { authorization, webSocketAuthorization, tls } = this.options;
-    const webSocketTls = this.#deps.server.options.webSocket?.tls;
-    return [
-      this.#deps.authenticatorOf({ authorization, ...(tls && { tls }) }, "MQTT"),
-      this.#deps.authenticatorOf(
-        { authorization: webSocketAuthorization, ...(webSocketTls && { tls: webSocketTls }) },
-        "MQTT_WS",
-      ),
-    ];
+  #currentLogins(): Logins {
+    const { server: { clock, options: { webSocket } }, authenticatorOf } = this.#deps;
+    return new Logins({ clock, options: this.options, webSocketTls: webSocket?.tls, authenticatorOf });
   }
 
   #tickLater(): void {

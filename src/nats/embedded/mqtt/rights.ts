@@ -93,7 +93,7 @@ export function deniedIn(user: User, filter: string): string[] | undefined {
 export function admitDelivery({ permissions }: User, name: Name, { group, message }: Delivery): boolean {
   if (permissions === undefined) return true;
   const queue = queueOf(group);
-  if (!permissions.maySubscribe(name.byteText, queue)) return false;
+  if (!permissions.mayRead(name.byteText, queue)) return false;
   if (message.storedSubject !== undefined && permissions.denies(message.storedSubject, queue)) return false;
   const reply = permissions.rules.responses && responseSubjectOf(message.properties);
   if (reply !== undefined) permissions.allowReply(byteTextOf(reply));

@@ -97,6 +97,22 @@ export function calloutRights(
   };
 }
 
+/** Returns the rules of a stored login's claims, or `undefined` if they are invalid. */
+export function recalledRules(
+  claims: Fields,
+  defaults: PermissionRules | undefined,
+  scope?: RightsContext["scope"],
+): PermissionRules | undefined {
+  const values = scope &&
+    { name: claims.text("name"), subject: claims.text("subject"), tags: claims.texts("tags"), account: scope.account };
+  try {
+    return rulesOf(scope?.rights ?? claims, values) ?? defaults ?? {};
+  } catch (cause) {
+    if (cause instanceof RangeError) return undefined;
+    throw cause;
+  }
+}
+
 /** Returns why a user's claims do not allow this connection, if they do not. */
 export function connectionFault(
   rights: Fields,

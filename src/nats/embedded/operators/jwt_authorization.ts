@@ -6,11 +6,11 @@ import type { Awaitable } from "../../../protocol/units.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
-import type { Admission, Authenticator, ConnectionType, LoginAttempt } from "../security/mod.ts";
+import type { Admission, Authenticator, ConnectionType, LoginAttempt, StoredLogin } from "../security/mod.ts";
 import { Permissions, REVOCATION, withoutReserved } from "../security/mod.ts";
 import { type AccountClaims, isCurrent, isRevoked, limitOf } from "./account_claims.ts";
 import type { ClaimedAccounts } from "./claimed_accounts.ts";
-import { calloutRights, type Callouts, connectionFault, inCalloutAccount } from "./callouts.ts";
+import { calloutRights, type Callouts, connectionFault, inCalloutAccount, recalledRules } from "./callouts.ts";
 import { USER_CLAIMS } from "./claim_types.ts";
 import { secondsLeft } from "./times_of_day.ts";
 import { rulesOf } from "./user_rules.ts";
@@ -52,6 +52,15 @@ export class JwtAuthorization implements Authenticator {
 
   anonymous(): undefined {
     return undefined;
+  }
+
+  /** Expiry does not count, because the client can return with a renewed JWT. */
+  recall({ account: { name }, claims }: StoredLogin): PermissionRules | undefined {
+    const account = this.#deps.accounts.get(name);
+    if (account === undefined || claims === undefined || !account.signers.has(claims.text("issuer"))) return undefined;
+    if (isRevoked(account.revoked, claims.text("subject"), claims.number("issuedAt"))) return undefined;
+    const rights = account.signers.get(claims.text("issuer"));
+    return recalledRules(claims, account.defaultPermissions, rights && { rights, account });
   }
 
   /** The server cannot know which JWTs have been issued. */
@@ -127,6 +136,7 @@ export class JwtAuthorization implements Authenticator {
       account: this.#deps.account(account.key),
       permissions: this.#permissions(rules),
       user: claims.subject,
+      claims,
       scope: account.scopeTexts.get(claims.issuer),
       limits: {
         maxSubscriptions: Math.min(limit("subs"), account.connectionLimits.maxSubscriptions),
@@ -185,6 +195,7 @@ export class JwtAuthorization implements Authenticator {
     const admission = {
       ...(sentinel.until === undefined ? {} : { until: sentinel.until }),
       ...{ ...rights, account: this.#deps.account(key), user: claims.name || sentinel.user },
+      claims,
       scope: account.scopeTexts.get(claims.issuer),
       limits: {
         maxSubscriptions: Math.min(rights.limits.maxSubscriptions, account.connectionLimits.maxSubscriptions),

@@ -2,6 +2,9 @@
 import type { Account } from "../delivery/mod.ts";
 import type { PeerCertificate, TlsInfo } from "../../../ports/network.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
+import type { Claims } from "../../../protocol/nats_jwt.ts";
+import type { Fields } from "../../../protocol/unchecked_fields.ts";
+import type { PermissionRules } from "../embedded_nats_options.ts";
 import type { Permissions } from "./permissions.ts";
 
 /** The `-ERR` text and the close reason for expired credentials. */
@@ -63,10 +66,20 @@ export interface LoginAttempt {
   readonly peer?: LoginPeer;
   /** Its IP address. */
   readonly address?: string;
+  /** See {@link Admission.matchedHash}. */
+  readonly matchedHash?: string | undefined;
   /** Whether a trusted proxy has signed the nonce. */
   readonly isProxied?: boolean;
   /** Called before a refusal whose cause the log should name. The peer is never told. */
   readonly explain?: (reason: string) => void;
+}
+
+/** An earlier login, without its secret. */
+export interface StoredLogin {
+  readonly user: string;
+  readonly account: Account;
+  /** If a JWT has granted it: `issuer`, `subject`, `issuedAt`, `name`, `tags`, and the permissions. */
+  readonly claims: Fields | undefined;
 }
 
 /** Authenticates the connections of one port. */
@@ -87,6 +100,8 @@ export interface Authenticator {
   anonymous(): Admission | undefined;
   /** Checks credentials. Returns `undefined` for a refusal. */
   check(attempt: LoginAttempt): Awaitable<Admission | undefined>;
+  /** Returns the rules that an earlier login has now, or `undefined` if its user is gone. */
+  recall(login: StoredLogin): PermissionRules | undefined;
   /** Whether some user of an account may connect and publish to a subject. */
   someoneMayPublish(subject: string, account: Account): boolean;
 }
@@ -115,6 +130,10 @@ export interface Admission {
   readonly user: string;
   /** Limits from the user's and the account's JWT. `Infinity` means unlimited, and 0 allows nothing. */
   readonly limits?: { readonly maxSubscriptions: number; readonly maxPayload: number };
+  /** The hash that the password has matched. A reload does not compute it again, so that new rights apply at once. */
+  readonly matchedHash?: string;
+  /** The claims of the JWT that has granted the login. */
+  readonly claims?: Claims;
   /** The scope of the key that has signed the user. A change closes the connection. */
   readonly scope?: string | undefined;
   /** When the credentials expire, on the monotonic clock. */

@@ -7,18 +7,27 @@ import {
   type Credentials,
   type LoginAttempt,
   PROXY_REQUIRED,
+  type StoredLogin,
 } from "./admission.ts";
 import type { AuthorizationOptions, NkeyUserOptions, PermissionRules, UserOptions } from "../embedded_nats_options.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { PasswordHasher } from "../../../ports/password_hasher.ts";
 import type { PeerCertificate } from "../../../ports/network.ts";
-import { isHash, samePassword } from "./passwords.ts";
+import { isHash } from "../../../protocol/password_hashes.ts";
+import { samePassword } from "./passwords.ts";
+import { tlsFault } from "./tls_rules.ts";
 import { Permissions } from "./permissions.ts";
-import { bestName } from "./distinguished_names.ts";
+import { bestName, commonNameOf } from "./distinguished_names.ts";
 import { signed } from "./nkeys.ts";
 import { overlap } from "../../../protocol/subjects.ts";
 import { covers } from "../subjects/mod.ts";
+
+const NO_USERS = 'this port has no users, and "mqtt" forbids anonymous logins: add "users" to "authorization"';
+const CERTIFIED_USER = "a certificate identifies this user, so it can log in only at a port that maps certificates";
+const UNKNOWN_NAME = 'the common name of the certificate is not a user: add it to "users", or set "acl_file"';
+const CERTIFICATE_NEEDED = "the protocol's own port requires a certificate, and this connection has none that fits: " +
+  'set "verify" in "websocket.tls", or log in with a password';
 
 export interface AuthorizationDependencies {
   readonly clock: Clock;
@@ -49,7 +58,7 @@ export class Authorization implements Authenticator {
 
   get configured(): boolean {
     return this.#options.user !== undefined || this.#options.token !== undefined || this.#users.size > 0 ||
-      this.#nkeys.size > 0;
+      this.#nkeys.size > 0 || this.#options.isClosed === true;
   }
 
   get required(): boolean {
@@ -61,7 +70,7 @@ export class Authorization implements Authenticator {
   }
 
   knows(name: string): boolean {
-    return this.#users.has(name) || this.#nkeys.has(name) || this.#options.user === name;
+    return this.#userNamed(name) !== undefined || this.#nkeys.has(name) || this.#options.user === name;
   }
 
   /** The text is the Go server's, because scripts that block addresses search for it. */
@@ -78,24 +87,34 @@ export class Authorization implements Authenticator {
 
   /** Returns a promise if a hash or a signature must be computed. */
   check(attempt: LoginAttempt): Awaitable<Admission | undefined> {
-    if (!this.configured) return this.anonymous();
+    if (!this.configured) return this.#lacksCertificate(attempt) ? undefined : this.anonymous();
     const { request } = attempt;
     const guest = this.#guest;
-    if (guest !== undefined && !this.#deps.mapCertificates && hasNoCredentials(request)) {
-      return mayLogIn(guest, attempt) ? this.#admit(guest, guest.user) : undefined;
+    if (guest !== undefined && !this.#mapsCertificates && hasNoCredentials(request)) {
+      return mayLogIn(guest, attempt) && !this.#lacksCertificate(attempt) ? this.#admit(guest, guest.user) : undefined;
     }
     if (request.nkey !== "" && this.#nkeys.size > 0) return this.#checkNkey(attempt);
-    if (this.#users.size > 0) return this.#checkUser(attempt);
+    if (this.#users.size > 0 || this.#options.commonNames !== undefined) return this.#checkUser(attempt);
     const { token, user, password } = this.#options;
-    if (token !== undefined) return this.#checkPassword(token, request.token, { user: "" });
+    if (token !== undefined) return this.#checkPassword(token, request.token, { user: "" }, attempt);
+    if (user === undefined && this.#nkeys.size === 0) attempt.explain?.(NO_USERS);
     if (user === undefined || request.user !== user) return undefined;
-    return this.#checkPassword(password ?? "", request.password, { user });
+    return this.#checkPassword(password ?? "", request.password, { user }, attempt);
+  }
+
+  recall({ user: name, account }: StoredLogin): PermissionRules | undefined {
+    const { user: single, token, anonymous } = this.#options;
+    const isShared = !this.configured || name === (token === undefined ? single : "");
+    const unlisted = isShared ? { user: name } : name === "" ? anonymous && { user: name, ...anonymous } : undefined;
+    const user: UserOptions | NkeyUserOptions | undefined = unlisted ?? this.#nkeys.get(name) ?? this.#userNamed(name);
+    if (user === undefined || user.barred === true || this.#deps.account(user.account) !== account) return undefined;
+    return user.permissions ?? this.#options.defaultPermissions ?? {};
   }
 
   /** Whether a direct connection names a user with `proxy_required`, whatever its password or signature. */
   lacksProxy({ request, certificate, isProxied }: LoginAttempt): boolean {
     const named = hasNoCredentials(request) ? this.#guest : this.#users.get(request.user);
-    const user = this.#deps.mapCertificates ? this.#userOf(certificate) : named;
+    const user = this.#mapsCertificates ? this.#userOf(certificate) : named;
     return isProxied !== true && (this.#nkeys.get(request.nkey) ?? user)?.proxyRequired === true;
   }
 
@@ -116,9 +135,27 @@ export class Authorization implements Authenticator {
   }
 
   get #guest(): UserOptions | undefined {
-    const name = this.#options.noAuthUser;
-    const user = name === undefined ? undefined : this.#users.get(name) ?? this.#nkeys.get(name);
-    return name === undefined || user === undefined || user.barred === true ? undefined : { ...user, user: name };
+    const { noAuthUser: name, anonymous } = this.#options;
+    if (name === undefined) return anonymous && { ...anonymous, user: "" };
+    const user = this.#users.get(name) ?? this.#nkeys.get(name);
+    return user === undefined || user.barred === true ? undefined : { ...user, user: name };
+  }
+
+  get #mapsCertificates(): boolean {
+    return this.#deps.mapCertificates || this.#options.commonNames !== undefined;
+  }
+
+  #userNamed(user: string): UserOptions | undefined {
+    const unlisted = this.#options.commonNames?.unlisted;
+    return this.#users.get(user) ?? (unlisted === undefined || user === "" ? undefined : { ...unlisted, user });
+  }
+
+  /** For a login without a secret. */
+  #lacksCertificate({ peer, explain }: LoginAttempt): boolean {
+    const rules = this.#options.certificateRules;
+    if (rules === undefined || (peer?.tls?.peer !== undefined && tlsFault(peer.tls, rules) === undefined)) return false;
+    explain?.(CERTIFICATE_NEEDED);
+    return true;
   }
 
   async #checkNkey(attempt: LoginAttempt): Promise<Admission | undefined> {
@@ -129,15 +166,24 @@ export class Authorization implements Authenticator {
   }
 
   #checkUser(attempt: LoginAttempt): Awaitable<Admission | undefined> {
-    const { request, certificate } = attempt;
-    const user = this.#deps.mapCertificates ? this.#userOf(certificate) : this.#users.get(request.user);
+    const { request, certificate, peer, explain } = attempt;
+    const user = this.#mapsCertificates ? this.#userOf(certificate) : this.#users.get(request.user);
+    const usesCommonName = this.#options.commonNames !== undefined;
+    if (user === undefined && usesCommonName) explain?.(UNKNOWN_NAME);
     if (user === undefined || !mayLogIn(user, attempt)) return undefined;
-    return this.#checkPassword(user.password ?? "", request.password, user);
+    // The in-process buses have no peer, and need no secret.
+    if (user.needsCertificate === true && !this.#mapsCertificates && peer !== undefined) {
+      return void explain?.(CERTIFIED_USER);
+    }
+    // Devices keep sending the password that they had before their certificate.
+    if (usesCommonName && !user.password) return this.#admit(user, user.user);
+    return this.#checkPassword(user.password ?? "", request.password, user, attempt);
   }
 
   /** Returns the first user that the certificate names: by e-mail, DNS name, URI, then subject. */
   #userOf(certificate: PeerCertificate | undefined): UserOptions | undefined {
     if (certificate === undefined) return undefined;
+    if (this.#options.commonNames !== undefined) return this.#userNamed(commonNameOf(certificate) ?? "");
     for (const name of [...certificate.emails, ...certificate.dnsNames, ...certificate.uris]) {
       const user = this.#users.get(name);
       if (user !== undefined) return user;
@@ -146,9 +192,16 @@ export class Authorization implements Authenticator {
     return name === undefined ? undefined : this.#users.get(name);
   }
 
-  #checkPassword(configured: string, given: string, user: UserOptions): Awaitable<Admission | undefined> {
-    const same = samePassword(configured, given, this.#deps.passwords!);
-    const admission = (right: boolean) => right ? this.#admit(user, user.user) : undefined;
+  #checkPassword(
+    configured: string,
+    given: string,
+    user: UserOptions,
+    attempt: LoginAttempt,
+  ): Awaitable<Admission | undefined> {
+    if (configured === "" && this.#lacksCertificate(attempt)) return undefined;
+    const same = configured === attempt.matchedHash || samePassword(configured, given, this.#deps.passwords!);
+    const matched = isHash(configured) ? { matchedHash: configured } : {};
+    const admission = (right: boolean) => right ? { ...this.#admit(user, user.user), ...matched } : undefined;
     return isLater(same) ? same.then(admission) : admission(same);
   }
 

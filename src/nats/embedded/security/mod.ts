@@ -12,12 +12,14 @@ export type {
   LoginAttempt,
   LoginPeer,
   OwnLogin,
+  StoredLogin,
 } from "./admission.ts";
 export { Authorization, hasNoCredentials, withoutReserved } from "./authorization.ts";
 export { cookieCredentials } from "./cookies.ts";
 export { DenyList } from "./deny_list.ts";
 export { bestName } from "./distinguished_names.ts";
-export { isHash, samePassword } from "./passwords.ts";
+export { isHash } from "../../../protocol/password_hashes.ts";
+export { samePassword } from "./passwords.ts";
 export { originFault } from "./origins.ts";
 export { tlsFault } from "./tls_rules.ts";
 export { Permissions, REPLY_EXPIRY } from "./permissions.ts";

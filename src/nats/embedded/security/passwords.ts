@@ -1,13 +1,7 @@
-/** Compares passwords and tokens with what is configured, plain or bcrypt. */
+/** Compares passwords and tokens with what is configured, plain or hashed. */
 import type { Awaitable } from "../../../protocol/units.ts";
+import { isHash } from "../../../protocol/password_hashes.ts";
 import type { PasswordHasher } from "../../../ports/password_hasher.ts";
-
-const BCRYPT = /^\$2[abxy]\$\d{2}\$.{53}$/;
-
-/** Whether a configured password or token is a hash. */
-export function isHash(configured: string | undefined): boolean {
-  return configured !== undefined && BCRYPT.test(configured);
-}
 
 /** Whether `given` matches the configured secret. A hash is compared asynchronously, and never matches its own text. */
 export function samePassword(configured: string, given: string, hasher: PasswordHasher): Awaitable<boolean> {

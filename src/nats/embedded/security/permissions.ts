@@ -3,6 +3,7 @@ import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { covers, type NatsSubscription, splitEntry, wireEntries, withoutDomain } from "../subjects/mod.ts";
+import { AccessList } from "./access_list.ts";
 import { DenyList } from "./deny_list.ts";
 import type { Message } from "../message.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -36,6 +37,7 @@ export class Permissions {
   readonly #publishDeny: DenyList;
   readonly #subscribeAllow: readonly SubscribeEntry[] | undefined;
   readonly #subscribeDeny: DenyList;
+  readonly #ordered: AccessList | undefined;
   readonly #maxReplies: number;
   readonly #expiry: Millis;
   /** The reply subjects that may be published to; `undefined` without a response permission. */
@@ -56,6 +58,7 @@ export class Permissions {
     const subscribe = wireEntries(rules.subscribe?.allow).map(splitEntry);
     this.#subscribeAllow = subscribe.length > 0 ? subscribe : undefined;
     this.#subscribeDeny = new DenyList(rules.subscribe?.deny);
+    this.#ordered = rules.ordered && new AccessList(rules.ordered);
     this.#replies = rules.responses === undefined ? undefined : new Map();
     this.#maxReplies = rules.responses?.max ?? 1;
     this.#expiry = rules.responses?.expires ?? REPLY_EXPIRY;
@@ -85,7 +88,8 @@ export class Permissions {
     const alias = withoutDomain(subject, domainPrefix);
     const applies = (entry: ByteText) => matches(entry, subject) || (alias !== undefined && matches(entry, alias));
     const isDenied = this.#publishDeny.denies(subject) || (alias !== undefined && this.#publishDeny.denies(alias));
-    const allowed = (this.#publishAllow?.some(applies) ?? true) && !isDenied;
+    const allowed = (this.#publishAllow?.some(applies) ?? true) && !isDenied &&
+      this.#ordered?.permits("write", subject) !== false;
     if (this.#published.size >= MAX_REMEMBERED) this.#published.clear();
     this.#published.set(subject, allowed);
     return allowed;
@@ -94,6 +98,11 @@ export class Permissions {
   /** Whether a subscription may be made; `queue` is its group. */
   maySubscribe(subject: ByteText, queue: ByteText | undefined): boolean {
     return this.#subscriptionAllowed(subject, queue) && !this.#subscribeDeny.covers(subject, queue);
+  }
+
+  /** Whether a message may be delivered, whichever subscription it is for. */
+  mayRead(subject: ByteText, queue: ByteText | undefined): boolean {
+    return this.maySubscribe(subject, queue) && this.#ordered?.permits("read", subject) !== false;
   }
 
   /** Whether a message that matches a subscription may be delivered. */

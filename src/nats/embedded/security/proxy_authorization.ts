@@ -1,7 +1,7 @@
 /** Trusted proxies. A proxy vouches for a connection by adding its own signature of the nonce to CONNECT. */
 import type { Awaitable } from "../../../protocol/units.ts";
 import type { Account } from "../delivery/mod.ts";
-import type { ProxyOptions } from "../embedded_nats_options.ts";
+import type { PermissionRules, ProxyOptions } from "../embedded_nats_options.ts";
 import {
   type Admission,
   type Authenticator,
@@ -9,6 +9,7 @@ import {
   type LoginAttempt,
   PROXY_NOT_TRUSTED,
   PROXY_REQUIRED,
+  type StoredLogin,
 } from "./admission.ts";
 import { loadVerifier } from "./nkeys.ts";
 
@@ -50,6 +51,10 @@ export class ProxyAuthorization implements Authenticator {
 
   anonymous(): Admission | undefined {
     return this.#options.isRequired ? undefined : this.#inner.anonymous();
+  }
+
+  recall(login: StoredLogin): PermissionRules | undefined {
+    return this.#inner.recall(login);
   }
 
   someoneMayPublish(subject: string, account: Account): boolean {

@@ -17,6 +17,7 @@ import { AccountConnections } from "./account_connections.ts";
 import type { RemoteLatency } from "../imports/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
 import type { Message } from "../message.ts";
+import { closeReasonOf } from "../security/mod.ts";
 import { textMessage } from "../text_message.ts";
 import { clientView, leafView, serverView } from "./event_texts.ts";
 import { inOneLine, longReply } from "./long_reply.ts";
@@ -206,7 +207,7 @@ export class SystemAccount {
   /** Publishes an authentication error. */
   refused(client: Client): void {
     const subject = `$SYS.SERVER.${this.#server.serverId}.CLIENT.AUTH.ERR`;
-    this.#tell(subject, "client_disconnect", () => ending(client, "Authentication Failure"));
+    this.#tell(subject, "client_disconnect", () => ending(client, closeReasonOf(client.refusalReason)));
   }
 
   /** Returns the event for the service's account. The system account hears of clients through {@link refused}. */
@@ -215,7 +216,7 @@ export class SystemAccount {
     const facts = { client, sent: none, received: none };
     if (client.kind === "Leafnode") {
       const subject = `$SYS.SERVER.${this.#server.serverId}.CLIENT.AUTH.ERR`;
-      this.#tell(subject, "client_disconnect", () => ({ ...facts, reason: "Authentication Failure" }));
+      this.#tell(subject, "client_disconnect", () => ({ ...facts, reason: closeReasonOf(reason) }));
     }
     const event = this.#event("client_disconnect", { ...facts, reason });
     return textMessage(utf8("$SYS.ACCOUNT.CLIENT.AUTH.ERR"), utf8(JSON.stringify(event)));
