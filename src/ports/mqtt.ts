@@ -47,10 +47,10 @@ export interface ReachedStream {
 /** Follows one message to the streams that this server leads. */
 export interface StreamWatch {
   /**
-   * Only the admitted streams get the message. That leaves out the followers, which would otherwise replay it to all
-   * streams after a leader change.
+   * Who gets the message: only the admitted streams, also the other subscribers on this server, or everybody. The first
+   * two leave out the followers, which replay a message that no stream has decided after a leader change.
    */
-  readonly isRepeat: boolean;
+  readonly audience: "streams" | "local" | "all";
   /** Called before the stream receives the message, with the reply subject that it will see. */
   admits(stream: ReachedStream, reply: ByteText): boolean;
 }
@@ -65,6 +65,13 @@ export interface AccountTap {
   streamsOf(subject: string): readonly ReachedStream[];
   /** Publishes without applying mappings. */
   publish(subject: string, payload: Uint8Array, parts: NatsParts, watch?: StreamWatch): void;
+  /** Publishes to the admitted streams only. The result passes the same message to the recipients that were left out. */
+  publishToStreams(
+    subject: string,
+    payload: Uint8Array,
+    parts: NatsParts,
+    admits: StreamWatch["admits"],
+  ): (watch: StreamWatch) => void;
   /** Whether a message on the subject would have another recipient than this tap. */
   isHeard(subject: string): boolean;
   close(): void;

@@ -17,6 +17,9 @@ import {
 } from "./packets.ts";
 import { FORWARDED, NO_PROPERTIES, numberIn, type Properties, Property, readProperties } from "./properties.ts";
 
+/** A Mosquitto bridge sets this bit of the protocol level. */
+const BRIDGE_BIT = 0x80;
+
 const OF_CONNECT = [
   Property.sessionExpiry,
   Property.receiveMaximum,
@@ -132,6 +135,7 @@ function readPublish(reader: FieldReader, first: number, version: Version): Publ
     properties: properties.forwarded,
     qos,
     retain: (first & 1) !== 0,
+    isDuplicate: (first & 8) !== 0,
     lifetime: hasProperties ? numberIn(properties, Property.messageExpiry) : undefined,
     topicAlias: hasProperties ? numberIn(properties, Property.topicAlias) : undefined,
   };
@@ -171,17 +175,15 @@ function positive(properties: Properties, id: Parameters<typeof numberIn>[1]): n
   return value === 0 ? violation(`property ${id} is 0`) : value;
 }
 
-function readVersion(reader: FieldReader): Version {
-  const name = reader.text();
-  // A Mosquitto bridge sets the highest bit, and connects without it when that is refused.
-  const level = reader.byte();
+function versionOf(name: string, level: number): Version {
   if (name !== "MQTT" && name !== "MQIsdp") malformed("the protocol name is not MQTT");
   if (name === "MQTT" ? level === 4 || level === 5 : level === 3) return level as Version;
   throw new BadPacket(Reason.unsupportedVersion, `protocol level ${level} is unknown: use MQTT 3.1, 3.1.1 or 5.0`);
 }
 
 function readConnect(reader: FieldReader, onVersion?: (version: Version) => void): ConnectPacket {
-  const version = readVersion(reader);
+  const [name, level] = [reader.text(), reader.byte()];
+  const version = versionOf(name, level & ~BRIDGE_BIT);
   onVersion?.(version);
   const flags = reader.byte();
   const has = (bit: number) => (flags & bit) !== 0;
@@ -192,7 +194,10 @@ function readConnect(reader: FieldReader, onVersion?: (version: Version) => void
   const cleanStart = has(0x02);
   return {
     type: PacketType.connect,
-    ...{ version, cleanStart, keepAlive },
+    version,
+    isBridge: (level & BRIDGE_BIT) !== 0,
+    cleanStart,
+    keepAlive,
     clientId: reader.text(),
     will: has(0x04) ? readWill(reader, flags, version) : undefined,
     user: has(0x80) ? reader.text() : "",

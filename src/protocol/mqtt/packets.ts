@@ -71,6 +71,8 @@ export interface Content {
 export interface ConnectPacket {
   readonly type: typeof PacketType.connect;
   readonly version: Version;
+  /** A broker that connects as a client. Its subscriptions have No Local and Retain As Published. */
+  readonly isBridge: boolean;
   readonly clientId: string;
   readonly cleanStart: boolean;
   /** In seconds, like all intervals. */
@@ -90,6 +92,7 @@ export interface PublishPacket extends Content {
   /** 0 at QoS 0. */
   readonly id: number;
   readonly topicAlias: number | undefined;
+  readonly isDuplicate: boolean;
 }
 
 export interface AckPacket {

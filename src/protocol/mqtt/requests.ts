@@ -52,10 +52,20 @@ export interface ConnectRequest extends Claim {
   readonly isRepeated?: boolean;
 }
 
+export interface PublishRequest {
+  readonly kind: "publish";
+  readonly id: number;
+  readonly message: MqttMessage;
+  /** The client has marked the packet as a repetition. */
+  readonly isDuplicate?: boolean | undefined;
+  /** The node has sent the request before, and its reply may have been lost. */
+  readonly isRepeated?: boolean;
+}
+
 /** The requests that get a {@link Reply}. */
 export type NumberedRequest =
   | ConnectRequest
-  | { readonly kind: "publish"; readonly id: number; readonly message: MqttMessage }
+  | PublishRequest
   /** PUBREL. */
   | { readonly kind: "release"; readonly id: number }
   | { readonly kind: "subscribe"; readonly subscriptions: readonly SubscriptionRequest[]; readonly limit: number }

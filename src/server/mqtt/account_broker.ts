@@ -7,6 +7,7 @@ import type { AccountStatus, AccountTap } from "../../ports/mqtt.ts";
 import { Pauses, SLICE_TIME, yieldToInput } from "../../ports/time_slices.ts";
 import { type ConnectionRequest, type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
+import { Accepted } from "./accepted.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { openStream } from "./broker_stream.ts";
 import { Captures } from "./captures.ts";
@@ -96,6 +97,7 @@ export class AccountBroker {
   maintain(): void {
     const parts = this.#handlers?.parts;
     parts?.log.check();
+    if (this.#isRecovered) parts?.accepted.maintain();
     if (parts !== undefined && isAdoptionDue(parts)) this.#schedule(() => adoptRetained(parts));
     if (this.#dueWills.length > 0) this.#schedule(() => this.#resumeWills());
   }
@@ -128,10 +130,12 @@ export class AccountBroker {
       subscriptions: new Subscriptions(tap),
       router: new Router(deps, tap, log, retained),
       captures: new Captures(deps, tap, log, this.#schedule),
+      accepted: new Accepted(log, deps.clock),
     };
     const sessions = new Sessions(parts);
     this.#handlers = { parts, sessions, publications: new Publications(parts) };
     const recovered = await recover(parts);
+    await parts.accepted.recover();
     if (this.#isClosed) return;
     if (wasFull) log.refuseUntil(deps.clock.now() + FULL_TIME);
     for (const session of recovered.sessions) sessions.recovered(session);
@@ -208,6 +212,8 @@ export class AccountBroker {
           number: request.number,
           id: request.id,
           message: request.message,
+          isRepeated: request.isRepeated,
+          isDuplicate: request.isDuplicate,
         });
       case "release":
         return publications.release(peer, session, request.number, request.id);

@@ -1,4 +1,5 @@
 /** The parts of one account's broker that its request handlers share. */
+import type { Accepted } from "./accepted.ts";
 import type { Captures } from "./captures.ts";
 import type { AccountDependencies, Schedule } from "./dependencies.ts";
 import type { Retained } from "./retained.ts";
@@ -12,6 +13,7 @@ export interface AccountParts extends AccountDependencies {
   readonly retained: Retained;
   readonly router: Router;
   readonly captures: Captures;
+  readonly accepted: Accepted;
   readonly schedule: Schedule;
   /** Drops the account's state, which is then recovered. */
   readonly failed: (error: unknown) => void;

@@ -1,9 +1,10 @@
 /**
  * Publishes the messages that streams capture, in the account or beyond its imports, and reports the verdicts in the
- * order of the offers. A stream receives them like those of any NATS client, so all its rules apply.
+ * order of the offers. A stream receives them like those of any NATS client, so all its rules apply. The streams that can
+ * refuse a message get it first. All other recipients in NATS get it after those have stored it.
  */
 import type { Cancel } from "../../ports/clock.ts";
-import type { AccountTap } from "../../ports/mqtt.ts";
+import type { AccountTap, StreamWatch } from "../../ports/mqtt.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { readPublishConditions } from "../../protocol/jetstream/mod.ts";
 import { type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
@@ -12,16 +13,24 @@ import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { IDS_MAX, type StreamChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";
 import type { AccountDependencies, Schedule } from "./dependencies.ts";
+import { InOrder } from "./in_order.ts";
 import type { Attempt } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
 import { type Capture, type Holders, STORED, Tally, type Verdict } from "./tally.ts";
 
-const TIMED_OUT: Verdict = { kind: "failed", text: "a stream has not replied in time", mayBeStored: true };
+const TIMED_OUT: Verdict = {
+  kind: "failed",
+  text: "a stream has not replied in time",
+  mayBeStored: true,
+  isForSpace: false,
+};
 
-interface Offer {
-  readonly done: (verdict: Verdict) => void;
-  verdict?: Verdict;
-  readonly cancels: Cancel[];
+export interface Offer {
+  readonly message: MqttMessage;
+  readonly attempt?: Attempt | undefined;
+  readonly holders?: Holders | undefined;
+  /** Nobody could publish a will again, so the other recipients get it even if a stream refuses it. */
+  readonly isWill?: boolean;
 }
 
 export class Captures {
@@ -29,11 +38,13 @@ export class Captures {
   readonly #tap: AccountTap;
   readonly #log: SessionLog;
   readonly #schedule: Schedule;
-  /** By the last token of their reply subjects. */
-  readonly #offers = new Map<number, Offer>();
+  /** The two steps of the offers. */
+  readonly #announcements = new InOrder();
+  readonly #verdicts = new InOrder();
+  /** Each stops one wait for streams. */
+  readonly #waits = new Set<Cancel>();
   /** The number of offers per subject whose `done` has not run. */
   readonly #waiting = new Map<string, number>();
-  #firstToken = 1;
   #lastToken = 0;
   /** The offers whose `done` has not run. */
   #unfinished = 0;
@@ -79,46 +90,106 @@ export class Captures {
   }
 
   /** Publishes the message once the log's records so far are committed. `done` runs as a task of the account. */
-  offer(message: MqttMessage, attempt: Attempt | undefined, done: (verdict: Verdict) => void, holders?: Holders): void {
-    const { subject, payload } = message;
-    const cancels: Cancel[] = [];
+  offer(offer: Offer, done: (verdict: Verdict) => void): void {
+    const { subject } = offer.message;
     this.#countWaiting(subject, 1);
-    const token = this.#add({ done: (verdict) => (this.#countWaiting(subject, -1), done(verdict)), cancels });
+    const announce = this.#announcements.takePlace();
+    const finish = this.#takeVerdictPlace((verdict) => (this.#countWaiting(subject, -1), done(verdict)));
+    this.#log.after(() => this.#publish(offer, (task) => announce(() => this.#schedule(task)), finish));
+  }
+
+  /** `announce` runs the second step. */
+  #publish({ message, attempt, holders, isWill }: Offer, announce: Schedule, finish: (verdict: Verdict) => void): void {
+    const { subject, payload } = message;
+    const captures = this.#capturesOf(subject);
+    const invited = captures.filter(isInvited);
+    const others = captures.filter((each) => !invited.some(({ channel }) => channel === each.channel));
+    const { headers, reply: response } = toNats(message, attempt?.id);
+    // To await a stream takes the reply subject, and an uninvited one must not cut a request off from its response.
+    const awaits = response === "" || invited.length > 0;
+    const parts = { headers, reply: awaits ? this.#tap.inbox + ++this.#lastToken : response };
+    const isRepeat = holders !== undefined && holders.size > 0;
+    const isHeld = isRepeat && invited.every(({ channel }) => holders.has(channel.name));
+    // The other recipients may have got a message that all streams hold. The followers would replay any repetition.
+    const audience = isHeld ? "streams" : isRepeat ? "local" : "all";
+    let passOn = (watch: StreamWatch) => this.#tap.publish(subject, payload, parts, watch);
+    const decided = (verdict: Verdict) =>
+      announce(() => {
+        if (verdict.kind !== "stored" && isWill !== true) return finish(verdict);
+        if (awaits) {
+          return this.#await(others, undefined, (admits) =>
+            passOn({ audience, admits }), (last) =>
+            finish(verdict.kind === "stored" ? last : verdict));
+        }
+        passOn({
+          audience,
+          admits: () =>
+            true,
+        });
+        finish(verdict);
+      });
+    if (isHeld || invited.length === 0) return decided(STORED);
+    this.#await(
+      invited,
+      holders,
+      (admits) => passOn = this.#tap.publishToStreams(subject, payload, parts, admits),
+      decided,
+    );
+  }
+
+  /** Publishes a message with QoS 0 while offers wait. It keeps its place among them for every recipient. */
+  cast(message: MqttMessage, done: () => void): void {
+    const announce = this.#announcements.takePlace();
+    const finish = this.#takeVerdictPlace(done);
     this.#log.after(() => {
-      const { clock, host, outcomes, streamIn } = this.#deps;
-      const captures = this.#capturesOf(subject);
-      const tally = new Tally(captures, holders, {
-        decide: (verdict) => this.#decide(token, verdict),
-        refusedBy: (capture, why) => this.#report(capture, why),
-      });
-      if (captures.length > 0 && captures.every((each) => tally.holds(each))) return this.#decide(token, STORED);
-      cancels.push(clock.wakeAt(clock.now() + host.limits.streamTimeout, () => this.#decide(token, TIMED_OUT)));
-      const { headers, reply: response } = toNats(message, attempt?.id);
-      // To await a stream takes the reply subject, and an uninvited one must not cut a request off from its response.
-      const awaits = response === "" || captures.some(isInvited);
-      this.#tap.publish(subject, payload, { headers, reply: awaits ? this.#tap.inbox + token : response }, {
-        isRepeat: holders !== undefined && holders.size > 0,
-        admits: ({ account, stream }, reply) => {
-          const channel = streamIn(account, stream);
-          if (channel === undefined) return false;
-          const capture = captures.find((each) => each.channel === channel) ?? { channel, account };
-          if (tally.holds(capture)) return false;
-          if (!awaits) return true;
-          tally.offered(capture);
-          cancels.push(outcomes.listen(channel.name, reply, {
-            queued: () => tally.queued(capture),
-            decided: (refusal) => tally.decided(capture, refusal),
-          }));
-          return true;
-        },
-      });
-      tally.published();
+      const passOn = this.#tap.publishToStreams(message.subject, message.payload, toNats(message), isInvited);
+      announce(() =>
+        this.#schedule(() => {
+          passOn({ audience: "all", admits: (stream) => !isInvited(stream) });
+          finish(STORED);
+        })
+      );
     });
   }
 
   /** Runs `done` as a task of the account, after those of all earlier offers. */
   afterOffers(done: () => void): void {
-    this.#decide(this.#add({ done, cancels: [] }), STORED);
+    this.#takeVerdictPlace(done)(STORED);
+  }
+
+  /** Calls `publish`, and awaits the streams among `captures` that it reaches. Calls `decide` once, unless this is closed. */
+  #await(
+    captures: readonly Capture[],
+    holders: Holders | undefined,
+    publish: (admits: StreamWatch["admits"]) => void,
+    decide: (verdict: Verdict) => void,
+  ): void {
+    const { clock, host, outcomes, streamIn } = this.#deps;
+    const cancels: Cancel[] = [];
+    const stop = () => cancels.splice(0).forEach((cancel) => cancel());
+    const conclude = (verdict: Verdict) => {
+      stop();
+      if (this.#waits.delete(stop)) decide(verdict);
+    };
+    const tally = new Tally(captures, holders, {
+      decide: conclude,
+      refusedBy: (capture, why) => this.#report(capture, why),
+    });
+    this.#waits.add(stop);
+    publish(({ account, stream }, reply) => {
+      const channel = streamIn(account, stream);
+      const capture = captures.find((each) => each.channel === channel);
+      if (capture === undefined || tally.holds(capture)) return false;
+      tally.offered(capture);
+      cancels.push(outcomes.listen(capture.channel.name, reply, {
+        queued: () => tally.queued(capture),
+        decided: (refusal) => tally.decided(capture, refusal),
+      }));
+      return true;
+    });
+    tally.published();
+    if (!this.#waits.has(stop)) return;
+    cancels.push(clock.wakeAt(clock.now() + host.limits.streamTimeout, () => conclude(TIMED_OUT)));
   }
 
   /** Rejects with StoreFailed. */
@@ -134,8 +205,8 @@ export class Captures {
   }
 
   close(): void {
-    for (const offer of this.#offers.values()) stopWaiting(offer);
-    this.#offers.clear();
+    for (const stop of this.#waits) stop();
+    this.#waits.clear();
   }
 
   /** The uninvited ones are last, because the first entry counts for a stream that several imports reach. */
@@ -182,39 +253,25 @@ export class Captures {
     else this.#waiting.set(subject, count);
   }
 
-  #add(offer: Offer): number {
-    const token = ++this.#lastToken;
+  #takeVerdictPlace(done: (verdict: Verdict) => void): (verdict: Verdict) => void {
+    const fill = this.#verdicts.takePlace();
     this.#unfinished++;
-    this.#offers.set(token, offer);
-    return token;
-  }
-
-  #decide(token: number, verdict: Verdict): void {
-    const offer = this.#offers.get(token);
-    if (offer === undefined) return;
-    offer.verdict ??= verdict;
-    stopWaiting(offer);
-    for (let first; (first = this.#offers.get(this.#firstToken)) && first.verdict !== undefined;) {
-      const { done, verdict } = first;
-      this.#offers.delete(this.#firstToken++);
-      this.#schedule(() => {
-        this.#unfinished--;
-        done(verdict);
-      });
-    }
+    return (verdict) =>
+      fill(() =>
+        this.#schedule(() => {
+          this.#unfinished--;
+          done(verdict);
+        })
+      );
   }
 }
 
-function isInvited({ isUninvited }: Capture): boolean {
+function isInvited({ isUninvited }: Pick<Capture, "isUninvited">): boolean {
   return isUninvited !== true;
 }
 
 function idIn(headers: Uint8Array): string | undefined {
   return readPublishConditions(headers, 0, headers.length)?.id;
-}
-
-function stopWaiting({ cancels }: Offer): void {
-  for (const cancel of cancels.splice(0)) cancel();
 }
 
 /** Whether the stream has evicted no id of a message of at most this age. */

@@ -17,6 +17,9 @@ export interface Publication {
   readonly number: number;
   readonly id: number;
   readonly message: MqttMessage;
+  /** The node has sent the request before, or the client the packet. */
+  readonly isRepeated?: boolean | undefined;
+  readonly isDuplicate?: boolean | undefined;
 }
 
 export class Publications {
@@ -31,8 +34,10 @@ export class Publications {
   /** A message with QoS 0. It does not overtake those that wait for a stream. */
   cast(session: Session, message: MqttMessage): void {
     const { log, router, captures } = this.#parts;
-    if (captures.isIdle || !captures.isCaptured(message.subject)) this.#castToSessions(session, message);
-    else captures.afterOffers(() => this.#castToSessions(session, message));
+    if (!captures.isIdle && captures.isCaptured(message.subject)) {
+      return captures.cast(message, () => this.#castToSessions(session, message));
+    }
+    this.#castToSessions(session, message);
     log.after(() => router.publishToNats(message));
   }
 
@@ -58,18 +63,32 @@ export class Publications {
 
   publish(publication: Publication): Awaitable<void> {
     const { session, id, message, peer, number } = publication;
-    const { captures, router } = this.#parts;
+    const { captures, router, accepted } = this.#parts;
     if (number > peer.refusedAt) return;
+    const isCaptured = captures.isCaptured(message.subject);
+    peer.acceptedFrom = isCaptured || message.qos === 2 ? Infinity : Math.min(peer.acceptedFrom, number);
+    if (accepted.has(peer.token, number) === true) return this.#acceptAgain(publication);
     const receipt = message.qos === 2 ? session.receipts.get(id) : undefined;
     if (receipt !== undefined) return this.#repeat(publication, receipt);
-    if (!captures.isCaptured(message.subject)) return this.#route(publication, true);
+    if (!isCaptured) return this.#route(publication, true);
     // After the stream has stored the message, a refusal makes the client repeat it.
     const refusal = router.refusalOf(message, []);
-    if (refusal !== undefined) return this.#refuse(publication, Reason.quotaExceeded, refusal);
+    if (refusal !== undefined) return this.#refuseForSpace(publication, Reason.quotaExceeded, refusal, true);
     if (message.qos === 1) return this.#offer(publication, undefined);
     const attempt = captures.attempt(`${peer.token}.${number}`, message.subject);
     this.#storeReceipt(session, id, attempt);
     this.#offer(publication, attempt);
+  }
+
+  /** The queues have the message. Its other recipients may not have got it. */
+  #acceptAgain({ peer, session, number, message }: Publication): void {
+    const { log, router, subscriptions } = this.#parts;
+    const recipients = subscriptions.recipientsOf(message, session.record.clientId);
+    log.afterQuorum(() => {
+      router.cast(message, recipients);
+      router.publishToNats(message);
+      peer.reply(number, SUCCESS);
+    });
   }
 
   #storeReceipt(session: Session, id: number, attempt: Attempt): void {
@@ -116,7 +135,7 @@ export class Publications {
     const receipt = attempt && publication.session.receipts.get(publication.id);
     if (receipt !== undefined) this.#offered.add(receipt);
     const done = (verdict: Verdict) => this.#captured(publication, receipt, verdict);
-    this.#parts.captures.offer(publication.message, attempt, done, holders);
+    this.#parts.captures.offer({ message: publication.message, attempt, holders }, done);
   }
 
   #captured(publication: Publication, receipt: Receipt | undefined, verdict: Verdict): void {
@@ -125,19 +144,21 @@ export class Publications {
     // Only the receipt keeps a repeated QoS 2 message out of the streams that have it.
     if (verdict.mayBeStored) return this.#refuse(publication, Reason.busy, verdict.text);
     if (receipt !== undefined) this.#forget(publication.session, publication.id);
-    this.#refuse(publication, Reason.implementationSpecific, verdict.text);
+    if (verdict.isForSpace) this.#refuseForSpace(publication, Reason.implementationSpecific, verdict.text, true);
+    else this.#refuse(publication, Reason.implementationSpecific, verdict.text);
   }
 
   #route(publication: Publication, isNewToNats: boolean): void {
-    const { log, router, retained, subscriptions } = this.#parts;
+    const { log, router, retained, subscriptions, accepted } = this.#parts;
     const { peer, session, number, id, message } = publication;
     if (number > peer.refusedAt) return;
     const recipients = subscriptions.recipientsOf(message, session.record.clientId);
     const refusal = router.refusalOf(message, recipients);
     // Once a stream has the message, the client must repeat it instead of giving up its identifier.
     if (refusal !== undefined) {
-      return this.#refuse(publication, isNewToNats ? Reason.quotaExceeded : Reason.busy, refusal);
+      return this.#refuseForSpace(publication, isNewToNats ? Reason.quotaExceeded : Reason.busy, refusal, !isNewToNats);
     }
+    const next = log.next;
     if (message.retain) retained.set(message);
     const sequence = router.route(message, recipients, message.qos === 2 ? receiptRecord(session, { id }) : undefined);
     if (message.qos === 2) {
@@ -145,14 +166,29 @@ export class Publications {
       if (replaced !== undefined) log.discard(replaced.sequence);
       session.receipts.set(id, { sequence });
       if (session.hasEnded) log.discard(sequence);
-    }
+    } else if (isNewToNats && log.next > next) accepted.add(peer.token, peer.acceptedFrom, number);
+    // A deletion on a full disk is not atomic with the record of a later publish.
+    if (message.retain && log.next === next) peer.acceptedFrom = Infinity;
     log.afterQuorum(() => {
       if (isNewToNats) router.publishToNats(message);
       peer.reply(number, SUCCESS);
     });
   }
 
+  /**
+   * An ack must not refuse a message of which an earlier copy may be stored. The connection is closed instead, and the
+   * client repeats the message until there is space.
+   */
+  #refuseForSpace(publication: Publication, reason: number, text: string, isCaptured: boolean): void {
+    const { peer, number, message, isRepeated, isDuplicate } = publication;
+    // A QoS 2 message has a receipt, but a crash can keep its retained copy without that.
+    const mayBeStored = message.qos === 2 ? isDuplicate === true && message.retain : isDuplicate === true ||
+      (isRepeated === true && (isCaptured || this.#parts.accepted.has(peer.token, number) !== false));
+    this.#refuse(publication, mayBeStored ? Reason.busy : reason, text);
+  }
+
   #refuse({ peer, session, number }: Publication, reason: number, text: string): void {
+    peer.acceptedFrom = Infinity;
     this.#report(session, text);
     const isFinal = reason === Reason.busy || !peer.takesRefusals;
     if (isFinal) peer.refusedAt = Math.min(peer.refusedAt, number);

@@ -37,6 +37,8 @@ export const Kind = {
   tombstone: "x",
   /** `a.<creation time>`: the retained messages of that stream of nats-server have been copied. It is empty. */
   adoption: "a",
+  /** `d`: an {@link AcceptedRecord}. The last run per token counts. */
+  accepted: "d",
 } as const;
 
 export interface SessionRecord {
@@ -73,6 +75,11 @@ export interface Attempt {
 export interface ReceiptRecord {
   readonly id: number;
   readonly attempt?: Attempt;
+}
+
+/** The requests with QoS 1 that the records before this one have stored, by connection. */
+export interface AcceptedRecord {
+  readonly runs: readonly (readonly [token: string, first: number, last: number])[];
 }
 
 export interface BodyRecord {
@@ -190,6 +197,9 @@ const SHAPES = new Map(Object.entries<Record<string, Check>>({
     replaces: optional(isSequence),
     lifetime: isLifetime,
   } satisfies Shape<WillRecord & Pick<MqttMessage, "lifetime">>,
+  [Kind.accepted]: {
+    runs: isListOf((run) => Array.isArray(run) && isText(run[0]) && isSequence(run[1]) && isSequence(run[2])),
+  } satisfies Shape<AcceptedRecord>,
   [Kind.tombstone]: { voids: isSequence } satisfies Shape<Tombstone>,
 }));
 

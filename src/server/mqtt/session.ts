@@ -13,6 +13,8 @@ export class Peer {
   isGone = false;
   /** The first request with a final refusal; see `Reply.isFinal`. Earlier ones may still wait for a stream. */
   refusedAt = Infinity;
+  /** Every publish from this request on has been accepted with QoS 1, and without a stream. */
+  acceptedFrom = Infinity;
   /** Set while a SUBSCRIBE takes turns with other connections: the requests that wait for it. */
   held: ConnectionRequest[] | undefined;
   readonly token: string;

@@ -56,6 +56,8 @@ class Batch {
 }
 
 export class SessionLog {
+  /** Called before a batch with appends is committed. It may append further records. */
+  onBatchEnd: (() => void) | undefined;
   readonly #deps: AccountDependencies;
   readonly #channel: IndexedChannel;
   readonly #failed: (error: unknown) => void;
@@ -259,6 +261,7 @@ export class SessionLog {
   }
 
   async #write(): Promise<void> {
+    if (this.#open.packer !== undefined) this.onBatchEnd?.();
     const batch = this.#inFlight = this.#open;
     this.#open = new Batch();
     if (batch.needsRemovals) [this.#removalsInFlight, this.#removals] = [this.#removals, new Set()];

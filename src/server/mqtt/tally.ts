@@ -2,10 +2,16 @@
 import type { ApiError } from "../../protocol/jetstream/mod.ts";
 import type { StreamChannel } from "../../streaming/mod.ts";
 
-/** With `mayBeStored`, some stream has the message or may yet store it. */
+/** The code of an account's exceeded storage limit. Other refusals for lack of space have the status 503. */
+const ACCOUNT_FULL = 10_002;
+
+/**
+ * With `mayBeStored`, some stream has the message or may yet store it. With `isForSpace`, every refusal is for lack of
+ * space, so the streams may have stored an earlier copy.
+ */
 export type Verdict =
   | { readonly kind: "stored" }
-  | { readonly kind: "failed"; readonly text: string; readonly mayBeStored: boolean };
+  | { readonly kind: "failed"; readonly text: string; readonly mayBeStored: boolean; readonly isForSpace: boolean };
 
 export const STORED: Verdict = { kind: "stored" };
 
@@ -40,6 +46,7 @@ export class Tally {
   #isPublished = false;
   #isStoredSomewhere: boolean;
   #refusal: string | undefined;
+  #isForSpace = true;
 
   constructor(captures: readonly Capture[], holders: Holders | undefined, listener: Listener) {
     this.#holders = holders;
@@ -80,6 +87,7 @@ export class Tally {
     else if (!this.#silent.delete(capture)) return;
     if (refusal !== undefined) this.#listener.refusedBy(capture, refusal.description);
     if (capture.isUninvited === true) return this.#conclude();
+    if (refusal !== undefined) this.#isForSpace &&= refusal.code === 503 || refusal.err_code === ACCOUNT_FULL;
     if (refusal === undefined) this.#isStoredSomewhere = true;
     // Another account's reasons are not for this publisher.
     else if (capture.account !== undefined) this.#refusal ??= "a stream of another account has refused the message";
@@ -89,7 +97,7 @@ export class Tally {
 
   #conclude(): void {
     if (!this.#isPublished || this.#isOwnUnreached || this.#undecided.length > 0) return;
-    const [text, mayBeStored] = [this.#refusal, this.#isStoredSomewhere];
-    this.#listener.decide(text === undefined ? STORED : { kind: "failed", text, mayBeStored });
+    const [text, mayBeStored, isForSpace] = [this.#refusal, this.#isStoredSomewhere, this.#isForSpace];
+    this.#listener.decide(text === undefined ? STORED : { kind: "failed", text, mayBeStored, isForSpace });
   }
 }

@@ -39,7 +39,7 @@ function offer(parts: AccountParts, will: Will, holders?: Holders): void {
     }
     route(parts, will, false);
   };
-  parts.captures.offer(will.message, will.attempt, done, holders);
+  parts.captures.offer({ message: will.message, attempt: will.attempt, holders, isWill: true }, done);
 }
 
 function route(parts: AccountParts, { message, sequence, clientId }: Will, isNewToNats: boolean): void {

@@ -71,14 +71,17 @@ siteTest("a shared subscription passes over a member that may not receive", user
   assert.deepEqual(await admin.drain(), ["secret/a 1", "secret/a 2"]);
 });
 
-siteTest("a denied publish is never acknowledged as a success", users(NO_SECRETS), async (site) => {
+siteTest("a denied publish reaches nobody, and gets a plain ack before MQTT 5", users(NO_SECRETS), async (site) => {
   const admin = await site.connect("admin", as("admin"));
   await admin.subscribe("#");
   const [modern, old] = [await site.connect("a", as("limited")), await site.connect("b", as("limited"), 4)];
   const reasons = [];
   for (const qos of [0, 1, 2] as const) reasons.push(await modern.publish("secret/a", "x", qos, { retain: true }));
   assert.deepEqual(reasons, [0, 0x87, 0x87]);
-  await assert.rejects(old.publish("secret/a", "x"), /has ended before puback/);
+  for (const qos of [1, 2] as const) assert.equal(await old.publish("secret/a", "x", qos, { retain: true }), 0);
+  assert.equal(site.leader!.log.count(/"b" - the topic "secret\/a" is not among/), 1);
+  await old.publish("open", "later");
+  assert.deepEqual(await admin.drain(), ["open later"]);
   const will = { topic: "secret/a", payload: "x" };
   assert.equal((await site.nodes[0]!.tryConnect("c", as("limited", { will }))).connack.reasonCode, 0x87);
   assert.deepEqual(await admin.drain(), []);

@@ -23,6 +23,8 @@ for (const version of [3, 4, 5] as const) {
     assert.deepEqual(await second.drain(), ["a qos 1", "a/é > qos 2"]);
     await second.disconnect();
     await (await site.connect("sub", {}, version)).disconnect();
+    // The record of the accepted publishes is kept for 20 s.
+    await site.sleep(22_000);
     assert.equal(await storedRecords(site), 0);
   });
 }

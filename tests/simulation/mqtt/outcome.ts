@@ -21,8 +21,7 @@ function checkNumbers(
   if (qos === 2 && firsts.length < numbers.length) fail(`has ${numbers.find((n, i) => numbers.indexOf(n) < i)} twice`);
   const late = firsts.find((number, i) => number < (firsts[i - 1] ?? 0));
   if (isOrdered && late !== undefined) fail(`has ${late} late`);
-  // With QoS 1 only the repetition may have been refused.
-  const refused = firsts.find((number) => publisher.qos === 2 && publisher.refused.has(number));
+  const refused = firsts.find((number) => publisher.refused.has(number));
   if (refused !== undefined) fail(`has the refused ${refused}`);
 }
 
@@ -54,6 +53,8 @@ export async function checkOutcome(sim: MqttSimulation): Promise<void> {
   }
   for (const captured of Object.values(streams)) checkWills(sim, captured.map(({ text }) => text));
   await checkRetained(sim);
+  // The records of the accepted publishes are kept for 20 s.
+  await sim.sleep(22_000);
   // What remains: a record per session, subscription and retained message.
   const left = (await messagesOf(nats, "$MQTT_broker")).map(({ subject }) => subject[0]).sort().join("");
   const [sessions, retained] = [sim.publishers.length + sim.subscribers.length, sim.retaining.length];
@@ -79,10 +80,10 @@ function checkWills({ visitors, subscribers: [watcher] }: MqttSimulation, captur
 
 async function checkRetained(sim: MqttSimulation): Promise<void> {
   const reader = await sim.leader!.connect("reader");
-  for (const { id, acknowledged, refused } of sim.retaining) {
+  for (const { id, acknowledged } of sim.retaining) {
     await reader.subscribe(`p/${id}`);
     const kept = Number((await reader.drain())[0]?.split(" ")[1]);
-    if (kept !== acknowledged.at(-1) && !refused.has(kept)) {
+    if (kept !== acknowledged.at(-1)) {
       throw new Violation("delivered as promised", `p/${id} retains ${kept}, not ${acknowledged.at(-1)}`);
     }
   }

@@ -30,6 +30,7 @@ interface Pending {
   readonly request: NodeRequest & NumberedRequest;
   readonly done: (reply: Reply) => void;
   readonly size: number;
+  wasSent: boolean;
   reply: Reply | undefined;
 }
 
@@ -70,9 +71,10 @@ export class BrokerRequests implements Attachment {
     const size = this.#castBytes + weightOf(request);
     this.#castBytes = 0;
     this.#bytes += size;
-    this.#pending.set(number, { request: numbered, done, size, reply: undefined });
+    const pending: Pending = { request: numbered, done, size, wasSent: false, reply: undefined };
+    this.#pending.set(number, pending);
     this.#isClosing = request.kind === "close";
-    if (this.#maySend(number, request) && this.#uplink.send(numbered)) this.#isKnown = true;
+    if (this.#maySend(number, request) && this.#uplink.send(numbered)) this.#isKnown = pending.wasSent = true;
   }
 
   /** Sends a message with QoS 0, which is lost if there is no broker. */
@@ -104,12 +106,15 @@ export class BrokerRequests implements Attachment {
   }
 
   attach(): void {
-    const isRepeated = this.#isKnown;
     this.#isKnown = true;
     if (!this.#isConnecting) this.#uplink.send({ kind: "attach", connection: this.#owner.id, ...this.#claim });
-    for (const [number, { request, reply }] of [...this.#pending]) {
+    for (const [number, pending] of [...this.#pending]) {
+      const { request, reply, wasSent: isRepeated } = pending;
       if (reply !== undefined || !this.#maySend(number, request)) continue;
-      this.#uplink.send(request.kind === "connect" ? { ...request, isRepeated } : request);
+      pending.wasSent = true;
+      this.#uplink.send(
+        request.kind === "connect" || request.kind === "publish" ? { ...request, isRepeated } : request,
+      );
     }
   }
 

@@ -39,10 +39,14 @@ export class Publishes {
     const message = admitMessage(client, port.names, name, packet);
     if ("reason" in message) return this.#refuse(packet, message);
     if (qos === 0) return requests.cast(message);
-    requests.request({ kind: "publish", id, message }, ({ reasons: [reason = Reason.success], text = "" }) => {
-      if (isFailure(reason) && !this.#canTell(reason)) client.disconnect({ reason, text });
-      else this.#acknowledge(qos, id, reason);
-    });
+    const isDuplicate = packet.isDuplicate || undefined;
+    requests.request(
+      { kind: "publish", id, message, isDuplicate },
+      ({ reasons: [reason = Reason.success], text = "" }) => {
+        if (isFailure(reason) && !this.#canTell(reason)) client.disconnect({ reason, text });
+        else this.#acknowledge(qos, id, reason);
+      },
+    );
   }
 
   /** PUBREL. */
@@ -62,7 +66,9 @@ export class Publishes {
   #refuse({ qos, id }: PublishPacket, refusal: Refusal): void {
     const { client, requests } = this.#shared;
     const { reason } = refusal;
-    if (qos === 0 ? !ACK_REASONS.has(reason) : !this.#canTell(reason)) return client.disconnect(refusal);
+    // Before MQTT 5 a denied message gets a plain ack, as on Mosquitto. The client would otherwise repeat it forever.
+    const staysOpen = qos === 0 ? ACK_REASONS.has(reason) : reason === Reason.notAuthorized || this.#canTell(reason);
+    if (!staysOpen) return client.disconnect(refusal);
     client.report(refusal);
     // Acks keep the order of the publishes.
     if (qos > 0) requests.request({ kind: "barrier" }, () => this.#acknowledge(qos, id, reason));

@@ -2,9 +2,10 @@
 import type { ReachedStream, StreamWatch } from "../../../ports/mqtt.ts";
 import { bytesOf, byteTextIn } from "../../../protocol/byte_text.ts";
 import { BusSubscription } from "../bus_subscription.ts";
-import type { Account, Guard } from "../delivery/mod.ts";
+import type { Account, Guard, Interested } from "../delivery/mod.ts";
 import { ServiceImport, StreamImporter } from "../imports/mod.ts";
 import { InProcessBus } from "../in_process_bus.ts";
+import type { Message } from "../message.ts";
 import type { NatsSubscription } from "../subjects/mod.ts";
 
 /** Returns the streams that a message in the account may reach, also through imports. Nothing is delivered. */
@@ -27,20 +28,37 @@ export function reachedStreams(
   return found;
 }
 
-/** Returns a guard that applies `inner`, and then the watch to the messages of `origin`. */
-export function watchingGuard(origin: object, watch: StreamWatch, inner: Guard | undefined): Guard {
+/** A message in one of the accounts that it has reached, and its recipients there besides the service imports. */
+export interface Arrival {
+  readonly account: string;
+  readonly recipients: Interested;
+  readonly message: Message;
+}
+
+/** Returns a guard that applies `inner`, and then the watch to the messages of `origin`. It adds them to `arrivals`. */
+export function watchingGuard(
+  origin: object,
+  watch: StreamWatch,
+  inner: Guard | undefined,
+  arrivals?: Arrival[],
+): Guard {
   return {
     narrow(account, matched, message, from) {
       const all = inner?.narrow(account, matched, message, from) ?? matched;
       if (message.origin !== origin) return all;
+      arrivals?.push({ account, message, recipients: { ...all, locals: all.locals.filter(isNoServiceImport) } });
       const locals = all.locals.filter((subscription) => {
         const stream = streamOf(subscription, message.crossed);
         if (stream !== undefined) return watch.admits(stream, message.replyText);
-        return !watch.isRepeat || subscription.target instanceof ServiceImport;
+        return watch.audience !== "streams" || !isNoServiceImport(subscription);
       });
-      return watch.isRepeat ? { ...all, locals, remotes: [], groups: [] } : { ...all, locals };
+      return watch.audience === "all" ? { ...all, locals } : { ...all, locals, remotes: [], groups: [] };
     },
   };
+}
+
+function isNoServiceImport({ target }: NatsSubscription): boolean {
+  return !(target instanceof ServiceImport);
 }
 
 /** A stream import leaves out the messages that have crossed a service import. */

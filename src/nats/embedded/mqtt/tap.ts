@@ -13,7 +13,7 @@ import type { Message } from "../message.ts";
 import { NatsSubscription, type Target } from "../subjects/mod.ts";
 import type { Names } from "./names.ts";
 import { publishRaw, type Sender } from "./raw_messages.ts";
-import { reachedStreams, watchingGuard } from "./reached_streams.ts";
+import { type Arrival, reachedStreams, watchingGuard } from "./reached_streams.ts";
 
 /** In a header block, a status follows `NATS/1.0` after a space. */
 const STATUS_AT = 8;
@@ -60,14 +60,33 @@ export class Tap implements AccountTap, Target {
     return bytes === undefined ? [] : reachedStreams(this.account, bytes);
   }
 
-  publish(subject: string, payload: Uint8Array, parts: NatsParts, watch?: StreamWatch): void {
+  publish(subject: string, payload: Uint8Array, parts: NatsParts, watch?: StreamWatch, arrivals?: Arrival[]): void {
     const name = this.#deps.names.ofSubject(subject);
     // A user who may restore the broker's stream could have put any subject into a will.
     if (name === undefined || isReservedSubject(subject)) return;
+    this.#watching(watch, arrivals, () => publishRaw(this, name.bytes, payload, parts, this.#recipientsOf(name.bytes)));
+  }
+
+  /** The message crosses each service import once, because a weighted mapping would choose again. */
+  publishToStreams(
+    subject: string,
+    payload: Uint8Array,
+    parts: NatsParts,
+    admits: StreamWatch["admits"],
+  ): (watch: StreamWatch) => void {
+    const arrivals: Arrival[] = [];
+    this.publish(subject, payload, parts, { audience: "streams", admits }, arrivals);
+    return (watch) =>
+      this.#watching(watch, undefined, () => {
+        for (const { account, recipients, message } of arrivals) this.delivery.fromClient(account, recipients, message);
+      });
+  }
+
+  #watching(watch: StreamWatch | undefined, arrivals: Arrival[] | undefined, publish: () => void): void {
     const { guard } = this.delivery;
-    if (watch !== undefined) this.delivery.guard = watchingGuard(this, watch, guard);
+    if (watch !== undefined) this.delivery.guard = watchingGuard(this, watch, guard, arrivals);
     try {
-      publishRaw(this, name.bytes, payload, parts, this.#recipientsOf(name.bytes));
+      publish();
     } finally {
       this.delivery.guard = guard;
     }

@@ -1,0 +1,80 @@
+/** A message that an ack has refused reaches nobody. */
+import assert from "node:assert/strict";
+import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt_wire.ts";
+
+const ONE_REPLICA = "stream_replicas: 1";
+/** Has space for one message of {@link LARGE}. */
+const SMALL_ACCOUNT =
+  "accounts { A { jetstream { max_file: 100KB }, users: [{ user: a, password: a }] } }\nno_auth_user: a";
+const LARGE = "x".repeat(60_000);
+
+async function leaveSubscriber(site: MqttSite): Promise<void> {
+  const subscriber = await site.connect("sub", PERSISTENT);
+  await subscriber.subscribe("a", 2);
+  await subscriber.disconnect();
+}
+
+for (const nodes of [1, 3] as const) {
+  siteTest(
+    `NATS subscribers get only what the stream has stored, in order, on ${nodes} node(s)`,
+    { nodes },
+    async (site) => {
+      const nats = await (site.followers[0] ?? site.leader!).nats();
+      await nats.api("STREAM.CREATE.S", { name: "S", subjects: ["s"], max_msg_size: 200 });
+      await nats.subscribe("s");
+      const client = await site.connect("pub");
+      for (const qos of [1, 2] as const) assert.equal(await client.publish("s", LARGE, qos, { retain: true }), 0x83);
+      for (const [i, qos] of [1, 0, 2, 0, 1].entries()) {
+        client.send({ cmd: "publish", topic: "s", payload: String(i), qos, messageId: 10 + i });
+      }
+      await site.sleep(500);
+      assert.deepEqual(nats.messages.map(({ payload }) => payload), [..."01234"]);
+      await site.leader!.restart();
+      await site.sleep(3_000);
+      assert.equal((await (await site.leader!.nats()).api("STREAM.INFO.S")).state.messages, 5);
+    },
+  );
+}
+
+for (const [qos, retain] of [[1, false], [1, true], [2, false]] as const) {
+  const name = `QoS ${qos}${
+    retain ? ", retained," : ""
+  } that has filled the store is acknowledged after a leader change`;
+  siteTest(name, { nodes: 3, config: SMALL_ACCOUNT, mqtt: ONE_REPLICA }, async (site) => {
+    const [leader, [follower]] = [site.leader!, site.followers];
+    if (!retain) await leaveSubscriber(site);
+    const publisher = await follower!.connect("pub");
+    site.cut.add(`${leader.name}>${follower!.name}`);
+    const reason = publisher.publish("a", LARGE, qos, { retain });
+    await site.sleep(100);
+    leader.kill();
+    assert.equal(await reason, 0);
+    assert.equal(await publisher.publish("a", LARGE, qos, { retain }), 0x97);
+    const subscriber = await follower!.connect("sub", PERSISTENT);
+    if (retain) await subscriber.subscribe("a", 0);
+    assert.deepEqual(await subscriber.drain(), [`a ${LARGE}`]);
+  });
+}
+
+siteTest("a repetition that the first copy keeps out of a stream is not refused", { nodes: 3 }, async (site) => {
+  const [leader, [follower]] = [site.leader!, site.followers];
+  await (await leader.nats()).api("STREAM.CREATE.S", { name: "S", subjects: ["s"], max_msgs: 1, discard: "new" });
+  const publisher = await follower!.connect("pub");
+  site.cut.add(`${leader.name}>${follower!.name}`);
+  publisher.send({ cmd: "publish", topic: "s", payload: "1", qos: 1, messageId: 1 });
+  await site.sleep(100);
+  leader.kill();
+  assert.equal(await publisher.closeReason(), 0x89);
+  assert.deepEqual(publisher.inbox.map(({ cmd }) => cmd), ["disconnect"]);
+});
+
+siteTest("a client's duplicate is refused only if no copy can be stored", { config: SMALL_ACCOUNT }, async (site) => {
+  await leaveSubscriber(site);
+  await (await site.leader!.nats()).api("STREAM.CREATE.S", { name: "S", subjects: ["s"], max_msg_size: 1 });
+  const publisher = await site.connect("pub");
+  assert.equal(await publisher.publish("s", "too large", 1, { dup: true }), 0x83);
+  assert.equal(await publisher.publish("a", LARGE), 0);
+  publisher.send({ cmd: "publish", topic: "a", payload: LARGE, qos: 1, messageId: 2, dup: true });
+  assert.equal(await publisher.closeReason(), 0x89);
+});
