@@ -18,6 +18,24 @@ export interface Clock {
   soon(run: () => void): void;
 }
 
+/** The time as a streaming server's components see it. {@link Clock.wall} is the latest that it can be. */
+export interface ClusterClock extends Clock {
+  /** The earliest that the wall time can be. A point in time that a client has named is compared with this. */
+  earliest(): Nanos;
+  /** Returns the time that has certainly passed since `timestamp`. A lifetime is compared with this. */
+  ageOf(timestamp: Nanos): Nanos;
+  /** Returns the latest timestamp that has at least this age. */
+  cutoff(age: Nanos): Nanos;
+  /** Where the latest forward step of the time ends; 0 if there is none. */
+  readonly stepsEnd: Nanos;
+}
+
+/** What the wall time was when the monotonic clock showed 0. The two are equal if it is certain. */
+export interface TimeBounds {
+  readonly earliest: Nanos;
+  readonly latest: Nanos;
+}
+
 /** Runs a callback once at the end of a turn. If it is cancelled first, the end of the turn costs nothing. */
 export class AtTurnEnd {
   readonly #clock: Clock;

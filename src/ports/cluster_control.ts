@@ -3,14 +3,15 @@ import type { Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
 import type { RequestKey } from "../protocol/request_keys.ts";
 import type { Awaitable, Millis, Sequence } from "../protocol/units.ts";
+import type { TimeBounds } from "./clock.ts";
 import type { MessageVisitor } from "./store.ts";
 
 export interface ClusterControl {
   /** The directory that holds this node's log. */
   readonly logPath: string;
 
-  /** Whether a majority's wall clocks are within a minute of this node's. Otherwise the leader must not expire messages. */
-  readonly clocksAgree: boolean;
+  /** The time that the voters' clocks agree on; `undefined` until a quorum has been heard. */
+  readonly agreedTime: TimeBounds | undefined;
 
   /**
    * The lowest operations version among the members. A member that has announced none since this process started counts

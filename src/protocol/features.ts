@@ -59,6 +59,8 @@ export const Feature = {
   /** Turning `allow_batched` off ends the open fast batches. */
   fastBatchesEnd: 4,
   // Release 1.6.0.
+  /** A publish can say which message ids its stream forgets. */
+  idCutoffs: 5,
 } as const;
 
 export type Feature = typeof Feature[keyof typeof Feature];

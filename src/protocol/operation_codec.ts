@@ -66,7 +66,9 @@ const KINDS = [
 const CONDITIONAL_PUBLISH = 32;
 /** A copy that replaces another message. It has its own kind so that older releases do not keep both messages. */
 const COPY = 33;
-const PUBLISHES: readonly number[] = [CONDITIONAL_PUBLISH, COPY];
+const PUBLISHES: readonly number[] = [KINDS.indexOf("publish"), CONDITIONAL_PUBLISH, COPY];
+/** Added to the kind of a publish whose body begins with its `idCutoff`. */
+const WITH_ID_CUTOFF = 128;
 
 const ConnectBody = message({
   clientId: string(1),
@@ -228,7 +230,7 @@ export function decodeOperations(encoded: Uint8Array): Operation[] {
   const operations: Operation[] = [];
   while (!reader.done) {
     const byte = encoded[reader.at]!;
-    const kind = PUBLISHES.includes(byte) ? "publish" : KINDS[byte];
+    const kind = PUBLISHES.includes(byte & ~WITH_ID_CUTOFF) ? "publish" : KINDS[byte];
     if (kind === undefined) throw new Malformed(`unknown operation kind ${byte}`, reader.at);
     reader.at++;
     const length = reader.readNumber();
@@ -246,8 +248,9 @@ export function decodeOperations(encoded: Uint8Array): Operation[] {
 
 function kindByte(operation: Operation): number {
   if (operation.kind === "publish") {
-    if (operation.original !== undefined) return COPY;
-    if (operation.conditional === true) return CONDITIONAL_PUBLISH;
+    const flag = operation.idCutoff === undefined ? 0 : WITH_ID_CUTOFF;
+    if (operation.original !== undefined) return COPY + flag;
+    return (operation.conditional === true ? CONDITIONAL_PUBLISH : KINDS.indexOf("publish")) + flag;
   }
   return KINDS.indexOf(operation.kind);
 }
@@ -281,6 +284,7 @@ function bodyLength(operation: Operation): number {
   if (operation.kind !== "publish") return BODIES[operation.kind].size(bodyOf(operation));
   const { count, bounds } = operation.messages;
   let length = nameSize(operation.channel) + varint64Length(operation.time) + varintLength(count);
+  if (operation.idCutoff !== undefined) length += varint64Length(operation.idCutoff);
   if (operation.original !== undefined) {
     const size = OriginalBody.size(operation.original);
     length += varintLength(size) + size;
@@ -309,6 +313,7 @@ function nameSize(name: string): number {
 
 function writePublish(publish: Publish, into: Uint8Array, at: number): number {
   const { count, bytes, bounds } = publish.messages;
+  if (publish.idCutoff !== undefined) at = writeVarint64(into, at, publish.idCutoff);
   if (publish.original !== undefined) {
     at = writeVarint(into, at, OriginalBody.size(publish.original));
     at = OriginalBody.encodeInto(publish.original, into, at);
@@ -336,9 +341,11 @@ function writePublish(publish: Publish, into: Uint8Array, at: number): number {
   return at;
 }
 
-function readPublish(encoded: Uint8Array, start: number, end: number, kind: number): Publish {
+function readPublish(encoded: Uint8Array, start: number, end: number, byte: number): Publish {
   const reader = new VarintReader();
   reader.reset(encoded, start, end);
+  const kind = byte & ~WITH_ID_CUTOFF;
+  const idCutoff = kind === byte ? undefined : reader.readInt64();
   const original = kind === COPY ? readOriginal(encoded, reader, end) : undefined;
   const nameLength = reader.readNumber();
   if (reader.at + nameLength > end) throw new Malformed("channel name ends early", reader.at);
@@ -355,7 +362,8 @@ function readPublish(encoded: Uint8Array, start: number, end: number, kind: numb
   }
   if (reader.at + used !== end) throw new Malformed("message lengths do not add up", reader.at);
   const messages = { count, bytes: encoded.subarray(reader.at, end), bounds };
-  const publish = { kind: "publish", channel, time, messages } as const;
+  const plain = { kind: "publish", channel, time, messages } as const;
+  const publish = idCutoff === undefined ? plain : { ...plain, idCutoff };
   if (original !== undefined) return { ...publish, original };
   return kind === CONDITIONAL_PUBLISH ? { ...publish, conditional: true } : publish;
 }

@@ -43,6 +43,8 @@ const operations: Operation[] = [
   { kind: "purge", channel: "s", incarnation: 7, filter: ">", before: 2 ** 52, keep: 0, advances: true },
   { kind: "remove messages", channel: "$JS.s", incarnation: 7, removed: [1, 3, 8, 8], exhausted: [5, 5] },
   { ...publishOf(2), conditional: true } as Operation,
+  { ...publishOf(2), conditional: true, idCutoff: -5n } as Operation,
+  { ...publishOf(1), idCutoff: 1_800_000_000_000_000_000n } as Operation,
   { kind: "correct time", channel: "foo", time: 1_800_000_000_000_000_000n },
   {
     kind: "connect",
@@ -106,6 +108,7 @@ Deno.test("decodeOperations() inverts encodeOperations()", () => {
       assert.equal(operation.channel, wanted.channel);
       assert.equal(operation.time, wanted.time);
       assert.equal(operation.conditional, wanted.conditional);
+      assert.equal(operation.idCutoff, wanted.idCutoff);
       assert.deepEqual([...operation.messages.bounds], [...wanted.messages.bounds]);
       assert.deepEqual(operation.messages.bytes, wanted.messages.bytes);
     } else assert.deepEqual(operation, wanted);

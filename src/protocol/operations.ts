@@ -101,6 +101,8 @@ export interface Publish {
    */
   readonly time: Nanos;
   readonly messages: PackedMessages;
+  /** The stream forgets the message ids that are older than this. By default it is `time` less the duplicate window. */
+  readonly idCutoff?: Nanos;
   /** Some messages have preconditions in their headers, which each replica checks at apply time. */
   readonly conditional?: boolean;
   /** The message that this copy replaces. The operation then has exactly one message. */

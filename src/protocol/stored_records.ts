@@ -23,10 +23,13 @@ export const ServerInfo = message({
   account: string(102),
   /** The state of the import of a nats-server's directory: `pending`, or `done <fingerprint>`. Empty if there was none. */
   natsImport: string(103),
+  /** The intervals that the time has skipped; see `ClockSteps`. */
+  clockSteps: string(110),
 });
-export type ServerInfo = Omit<Message<typeof ServerInfo>, "account" | "natsImport"> & {
+export type ServerInfo = Omit<Message<typeof ServerInfo>, "account" | "natsImport" | "clockSteps"> & {
   account?: string;
   natsImport?: string;
+  clockSteps?: string;
 };
 
 /** A registered client. `pingInterval` in seconds. */

@@ -1,7 +1,7 @@
 /** Wires the components of one node. A component knows the others only through the dependencies passed here. */
 import type { DecisionObserver, FetchResult, Replica } from "../ports/journal.ts";
 import type { MessageVisitor } from "../ports/store.ts";
-import type { Awaitable } from "../protocol/units.ts";
+import type { Awaitable, Millis } from "../protocol/units.ts";
 import {
   type Entry,
   foundersMembership,
@@ -30,7 +30,7 @@ import {
   SnapshotTransfer,
   type WantedMessages,
 } from "./snapshots/mod.ts";
-import { Alarms, Clocks, Divergence, LeaderProbe, MembershipWatch, type Notices } from "./watch/mod.ts";
+import { AgreedTime, Alarms, Clocks, Divergence, LeaderProbe, MembershipWatch, type Notices } from "./watch/mod.ts";
 import type { Inheritance } from "./inheritance/mod.ts";
 import type { Transport } from "./wire/mod.ts";
 import type { CheckedOptions } from "./raft_options.ts";
@@ -91,9 +91,8 @@ export interface Assembly {
   fetchFromPeers(wanted: WantedMessages, visit: MessageVisitor): Promise<FetchResult>;
   readonly alarms: Alarms;
   /** Another process has announced its presence. */
-  heard(other: Presence): void;
-  /** Whether a majority's wall clocks agree with this node's. */
-  clocksAgree(): boolean;
+  heard(other: Presence, askedAt: Millis | undefined): void;
+  readonly time: AgreedTime;
 }
 
 /** Returns the membership at the start of the log. */
@@ -170,6 +169,8 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
   const divergence = makeDivergence(context, node, digests);
   const clocks = new Clocks(clock, log);
   const { nodeId } = member;
+  const voters = () => votersOf(context.roster.newest.membership);
+  const time = new AgreedTime({ clock, self: nodeId, discovery: context.links.discovery, voters });
   const { losses } = directory.report;
   const alarms = new Alarms({ clock, nodeId, node, replica, divergence, membershipWatch, clocks, losses });
   const readIndex = new ReadIndex({
@@ -180,13 +181,14 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
     ...{ node, transport, applier, readIndex, snapshotter, digests },
     ...{ bulkService, membershipService, leaderProbe, membershipWatch, divergence, alarms },
     fetchFromPeers: (wanted, visit) => fetchFromPeers(client, wanted, visit),
-    heard(other) {
+    heard(other, askedAt) {
       divergence.heard(other);
       if (!roster.has(other.nodeId, other.incarnation)) return;
       clocks.heard(other.nodeId, other.wall);
+      if (askedAt !== undefined) time.heard(other, askedAt);
       alarms.heard(other);
     },
-    clocksAgree: () => clocks.agree(votersOf(node.raft.status().membership.membership), nodeId),
+    time,
   };
 }
 

@@ -109,7 +109,7 @@ export class Cluster {
       nodeId: directory.member.nodeId,
       boot: this.#boot,
       self: () => this.#presence(),
-      heard: (other, isResponse) => this.#heard(other, isResponse),
+      heard: (other, askedAt) => this.#heard(other, askedAt),
       message: (message) => {
         if (this.#announcements.needsSurvey(message.from, ports.clock)) void this.#network.survey();
         if (this.#inheritance.mayHear(message)) this.#running?.node.receive(message);
@@ -239,8 +239,8 @@ export class Cluster {
     if (!this.#stopped) this.#running?.node.diskStalled(lasting);
   }
 
-  get clocksAgree(): boolean {
-    return this.#running?.clocksAgree() ?? false;
+  get agreedTime(): ClusterJournal["agreedTime"] {
+    return this.#running?.time.bounds;
   }
 
   /** Steps down, syncs the log and releases all resources. Idempotent. */
@@ -285,6 +285,7 @@ export class Cluster {
     running.node.start(running.applier);
     void running.snapshotter.recover();
     running.membershipWatch.start();
+    running.time.start();
     // While the import is open, a snapshot can only hold the imported state.
     if (directory.snapshot !== undefined && this.#inheritance.isOpen) await this.#inheritance.end(replica);
   }
@@ -341,12 +342,12 @@ export class Cluster {
   }
 
   /** A node that has lost its state is not a member, so it only watches for another process with its id. */
-  #heard(other: Presence, isResponse: boolean): void {
+  #heard(other: Presence, askedAt: Millis | undefined): void {
     if (this.#directory.stateLoss !== undefined && other.nodeId !== this.#directory.member.nodeId) return;
     this.#inheritance.heard(other);
-    this.#notices.heard(other, isResponse);
+    this.#notices.heard(other, askedAt !== undefined);
     this.#announcements.heard(other);
-    if (!this.#stopped) this.#running?.heard(other);
+    if (!this.#stopped) this.#running?.heard(other, askedAt);
   }
 
   /** The next start quarantines this node's state and fetches it again from the other nodes. */
@@ -387,6 +388,7 @@ export class Cluster {
     running?.readIndex.close();
     running?.leaderProbe.stop();
     running?.membershipWatch.stop();
+    running?.time.stop();
     running?.membershipService.close();
     running?.bulkService.close();
     running?.applier.stop();

@@ -170,8 +170,8 @@ export class RaftJournal implements ClusterJournal {
     this.#cluster.diskStalled(since);
   }
 
-  get clocksAgree(): boolean {
-    return this.#cluster.clocksAgree;
+  get agreedTime(): ClusterJournal["agreedTime"] {
+    return this.#cluster.agreedTime;
   }
 
   handOver(target?: string): Promise<void> {

@@ -130,6 +130,8 @@ export class Leadership {
       if (!await this.#completeInheritance()) return;
       const term = this.#servedTerm;
       if (running()!.node.update((raft) => raft.yield())) await this.#changeWithin(YIELD_TIMEOUT);
+      const { time } = running()!;
+      for (let isHeard = time.isCurrent; !isHeard && this.#servedTerm === term;) isHeard = await time.surveyQuorum();
       if (this.#servedTerm !== term) return;
       await replica()!.lead(!running()!.node.raft.wasHandedOver);
     } catch (error) {

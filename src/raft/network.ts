@@ -27,8 +27,8 @@ export interface NetworkDependencies {
   readonly boot: string;
   /** Returns this node's presence. */
   self(): Presence;
-  /** Receives another process's presence. `isResponse` is true if it replies to a current survey. */
-  heard(other: Presence, isResponse: boolean): void;
+  /** Receives another process's presence. If it replies to a current survey, that began at `askedAt`. */
+  heard(other: Presence, askedAt: Millis | undefined): void;
   message(message: Message): void;
   readFrame(frame: ReadFrame, from: LinkedProcess): void;
   /** All messages of one read have been delivered. */
@@ -73,9 +73,9 @@ export class Network {
     const transport = new Transport({
       ...{ clusterId, nodeId, boot, control, bulk, events, clock, silence, directPath: direct },
     });
-    const heard = (other: Presence, isResponse: boolean) => {
+    const heard = (other: Presence, askedAt: Millis | undefined) => {
       direct?.heard(other);
-      events.heard(other, isResponse);
+      events.heard(other, askedAt);
     };
     const discovery = new Discovery(control, clock, clusterId, events.self, heard);
     this.#links = { control, bulk, operators: this.#buses[0]!, transport, discovery, direct };

@@ -48,6 +48,7 @@ export function presenceOf(
     bootstrapping,
     age,
     wall,
+    time: running?.time.announced ?? 0,
     lastIndex: wal.lastIndex,
     lastTerm: wal.lastTerm,
     distrusted: raft?.mayLackEntries ?? member.distrusted,
@@ -68,7 +69,7 @@ export function presenceOf(
  */
 export function rejoiningPresence({ nodeId, incarnation }: MemberRecord, boot: string, age: Millis): Presence {
   return {
-    ...{ nodeId, incarnation, boot, age, wall: 0 },
+    ...{ nodeId, incarnation, boot, age, wall: 0, time: 0 },
     ...{ identity: "", leader: "", founders: "", members: "", voters: "", term: 0, lastIndex: 0, lastTerm: 0 },
     ...{ bootstrapping: false, waiting: true, distrusted: true, ...NO_MARKS, toStop: "" },
     ...{

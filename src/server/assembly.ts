@@ -1,4 +1,5 @@
 /** Wires a server's components together. Each gets only the dependencies that it uses. */
+import type { ClusterClock } from "../ports/clock.ts";
 import type { Journal } from "../ports/journal.ts";
 import { LimitedLog } from "../ports/limited_log.ts";
 import type { Corruption } from "../ports/store.ts";
@@ -60,7 +61,7 @@ export interface Assembled {
   readonly health: HealthMonitor;
 }
 
-export function assemble(deps: ServerDependencies, core: Core): Assembled {
+export function assemble(deps: ServerDependencies & { readonly clock: ClusterClock }, core: Core): Assembled {
   const { store, clock, log, settings, partitions } = deps;
   const refusals = new LimitedLog(log, clock, "refused requests");
   // Only the admin endpoint gets the bus itself: every other part acts for users.

@@ -2,6 +2,7 @@
  * One streaming server. It recovers its store, assembles and starts its components, and stops them in reverse order.
  */
 import type { Journal } from "../ports/journal.ts";
+import { StoreFailed } from "../ports/store.ts";
 import type { Histogram } from "../protocol/histogram.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
@@ -9,14 +10,22 @@ import type { Awaitable, Millis, Nanos } from "../protocol/units.ts";
 import { type Leader, Machine } from "../streaming/mod.ts";
 import { assemble, type Assembled } from "./assembly.ts";
 import { metaStepDown } from "./failover/mod.ts";
-import { Losses, type MessageReader, Recorder, type Removals, Timers } from "./replica/mod.ts";
+import {
+  addIdCutoffs,
+  ClusterTime,
+  Losses,
+  type MessageReader,
+  Recorder,
+  type Removals,
+  Timers,
+} from "./replica/mod.ts";
 import { beforeFirstPublish, isBeyondCluster } from "./first_publish.ts";
 import type { JetStream } from "./jetstream/mod.ts";
 import type { Deliverer } from "./stan/mod.ts";
 import type { Publisher, RefusalCounts } from "./publish/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
 import type { HealthMonitor } from "./health_monitor.ts";
-import { initialState, recordAccount, recoverStore, type StoreRecovery } from "./recovery/mod.ts";
+import { initialState, newestTimestamp, recordAccount, recoverStore, type StoreRecovery } from "./recovery/mod.ts";
 import type { Broker } from "./mqtt/mod.ts";
 import { messageOf } from "../protocol/errors.ts";
 
@@ -40,7 +49,9 @@ export class StreamingServer {
   readonly #parts: Assembled;
   readonly #housekeeping: Timers;
   readonly #losses: Losses;
+  readonly #time: ClusterTime;
   #info: ServerInfo;
+  #recordedSteps: string;
   #stopped: Promise<void> | undefined;
 
   /**
@@ -55,12 +66,20 @@ export class StreamingServer {
     deps: ServerDependencies,
     found: StoreRecovery & { serverId: string; startTime: Nanos; nuid: Nuid },
   ) {
-    const { store, bus, clock, log, settings } = deps;
+    const { store, bus, log, settings } = deps;
     const { journal } = found;
+    const clock = this.#time = new ClusterTime({
+      clock: deps.clock,
+      log,
+      cluster: settings.clustered ? journal : undefined,
+      record: found.info.clockSteps ?? "",
+      newest: newestTimestamp(found.recovered),
+    });
     this.#deps = deps;
     this.serverId = found.serverId;
     this.startTime = found.startTime;
     this.#info = found.info;
+    this.#recordedSteps = found.info.clockSteps ?? "";
     this.journal = journal;
     this.#housekeeping = new Timers(clock);
     const { clustered } = settings;
@@ -72,9 +91,10 @@ export class StreamingServer {
     };
     this.machine = new Machine(machineSettings, initialState(found.recovered, this.recorder, settings, log));
     const { machine, recorder } = this;
+    addIdCutoffs(journal, machine, clock);
     this.#losses = new Losses(recorder.channels, found.recovered?.losses);
     for (const text of this.#losses.texts) log.error(text);
-    const assembled = this.#parts = assemble(deps, {
+    const assembled = this.#parts = assemble({ ...deps, clock }, {
       machine,
       recorder,
       journal,
@@ -96,6 +116,7 @@ export class StreamingServer {
   /** Joins the cluster, if any, and starts to serve. Resolves when this server follows or leads. */
   async start(): Promise<void> {
     this.#deps.store.reserve?.restore();
+    await this.#recordTime();
     this.#maintainLater();
     this.#checkHealth();
     this.#parts.buffers?.listen(this.#info);
@@ -194,6 +215,7 @@ export class StreamingServer {
     this.#housekeeping.clear();
     this.#parts.refusals.close();
     this.reader.close();
+    await this.#recordTime();
     await this.recorder.policy.close();
     await this.#deps.store.close();
   }
@@ -201,6 +223,18 @@ export class StreamingServer {
   /** Records the cluster's identity in the store too, because the Raft log may get lost. */
   #belongTo(identity: string): Awaitable<void> {
     if (this.#info.clusterIdentity !== identity) return this.#updateInfo({ clusterIdentity: identity });
+  }
+
+  /** Stores the steps of the time if they have changed. With a full disk the next call tries again. */
+  async #recordTime(): Promise<void> {
+    const { record } = this.#time;
+    if (record === this.#recordedSteps) return;
+    try {
+      await this.#updateInfo({ clockSteps: record });
+      this.#recordedSteps = record;
+    } catch (error) {
+      if (!(error instanceof StoreFailed) || error.code !== "full") throw error;
+    }
   }
 
   #updateInfo(changes: Partial<ServerInfo>): Awaitable<void> {
@@ -226,6 +260,7 @@ export class StreamingServer {
     this.#housekeeping.set("store/maintain", clock.now() + MAINTENANCE_INTERVAL, async () => {
       try {
         await store.maintain(clock.now());
+        await this.#recordTime();
         store.reserve?.restore();
         this.reader.maintain(clock.now());
         this.#parts.replica.maintain();

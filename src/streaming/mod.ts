@@ -103,6 +103,7 @@ export {
 export {
   ChannelContents,
   IDS_MAX,
+  MessageExpiries,
   type StreamContents,
   type Subject,
   type SubjectMessages,

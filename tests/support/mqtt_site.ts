@@ -6,7 +6,7 @@ import { type RunningServer, serve } from "../../src/compose/serve.ts";
 import { effectiveOptions, type Options } from "../../src/config/mod.ts";
 import { parseCommandLine } from "../../src/config/with_files.ts";
 import type { Connection } from "../../src/ports/network.ts";
-import type { Millis } from "../../src/protocol/units.ts";
+import type { Millis, Nanos } from "../../src/protocol/units.ts";
 import { MemoryFiles, randomSurvival } from "./memory_files.ts";
 import { inMacrotask } from "./microtasks.ts";
 import { MqttWire } from "./mqtt_wire.ts";
@@ -151,6 +151,7 @@ export class SiteNode {
   readonly host: string;
   #sockets: SocketProcess | undefined;
   #isOpen = false;
+  #clockError: Nanos = 0n;
 
   constructor(readonly site: MqttSite, readonly name: string, index: number, readonly ownConfig?: string) {
     this.host = `10.1.0.${index + 1}`;
@@ -169,6 +170,7 @@ export class SiteNode {
   start(): void {
     const { site, files } = this;
     const clock = this.clock = new ProcessClock(site.clock);
+    clock.shiftWall(this.#clockError);
     const network = this.#sockets = new SocketProcess(site.net, this.name, this.host, clock);
     const log = this.log = new RecordingLog();
     [this.isUp, this.#isOpen, this.fatal] = [true, false, undefined];
@@ -188,6 +190,12 @@ export class SiteNode {
       monitor: () => Promise.resolve(undefined),
       onFatal: fail,
     }).then((server) => this.clock === clock && (this.server = server), (error) => fail(String(error)));
+  }
+
+  /** Sets the host's wall clock to this distance from the true time. It stays so across restarts. */
+  setClockError(error: Nanos): void {
+    this.clock.shiftWall(error - this.#clockError);
+    this.#clockError = error;
   }
 
   /** As SIGKILL. With `isPowerLoss` each change that was not synced survives by chance. */

@@ -78,6 +78,7 @@ export const identity: ServerInfo = {
   clusterIdentity: "",
   account: "",
   natsImport: "",
+  clockSteps: "",
   mode: "",
 };
 

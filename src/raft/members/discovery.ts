@@ -60,6 +60,8 @@ export const Presence = message({
   findings: string(30),
   /** The node's `OPERATIONS_VERSION`; 0 from releases that do not report it. */
   operations: uint64(31),
+  /** The cluster's time in Unix milliseconds; 0 if the node is not certain of it. */
+  time: uint64(40),
 });
 export type Presence = Message<typeof Presence>;
 
@@ -68,7 +70,7 @@ export class Discovery {
   readonly #clock: Clock;
   readonly #subject: string;
   readonly #self: () => Presence;
-  readonly #heard: (other: Presence, isResponse: boolean) => void;
+  readonly #heard: (other: Presence, askedAt: Millis | undefined) => void;
   readonly #subscription: BusSubscription;
   #asked = 0;
   /** This process's boot id, cached on first use. */
@@ -76,14 +78,14 @@ export class Discovery {
 
   /**
    * Starts to reply to surveys. `heard` receives the presence of every process that asks, or replies to a current
-   * survey.
+   * survey, which began at `askedAt`.
    */
   constructor(
     bus: MessageBus,
     clock: Clock,
     clusterId: string,
     self: () => Presence,
-    heard: (other: Presence, isResponse: boolean) => void,
+    heard: (other: Presence, askedAt: Millis | undefined) => void,
   ) {
     this.#bus = bus;
     this.#clock = clock;
@@ -101,13 +103,14 @@ export class Discovery {
   ): Promise<Map<string, Presence>> {
     const found = new Map<string, Presence>();
     const inbox = this.#inbox();
-    const end = this.#clock.now() + duration;
+    const askedAt = this.#clock.now();
+    const end = askedAt + duration;
     let wake = () => {};
     const subscription = this.#bus.subscribe(inbox, (inbound) => {
       const other = this.#decode(inbound);
       if (other === undefined) return;
       found.set(other.boot, other);
-      this.#heard(other, true);
+      this.#heard(other, askedAt);
       if (enough(found)) wake();
     });
     try {
@@ -166,7 +169,7 @@ export class Discovery {
     const other = this.#decode(inbound);
     if (other === undefined) return;
     if (reply.length > 0) this.#bus.publish(reply, withChecksum(this.#self()));
-    this.#heard(other, false);
+    this.#heard(other, undefined);
   }
 
   /** Returns `undefined` for a malformed presence and for this process's own. */

@@ -9,8 +9,8 @@ function pair() {
   const heard: string[] = [];
   const make = (nodeId: string) => {
     const self = () => Presence.complete({ nodeId, boot: `boot-${nodeId}`, identity: "0123456789abcdef" });
-    return new Discovery(net.connect(nodeId), clock, "test", self, (other, isResponse) => {
-      heard.push(`${other.nodeId} ${other.boot} ${other.identity}${isResponse ? "!" : ""}`);
+    return new Discovery(net.connect(nodeId), clock, "test", self, (other, askedAt) => {
+      heard.push(`${other.nodeId} ${other.boot} ${other.identity}${askedAt === undefined ? "" : "!"}`);
     });
   };
   return { clock, net, heard, a: make("a"), b: make("b") };

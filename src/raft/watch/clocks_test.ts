@@ -8,69 +8,16 @@ class LogLines {
   readonly log: Log = { ...silentLog, warn: (line: string) => void this.lines.push(line) };
 }
 
-const VOTERS = ["a", "b", "c"];
-
-Deno.test("clocks agree while a majority's recent readings do, and a jump of the local clock counts at once", async () => {
-  const clock = new VirtualClock();
-  const clocks = new Clocks(clock, silentLog);
-  const wall = () => Number(clock.wall() / 1_000_000n);
-  assert.ok(!clocks.agree(VOTERS, "a"), "nobody was heard");
-  clocks.heard("b", wall() + 59_000);
-  clocks.heard("c", wall() + 3_600_000);
-  assert.ok(clocks.agree(VOTERS, "a"));
-  await clock.advance(4_000);
-  assert.ok(clocks.agree(VOTERS, "a"));
-  clock.shiftWall(7_200_000_000_000n);
-  assert.ok(!clocks.agree(VOTERS, "a"), "before the others are heard again");
-  clock.shiftWall(-7_200_000_000_000n);
-  clocks.heard("c", wall());
-  clocks.heard("b", wall());
-  await clock.advance(4_900);
-  assert.ok(!clocks.agree(VOTERS, "a"), "two of them jumped");
-  for (let i = 0; i < 12; i++) {
-    clocks.heard("b", wall());
-    await clock.advance(4_900);
-  }
-  assert.ok(clocks.agree(VOTERS, "a"), "this one goes evenly again");
-  await clock.advance(101);
-  assert.ok(!clocks.agree(VOTERS, "a"), "too long ago");
-});
-
-Deno.test("a clock that was just corrected does not confirm one that just went wrong", async () => {
-  const clock = new VirtualClock();
-  const clocks = new Clocks(clock, silentLog);
-  const ahead = 600_000;
-  const wall = () => Number(clock.wall() / 1_000_000n);
-  for (const id of ["b", "c"]) clocks.heard(id, wall());
-  await clock.advance(1_000);
-  clocks.heard("b", wall() + ahead);
-  await clock.advance(4_000);
-  clock.shiftWall(BigInt(ahead) * 1_000_000n);
-  assert.ok(!clocks.agree(VOTERS, "a"), "what was heard of b is from before it was set right");
-  clocks.heard("b", wall());
-  assert.ok(!clocks.agree(VOTERS, "a"), "for a moment both were wrong");
-  clocks.heard("b", wall() - ahead);
-  clocks.heard("c", wall() - ahead);
-  assert.ok(!clocks.agree(VOTERS, "a"));
-});
-
-Deno.test("a clock that is more than a minute off does not count, and is warned of", async () => {
+Deno.test("a clock that is more than a minute off is warned of once", () => {
   const clock = new VirtualClock();
   const { log, lines } = new LogLines();
   const clocks = new Clocks(clock, log);
-  const wall = (ahead: number) => Number(clock.wall() / 1_000_000n) + ahead;
-  const voters = ["a", "b", "c"];
-  assert.equal(clocks.agree(voters, "a"), false);
-  assert.equal(clocks.agree(["a"], "a"), true);
-  clocks.heard("b", wall(90_000));
+  const wall = Number(clock.wall() / 1_000_000n);
+  clocks.heard("b", wall + 90_000);
   clocks.heard("c", 0);
-  assert.equal(clocks.agree(voters, "a"), false);
-  clocks.heard("c", wall(-59_000));
-  assert.equal(clocks.agree(voters, "a"), true);
-  await clock.advance(6_000);
-  assert.equal(clocks.agree(voters, "a"), false);
-  clocks.heard("b", wall(90_000));
-  assert.deepEqual(lines, [`the clock of node "b" is 90 s ahead of this node's: expiry waits until most clocks agree`]);
+  clocks.heard("c", wall - 59_000);
+  clocks.heard("b", wall + 90_000);
+  assert.deepEqual(lines, [`the clock of node "b" is 90 s ahead of this node's: the cluster follows most clocks`]);
 });
 
 Deno.test("a jump of the wall clock is logged", () => {

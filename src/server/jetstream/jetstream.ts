@@ -12,7 +12,7 @@ import type { Awaitable, Nanos } from "../../protocol/units.ts";
 import { type Channel, type Consumer, selectionOf, type Stream, type StreamEffect } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
-import type { CommitDependencies, PlainReplies } from "../publish/mod.ts";
+import type { PlainReplies } from "../publish/mod.ts";
 import { accountOperations } from "./api/account.ts";
 import { Acks } from "./consume/acks.ts";
 import { Advisories } from "./advisories.ts";
@@ -44,7 +44,6 @@ import type { UncapturedDependencies } from "./publish/uncaptured_publishes.ts";
 export interface AccountDependencies
   extends
     Omit<ServicesDependencies, "abandoned" | "pinChanged" | "ackProposer">,
-    CommitDependencies,
     Omit<CapacityDependencies, "machine"> {
   readonly journal: Journal;
   readonly reader: MessageReader;

@@ -1,5 +1,5 @@
 /** What the broker of one account depends on. */
-import type { Clock } from "../../ports/clock.ts";
+import type { ClusterClock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Counters, MqttHost } from "../../ports/mqtt.ts";
@@ -21,7 +21,7 @@ export interface AccountDependencies {
   readonly publisher: Publisher;
   readonly recorder: Recorder;
   readonly reader: MessageReader;
-  readonly clock: Clock;
+  readonly clock: ClusterClock;
   readonly host: MqttHost;
   readonly problems: Pick<LimitedLog, "error">;
   readonly notice: (text: string) => void;

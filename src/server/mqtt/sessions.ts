@@ -1,7 +1,7 @@
 /** The life of an account's sessions: connect, takeover, close, the timers for wills and expiry, and the end. */
 import { NODE_TIMEOUT } from "../../ports/mqtt.ts";
 import { type Claim, type ConnectRequest, NEVER_EXPIRES, Reason } from "../../protocol/mqtt/mod.ts";
-import { type Awaitable, type Millis, millisFromNanos } from "../../protocol/units.ts";
+import { type Awaitable, type Millis, millisFromNanos, nanosFromMillis } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { Queue } from "./queue.ts";
 import { encodeRecord, Kind } from "./records.ts";
@@ -49,8 +49,8 @@ export class Sessions {
     }
     const refusal = this.#refusalOf(request);
     if (refusal !== undefined) return this.#refuse(peer, request, refusal);
-    const now = this.#now;
-    const ends = request.cleanStart || (this.#mayTrustClock && endOf(present) <= now);
+    const now = this.#nowOf(present);
+    const ends = request.cleanStart || endOf(present) <= now;
     if (ends || willTimeOf(present) <= now) this.#publishWill(present);
     if (!ends) return this.#open(peer, request, present);
     return Promise.resolve(this.#end(present)).then(() => this.#open(peer, request, undefined));
@@ -110,9 +110,9 @@ export class Sessions {
     return Math.ceil(millisFromNanos(this.#parts.clock.wall())) || 1;
   }
 
-  /** A leader with a wrong clock would end sessions early. */
-  get #mayTrustClock(): boolean {
-    return this.#parts.journal.clocksAgree !== false;
+  /** Returns the time with which a closed session's deadlines are compared. It has no steps since the close. */
+  #nowOf({ record: { closedAt } }: Session): Millis {
+    return closedAt + Math.ceil(millisFromNanos(this.#parts.clock.ageOf(nanosFromMillis(closedAt))));
   }
 
   /** The earlier connection ends first, so that its will precedes the messages of the new one, or is cancelled. */
@@ -186,7 +186,7 @@ export class Sessions {
   /** For a session without a connection. What needs space waits while the disk is full. */
   #doWhatIsDue(session: Session): Awaitable<void> {
     const { isWritable } = this.#parts.log;
-    const now = this.#mayTrustClock ? this.#now : session.record.closedAt;
+    const now = this.#nowOf(session);
     if (isWritable && willTimeOf(session) <= now) this.#publishWill(session);
     const mayEnd = session.will === undefined && (isWritable || !hasSharedMessages(session));
     if (mayEnd && endOf(session) <= now) return this.#end(session);

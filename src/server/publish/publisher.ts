@@ -364,8 +364,8 @@ export class Publisher {
     const known = this.#machine.state.channels.get(channel);
     if (known === undefined) return { kind: "create channel", channel };
     if (!isAhead(known, time)) return undefined;
-    const { clocksAgree = true, outdatedMembers = [] } = this.#journal;
-    return clocksAgree && outdatedMembers.length === 0 ? { kind: "correct time", channel, time } : undefined;
+    const { outdatedMembers = [] } = this.#journal;
+    return outdatedMembers.length === 0 ? { kind: "correct time", channel, time } : undefined;
   }
 
   #committed(batch: PublishBatch, outcomes: readonly Outcome[]): void {

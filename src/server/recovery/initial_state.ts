@@ -2,8 +2,15 @@
 import type { Log } from "../../ports/log.ts";
 import type { RecoveredState } from "../../ports/store.ts";
 import type { ResolvedLimits } from "../../protocol/limits.ts";
+import type { Nanos } from "../../protocol/units.ts";
 import { emptyState, recoverState, type State } from "../../streaming/mod.ts";
 import type { Recorder } from "../replica/mod.ts";
+
+/** Returns the timestamp of the newest message in the store, or 0. */
+export function newestTimestamp(recovered: RecoveredState | undefined): Nanos {
+  const times = [...recovered?.channels.values() ?? []].map(({ store }) => store.messages.lastTimestamp);
+  return times.reduce((newest, time) => time > newest ? time : newest, 0n);
+}
 
 /**
  * Adopts the recovered channel stores and returns the machine's initial state. A cluster's node uses only the messages,

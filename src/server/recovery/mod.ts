@@ -11,5 +11,5 @@
  *
  * This folder must not know requests, nor how a journal is opened.
  */
-export { initialState } from "./initial_state.ts";
+export { initialState, newestTimestamp } from "./initial_state.ts";
 export { recordAccount, recoverStore, type StoreRecovery } from "./store_recovery.ts";

@@ -2,7 +2,7 @@
  * Rebuilds from a standalone server's store what a cluster has in its snapshots: the index of each indexed stream, and the
  * message ids within each stream's duplicate window.
  */
-import type { Clock } from "../../ports/clock.ts";
+import type { ClusterClock } from "../../ports/clock.ts";
 import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
 import { deduplicatesSources, readPublishConditions, sourceKey } from "../../protocol/jetstream/core.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
@@ -33,7 +33,7 @@ interface StreamDependencies {
   readonly recorder: Recorder;
   readonly reader: MessageReader;
   readonly outbound: Outbound;
-  readonly clock: Clock;
+  readonly clock: ClusterClock;
 }
 
 /** `failed` is called for each stream that cannot be read. The other streams are not affected. */
@@ -72,7 +72,7 @@ async function rebuildStream(deps: StreamDependencies, name: string): Promise<vo
   const { first, last } = messages;
   const summary = stream.recorded === undefined ? undefined : await findSummary(channel, messages);
   const replay = machine.replay(name, first, summary);
-  const oldest = clock.wall() - BigInt(window);
+  const oldest = clock.cutoff(BigInt(window));
   // A mirror has the sequences of the stream that it mirrors.
   if (replay !== undefined && mirror !== undefined && last > 0) {
     machine.restoreSourcePosition(name, `${sourceKey(mirror)} ${last}`);

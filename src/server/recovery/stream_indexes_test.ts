@@ -32,7 +32,7 @@ Deno.test("an unreadable stream does not keep the others from being rebuilt", as
       syncAll() {},
     },
     reader: { read },
-    clock: { wall: () => 0n, now: () => 0, soon: (run: () => void) => run() },
+    clock: { cutoff: () => 0n, now: () => 0, soon: (run: () => void) => run() },
     outbound: { leading: true, perform: () => {} },
   };
   const failures: string[] = [];

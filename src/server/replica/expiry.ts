@@ -3,7 +3,7 @@
  * replicas evict the same messages. All channels are scanned periodically, and a channel with an earlier expiry is
  * checked again at that time.
  */
-import type { Clock } from "../../ports/clock.ts";
+import type { ClusterClock } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { type MessageLog, StoreFailed } from "../../ports/store.ts";
@@ -34,7 +34,7 @@ export class Expiry {
   readonly #machine: Machine;
   readonly #recorder: Recorder;
   readonly #journal: Journal;
-  readonly #clock: Clock;
+  readonly #clock: ClusterClock;
   readonly #log: Log;
   readonly #arrivals: Arrivals;
   readonly #timers: Timers;
@@ -44,7 +44,7 @@ export class Expiry {
   #soon: Channel[] = [];
 
   constructor(
-    deps: { machine: Machine; recorder: Recorder; journal: Journal; clock: Clock; log: Log; arrivals: Arrivals },
+    deps: { machine: Machine; recorder: Recorder; journal: Journal; clock: ClusterClock; log: Log; arrivals: Arrivals },
   ) {
     this.#machine = deps.machine;
     this.#recorder = deps.recorder;
@@ -77,18 +77,13 @@ export class Expiry {
     this.#soon = [];
     let next = this.#nextScan;
     try {
-      if (this.#mayExpire) next = Math.min(next, await this.#expire(channels));
+      if (this.#journal.mayServe) next = Math.min(next, await this.#expire(channels));
     } catch (error) {
       const isPassing = error instanceof NotCommitted || (error instanceof StoreFailed && error.code === "full");
       if (!isPassing) throw error;
       this.#log.debug(`Expiry is put off: ${error.message}`);
     }
     if (this.#running) this.#wakeAt(next);
-  }
-
-  /** A leader with a wrong clock would expire recent messages. */
-  get #mayExpire(): boolean {
-    return this.#journal.mayServe && this.#journal.clocksAgree !== false;
   }
 
   get #scanInterval(): Millis {
@@ -101,12 +96,11 @@ export class Expiry {
 
   /** Commits the due expiries of these channels, and returns the time of the next one. */
   async #expire(channels: readonly Channel[]): Promise<Millis> {
-    const wall = this.#clock.wall();
     const operations: Expire[] = [];
     const soon: Channel[] = [];
     let earliest = Infinity;
     for (const channel of channels) {
-      const { operation, next } = await this.#look(channel, wall);
+      const { operation, next } = await this.#look(channel);
       if (operation !== undefined) operations.push(operation);
       if (next === Infinity) continue;
       soon.push(channel);
@@ -119,18 +113,21 @@ export class Expiry {
     return Math.max(earliest, resumeAt);
   }
 
-  async #look(channel: Channel, wall: Nanos): Promise<Finding> {
-    const { name, incarnation, limits: { maxAge } } = channel;
+  async #look(channel: Channel): Promise<Finding> {
+    const { name, incarnation, limits } = channel;
     const store = this.#recorder.channels.get(name);
-    if (maxAge === 0n || store === undefined || store.messages.count === 0) return NOTHING;
+    if (limits.maxAge === 0n || store === undefined || store.messages.count === 0) return NOTHING;
     const { messages } = store;
     const now = this.#clock.now();
+    const wall = this.#clock.wall();
+    // After a step of the time, or while it is uncertain, this exceeds the limit.
+    const maxAge = wall - this.#clock.cutoff(limits.maxAge);
     const until = wall + BigInt(Math.ceil(this.#nextScan - now)) * 1_000_000n;
     const before = messages.first;
     const firstUntil = await messages.sequenceAt(until - maxAge + 1n, until);
     if (firstUntil <= before) return NOTHING;
     const firstByWall = Math.max(before, await messages.sequenceAt(wall - maxAge + 1n, wall));
-    const firstYoung = Math.max(before, Math.min(firstByWall, this.#arrivals.firstYounger(store, maxAge, now)));
+    const firstYoung = Math.max(before, Math.min(firstByWall, this.#arrivals.firstYounger(store, limits.maxAge, now)));
     const first = endOfSlice(channel, firstYoung);
     const operation = first > before ? { kind: "expire", channel: name, incarnation, first } as const : undefined;
     if (first < firstYoung) return { operation, next: now };

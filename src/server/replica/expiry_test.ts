@@ -6,6 +6,8 @@ import { NotCommitted } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { Arrivals } from "./arrivals.ts";
+import type { TimeBounds } from "../../ports/clock.ts";
+import { ClusterTime } from "./cluster_time.ts";
 import { Expiry } from "./expiry.ts";
 
 const SECOND = 1_000_000_000n;
@@ -36,7 +38,8 @@ class Fixture {
   readonly proposed: string[] = [];
   readonly log = new RecordingLog();
   mayServe = true;
-  clocksAgree = true;
+  /** `undefined` while no quorum has been heard. */
+  agreedTime: TimeBounds | undefined = { earliest: this.clock.wall(), latest: this.clock.wall() };
   failure: Error | undefined;
   readonly arrivals = new Arrivals();
   readonly #stores = new Map<string, { messages: Channel }>();
@@ -44,7 +47,7 @@ class Fixture {
     machine: { state: { channels: this.channels } },
     recorder: { channels: this.#stores },
     journal: this.#journal(),
-    clock: this.clock,
+    clock: new ClusterTime({ clock: this.clock, log: this.log, cluster: this, record: "", newest: 0n }),
     log: this.log,
     arrivals: this.arrivals,
   } as never);
@@ -69,9 +72,6 @@ class Fixture {
     return {
       get mayServe() {
         return fixture.mayServe;
-      },
-      get clocksAgree() {
-        return fixture.clocksAgree;
       },
       commit(operations: readonly Operation[]) {
         if (fixture.failure !== undefined) throw fixture.failure;
@@ -155,15 +155,15 @@ Deno.test("nothing is proposed without the lease, and expiry resumes with it unt
   assert.equal(fixture.clock.nextAt, undefined);
 });
 
-Deno.test("a leader whose clock differs from the majority's expires nothing", async () => {
+Deno.test("while the time is uncertain, only its earliest value expires messages", async () => {
   const fixture = new Fixture();
   fixture.channel("foo", SECOND).times.push(fixture.clock.wall());
-  fixture.clocksAgree = false;
+  const certain = fixture.agreedTime!;
+  fixture.agreedTime = { ...certain, earliest: certain.earliest - 7_200n * SECOND };
   fixture.expiring.start();
-  fixture.clock.shiftWall(7_200n * SECOND);
   await fixture.clock.advance(5_000);
   assert.deepEqual(fixture.proposed, []);
-  fixture.clocksAgree = true;
+  fixture.agreedTime = certain;
   await fixture.clock.advance(1_000);
   assert.equal(fixture.proposed.length, 1);
 });
@@ -176,7 +176,8 @@ Deno.test("a message whose arrival was observed expires on time despite wall clo
     fixture.publish(foo);
     await fixture.clock.advance(100);
   }
-  fixture.clock.shiftWall(600n * SECOND);
+  const later = fixture.agreedTime!.latest + 600n * SECOND;
+  fixture.agreedTime = { earliest: later, latest: later };
   await fixture.clock.advance(48_000);
   assert.deepEqual(fixture.proposed, []);
   await fixture.clock.advance(6_000);

@@ -5,8 +5,10 @@
  * Must not know requests: what clients sent reaches it as operations.
  */
 export { Arrivals } from "./arrivals.ts";
+export { ClusterTime } from "./cluster_time.ts";
 export { recoveredWithCompression } from "./compressed_log.ts";
 export { Expiry } from "./expiry.ts";
+export { addIdCutoffs } from "./id_cutoffs.ts";
 export { Losses } from "./losses.ts";
 export { MessageReader } from "./message_reader.ts";
 export { Outbound, type Performers } from "./outbound.ts";

@@ -8,6 +8,7 @@ import type { BlockPool } from "./block_pool.ts";
 import type { KnownChannel } from "./inventory.ts";
 import type { Checksum } from "./format/mod.ts";
 import type { ReadCacheBudget } from "./read_cache_budget.ts";
+import type { ExpiredUpTo } from "../../protocol/clock_steps.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import type { Directories, DiskWriter, OpenFiles } from "./disk/mod.ts";
 import type { WriteAheadLog } from "./wal/mod.ts";
@@ -35,6 +36,8 @@ export interface FileContext {
   readonly blockPool: BlockPool;
   /** Wall time, refreshed about once per second. Used for the age of slices. */
   tick: Nanos;
+  /** What recovery evicts by age. */
+  expiredUpTo: ExpiredUpTo;
   /**
    * The previous run did not close the store. Unsynced file tails may be truncated, and data that can be read may not
    * be durable yet.

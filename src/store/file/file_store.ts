@@ -31,6 +31,7 @@ import { replayLog } from "./wal/mod.ts";
 import { ChannelJobs } from "./channel_jobs.ts";
 import { ChannelRemoval } from "./channel_removal.ts";
 import { FileReserve } from "./space_reserve.ts";
+import { expiredAtStart } from "../../protocol/clock_steps.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 
 /** Held by the process that uses the directory. */
@@ -143,6 +144,7 @@ class FileStore implements Store {
       this.#guard(() => recoverTolerantly(damages, this.#clients.handle, this.#context, recover));
     tolerate(() => openClients(this.#clients, this.#context));
     if (record === undefined) return undefined;
+    if (!options.replicated) this.#context.expiredUpTo = expiredAtStart(record.info, this.#context.ports.clock.wall());
     this.#guard(() => removeRewritten(files, options.directory));
     const isRead = damages.length === 0;
     const clients = isRead ? tolerate(() => recoverClients(this.#clients, this.#context, losses).clients) : undefined;

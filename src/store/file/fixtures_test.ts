@@ -206,6 +206,7 @@ async function checkState(state: RecoveredState | undefined, expected: FixtureSt
     clusterIdentity: "",
     account: "",
     natsImport: "",
+    clockSteps: "",
     mode: "",
   });
   const clients = follow(expected.clients, (other) => other.clients);

@@ -22,6 +22,7 @@ const identity = {
   clusterIdentity: "",
   account: "",
   natsImport: "",
+  clockSteps: "",
   mode: "",
 };
 

@@ -1,5 +1,6 @@
 /** What precedes the recovery of a file store: its root directory, and the components that all its channels share. */
 import { FileFailed } from "../../ports/files.ts";
+import { NONE_EXPIRED } from "../../protocol/clock_steps.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { BlockPool } from "./block_pool.ts";
 import { type FileContext, type FileStorePorts, join } from "./context.ts";
@@ -40,6 +41,7 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
     cacheBudget: new ReadCacheBudget(all.readCacheBytes),
     blockPool: new BlockPool(Math.max(MIN_POOL_BYTES, all.readCacheBytes / 16)),
     tick: ports.clock.wall(),
+    expiredUpTo: NONE_EXPIRED,
     unclean: false,
     known: undefined,
     scripts: new Set(),

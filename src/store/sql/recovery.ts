@@ -1,4 +1,5 @@
 /** Recovers the store from the database, including rows that the Go server writes but would itself misread. */
+import type { ExpiredUpTo } from "../../protocol/clock_steps.ts";
 import { bytesOf, type DatabaseRow } from "../../ports/database.ts";
 import { type ChannelLimits, StoreFailed } from "../../ports/store.ts";
 import { ClientInfo, ServerInfo, SubscriptionState } from "../../protocol/stored_records.ts";
@@ -76,6 +77,7 @@ export async function recoverChannels(
   writer: SubscriptionWriter,
   limitsOf: (channel: string, id: number) => ChannelLimits,
   gapsOf: (id: number) => GapRecord,
+  expiredUpTo: ExpiredUpTo,
 ): Promise<FoundChannels> {
   const rows = await queryWithoutTimeout(
     context,
@@ -90,7 +92,7 @@ export async function recoverChannels(
     if (isDeleted === true || Number(isDeleted) === 1) deleted.push(Number(id));
     else {channels.set(
         String(name),
-        await recoverChannel(context, writer, row, limitsOf(String(name), Number(id)), gapsOf(Number(id))),
+        await recoverChannel(context, writer, row, limitsOf(String(name), Number(id)), gapsOf(Number(id)), expiredUpTo),
       );}
   }
   return { channels, deleted, newest: rows.reduce((newest, [id]) => Math.max(newest, Number(id)), 0) };
@@ -102,6 +104,7 @@ async function recoverChannel(
   [number, channel, maxSequence, maxMessages, maxBytes, maxAge]: DatabaseRow,
   limits: ChannelLimits,
   gaps: GapRecord,
+  expiredUpTo: ExpiredUpTo,
 ): Promise<FoundChannel> {
   const [id, name, storedLast] = [Number(number), String(channel), Number(maxSequence ?? 0)];
   const subscriptions = new SqlSubscriptionLog(id, writer);
@@ -111,7 +114,7 @@ async function recoverChannel(
   const last = Math.max(sizes.last, storedLast, found.lastSent);
   const messages = new SqlMessageLog(name, id, limits, context, gaps);
   const expired = limits.maxAge > 0n && sizes.count > 0
-    ? await firstAfter(context, id, context.clock.wall() - limits.maxAge) ?? last + 1
+    ? await firstAfter(context, id, expiredUpTo(limits.maxAge)) ?? last + 1
     : 0;
   messages.adopt({ sizes, last, lastTimestamp }, expired, {
     last: storedLast,

@@ -1,4 +1,5 @@
 /** The store in a database: the Go server's tables, written in batches. */
+import { expiredAtStart } from "../../protocol/clock_steps.ts";
 import type { Database } from "../../ports/database.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -107,7 +108,8 @@ class SqlStore implements Store {
     const textsOf = (id: number) => new Map([...allMetadata.get(id) ?? []].map(([key, { text }]) => [key, text]));
     const limitsOf = (name: string, id: number) => this.#limits.of(name, textsOf(id));
     const gapsOf = (id: number) => this.#gapsOf(id, allMetadata.get(-id));
-    const found = await recoverChannels(this.#context, this.#subscriptions, limitsOf, gapsOf);
+    const expiredUpTo = expiredAtStart(info, this.#context.clock.wall());
+    const found = await recoverChannels(this.#context, this.#subscriptions, limitsOf, gapsOf, expiredUpTo);
     this.#newest = found.newest;
     for (const id of found.deleted) this.#remove(id);
     const channels = new Map([...found.channels].map(([name, { messages, subscriptions, highestSubscriptionId }]) => {

@@ -71,14 +71,14 @@ export class MessageExpiries {
     }
   }
 
-  /** Returns up to `most` messages that are due at the wall time `now`, in ascending order. They stay until deleted. */
-  due(now: Millis, most = Infinity): Sequence[] {
+  /** Returns up to `most` wanted messages that are due at the time `now`, in ascending order. They stay until deleted. */
+  due(now: Millis, most = Infinity, isWanted: (sequence: Sequence) => boolean = () => true): Sequence[] {
     const due: Sequence[] = [];
     if (this.next > now) return due;
     for (const { earliest, sequences, times } of this.#pages) {
       if (earliest > now) continue;
       for (let row = 0; row < times.length; row++) {
-        if (times[row]! <= now && due.push(sequences[row]!) >= most) return due;
+        if (times[row]! <= now && isWanted(sequences[row]!) && due.push(sequences[row]!) >= most) return due;
       }
     }
     return due;

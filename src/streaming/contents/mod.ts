@@ -7,7 +7,7 @@ export { ChannelContents } from "./channel_contents.ts";
 export { DeletedSequences } from "./deleted_sequences.ts";
 export type { IndexWatcher } from "./index_watcher.ts";
 export { type IdRun, IDS_MAX, MessageIds, type StoredId } from "./message_ids.ts";
-export type { ExpiryPage } from "./message_ttl.ts";
+export { type ExpiryPage, MessageExpiries } from "./message_ttl.ts";
 export type { RemovedMessage, StreamContents, SubjectMessages } from "./stream_contents.ts";
 export type { Subject } from "./subject.ts";
 export { SubjectIndex } from "./subject_index.ts";

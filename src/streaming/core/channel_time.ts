@@ -1,4 +1,5 @@
 /** Message timestamps. They never decrease within a channel, except to correct a clock that was ahead. */
+import { EARLIEST_NOW } from "../../protocol/clock_steps.ts";
 import { Text } from "../../protocol/errors.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { CorrectTime, PackedMessages } from "../../protocol/operations.ts";
@@ -11,11 +12,6 @@ import { Feature, supports } from "../../protocol/features.ts";
 
 /** The newest timestamp may be this far ahead of the clock before it is considered wrong. */
 const MAX_AHEAD: Nanos = 60_000_000_000n;
-/**
- * The start of 2025, before this program was written. A clock that shows an earlier time, as one without a battery may,
- * is itself wrong.
- */
-const EARLIEST_NOW: Nanos = 1_735_689_600_000_000_000n;
 
 type Times = Pick<Channel, "lastTimestamp">;
 

@@ -19,9 +19,14 @@ export function stage(context: Context, publish: Publish, last: Sequence): Store
   const channel = context.state.channels.get(publish.channel);
   if (channel?.stream === undefined) return publish.messages;
   const { stream } = channel;
-  const { messages, time } = publish;
+  const { messages, time, idCutoff } = publish;
   if (stream.staged === 0) beginStaging(stream);
   const staging = new Staging(channel, messages, last, Number(time / BigInt(MILLISECOND)));
+  stream.ids.forgetBefore(
+    idCutoff === undefined
+      ? staging.time - stream.config.duplicate_window / MILLISECOND
+      : Number(idCutoff / BigInt(MILLISECOND)),
+  );
   const stageAll = () => {
     for (let i = 0; i < messages.count;) i += stageNext(staging, messages, i);
   };

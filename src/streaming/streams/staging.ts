@@ -3,7 +3,6 @@ import {
   type ApiError,
   type Counter,
   deduplicatesSources,
-  MILLISECOND,
   notStored,
   refusalToStore,
 } from "../../protocol/jetstream/core.ts";
@@ -61,7 +60,6 @@ export class Staging {
     this.#newestBefore = stream.ids.newest;
     this.#removalsBefore = stream.contents.removals?.length ?? 0;
     if (stream.schedules !== undefined) stream.schedules.changes = this.#scheduleChanges;
-    stream.ids.forgetBefore(time - stream.config.duplicate_window / MILLISECOND);
   }
 
   /** The stream's last sequence, with the messages that were stored so far. */

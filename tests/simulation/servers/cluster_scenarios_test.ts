@@ -349,7 +349,7 @@ test("when everything has expired numbering goes on, on every leader, and nobody
   await sim.clock.until(() => sequences(held).includes(4), 10_000, "the fourth message");
 }, { limits: SHORT_AGE });
 
-test("a leader whose clock is wrong lets nothing expire, and the next one is not misled", async (sim) => {
+test("a leader whose clock is wrong expires messages by the majority's time", async (sim) => {
   await sim.connect("me");
   await publishAll(sim, "foo", "1");
   const leader = await sim.leader();
@@ -359,20 +359,18 @@ test("a leader whose clock is wrong lets nothing expire, and the next one is not
   const counts = (node: SimulatedNode) => node.server!.recorder.channels.get("foo")!.messages.count;
   assert.equal(await sim.converged(counts), 2);
   await sim.pass(30_000);
-  assert.equal(await sim.converged(counts), 2);
-  assert.ok(leader.log.lines.some((line) => line.includes("expiry waits until most clocks agree")));
-  leader.clock.shiftWall(-7_200_000_000_000n);
-  await sim.clock.until(() => counts(leader) < 2, 20_000, "the expiry of the first message");
+  assert.equal(await sim.converged(counts), 0);
+  assert.ok(leader.log.lines.some((line) => line.includes("the cluster follows most clocks")));
 }, { limits: SHORT_AGE });
 
-test("after a leader whose clock was years ahead, messages carry the right time again, on every node", async (sim) => {
+test("after all clocks were years ahead, messages carry the right time again, on every node", async (sim) => {
   await sim.connect("me");
-  const leader = await sim.leader();
   const years = 315_360_000_000_000_000n;
-  leader.clock.shiftWall(years);
+  for (const { clock } of sim.nodes.values()) clock.shiftWall(years);
+  await sim.pass(3_000);
   await publishAll(sim, "foo", "1");
-  leader.clock.shiftWall(-years);
-  await sim.pass(70_000);
+  for (const { clock } of sim.nodes.values()) clock.shiftWall(-years);
+  await sim.pass(3_000);
   await publishAll(sim, "foo", "2");
   const lastTime = (node: SimulatedNode) => `${node.server!.recorder.channels.get("foo")!.messages.lastTimestamp}`;
   const ahead = BigInt(await sim.converged(lastTime)) - sim.clock.wall();

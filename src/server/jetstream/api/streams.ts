@@ -1,4 +1,5 @@
 /** The stream requests of the JetStream API. */
+import type { ClusterClock } from "../../../ports/clock.ts";
 import type { Journal } from "../../../ports/journal.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import type { MessageLog } from "../../../ports/store.ts";
@@ -42,6 +43,7 @@ import { Pauses, runInSlices } from "../../../ports/time_slices.ts";
 export interface StreamDependencies extends CommitDependencies, MessageStores, CapacityDependencies {
   readonly machine: Machine;
   readonly journal: Journal;
+  readonly clock: ClusterClock;
   readonly bus: MessageBus;
   readonly outbound: Outbound;
   readonly advisories: Advisories;

@@ -6,7 +6,7 @@ import { sameBytes } from "../../../protocol/bytes.ts";
 import { findInSteps, runAtOnce, type Steps } from "../../../protocol/steps.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Channel, Consumer } from "../../../streaming/mod.ts";
-import { ByteTable, type CommitDependencies, replyTo } from "../../publish/mod.ts";
+import { ByteTable, replyTo } from "../../publish/mod.ts";
 import { type Ack, readAck } from "./ack_payload.ts";
 import { AckSampler } from "./ack_sampler.ts";
 import { AckSubjectReader } from "./ack_subject.ts";
@@ -24,7 +24,7 @@ const PLAIN_ACK = new TextEncoder().encode("+ACK");
 const TABLE_ENTRIES = 65_536;
 const BUFFER_BYTES = 16 * 1024 * 1024;
 
-export interface AckDependencies extends Omit<ServicesDependencies, "abandoned" | "pinChanged">, CommitDependencies {
+export interface AckDependencies extends Omit<ServicesDependencies, "abandoned" | "pinChanged"> {
   readonly services: ConsumerServices;
   readonly advisories: Advisories;
 }

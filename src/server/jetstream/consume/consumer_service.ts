@@ -1,5 +1,5 @@
 /** One consumer while this server leads: its receivers, its dispatch passes and its timer. */
-import type { Clock } from "../../../ports/clock.ts";
+import type { ClusterClock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import { MILLISECOND, pauseLeft } from "../../../protocol/jetstream/mod.ts";
@@ -22,7 +22,7 @@ export interface ServiceDependencies extends PassDependencies, CommitDependencie
   readonly deliverer: Deliverer;
   readonly timers: Timers;
   readonly bus: MessageBus;
-  readonly clock: Clock;
+  readonly clock: ClusterClock;
   readonly log: Log;
   /** The JetStream domain; empty if there is none. */
   readonly domain: string;
@@ -36,6 +36,8 @@ export interface ServiceDependencies extends PassDependencies, CommitDependencie
 
 /** The wait before a failed read is repeated. */
 const READ_RETRY: Millis = 1_000;
+/** A paused consumer follows a step of the time within this interval. */
+const PAUSE_CHECK_INTERVAL: Millis = 5_000;
 /** The bounds of the interval at which a consumer with an inactive threshold is checked for clients. */
 const ACTIVITY_CHECK_MIN: Millis = 10;
 const ACTIVITY_CHECK_MAX: Millis = 1_000;
@@ -153,11 +155,11 @@ export class ConsumerService {
 
   #pauseLeft(): Millis {
     const { config } = this.consumer;
-    return config.pause_until === undefined ? 0 : millisFromNanos(pauseLeft(config, this.#deps.clock.wall()));
+    return config.pause_until === undefined ? 0 : millisFromNanos(pauseLeft(config, this.#deps.clock.earliest()));
   }
 
   #arm(now: Millis): void {
-    const resumeAt = Math.max(this.#notBefore, now + this.#pauseLeft());
+    const resumeAt = Math.max(this.#notBefore, now + Math.min(this.#pauseLeft(), PAUSE_CHECK_INTERVAL));
     const at = Math.min(this.receivers.wakeAt, this.#activityCheckAt(now), resumeAt > now ? resumeAt : Infinity);
     // A timer that fires early finds nothing to do.
     if (at >= this.#wakeAt) return;

@@ -61,7 +61,7 @@ const NONE = new Uint8Array(0);
 export type LoadDependencies =
   & CommitDependencies
   & CapacityDependencies
-  & Pick<StreamDependencies, "machine" | "recorder" | "mutations" | "domain">
+  & Pick<StreamDependencies, "machine" | "recorder" | "clock" | "mutations" | "domain">
   & { readonly log: Log; readonly accountName?: () => string };
 
 export interface LoadOptions {
@@ -199,7 +199,7 @@ export class StreamLoad {
     const { machine, recorder, clock } = this.#deps;
     const { channel } = this;
     if (machine.state.channels.get(channel.name) !== channel) throw deleted(channel.name);
-    const isYoung = await unexpired(channel, this.config, messagesOf(this.#deps, channel), clock.wall());
+    const isYoung = await unexpired(channel, this.config, messagesOf(this.#deps, channel), clock.earliest());
     if (isYoung !== undefined) await this.#removeAllBut(isYoung);
     await recorder.syncAll();
     await this.#commit([this.#prepared]);
@@ -340,7 +340,7 @@ export class StreamLoad {
     if (refusal !== undefined && !this.#isTrusted) throw new LoadRefused(refusal);
     const idsSince = this.#ids !== undefined && this.#state !== undefined
       ? BigInt(this.#state.lastTime) + 1n
-      : this.#deps.clock.wall() - BigInt(this.config.duplicate_window);
+      : this.#deps.clock.cutoff(BigInt(this.config.duplicate_window));
     const records = this.#writer.take();
     this.#inFlight = this.#commit([{
       kind: "load messages",

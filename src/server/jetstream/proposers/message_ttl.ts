@@ -13,6 +13,7 @@ import { indexOf, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
 import type { Timers } from "../../replica/mod.ts";
 import { readStored } from "../read/stored_copy.ts";
+import { TtlDeadlines } from "./ttl_deadlines.ts";
 import type { StreamDependencies } from "../api/streams.ts";
 import { isLoading } from "../../../protocol/load_operations.ts";
 import { appliesTo, Feature, isBehind } from "../../../protocol/features.ts";
@@ -31,23 +32,25 @@ const encoder = new TextEncoder();
 
 export class MessageExpirer {
   readonly #deps: StreamDependencies & { readonly timers: Timers };
+  readonly #deadlines: TtlDeadlines;
 
   constructor(deps: StreamDependencies & { readonly timers: Timers }) {
     this.#deps = deps;
+    this.#deadlines = new TtlDeadlines(deps);
   }
 
   /** Runs rounds while this server leads. */
   async watch(): Promise<void> {
     const { machine, timers, clock, outbound, journal } = this.#deps;
     let next = clock.now() + ROUND_INTERVAL_MAX;
-    // A leader with a wrong clock would expire messages early.
-    if (outbound.leading && journal.mayServe && journal.clocksAgree !== false) {
+    if (outbound.leading && journal.mayServe) {
       await this.#raiseVersions();
       for (const channel of [...machine.state.streams.values()].filter(hasExpiringMessages)) {
-        const wall = clock.wall();
-        const isDone = await this.#removeFrom(channel, wall);
+        const wall = clock.earliest();
+        const hasRemoved = await this.#removeFrom(channel);
         const left = (channel.stream?.contents.nextExpiry ?? Infinity) - millisFromNanos(wall);
-        if (isDone) next = Math.min(next, clock.now() + left);
+        // A deadline that has passed without a removal is postponed, or waits for a retry.
+        if (hasRemoved || left > 0) next = Math.min(next, clock.now() + left);
       }
     }
     if (!outbound.leading) return;
@@ -71,12 +74,12 @@ export class MessageExpirer {
     }
   }
 
-  /** Returns `false` when the removal was not committed. */
-  async #removeFrom(channel: StreamChannel, wall: Nanos): Promise<boolean> {
+  /** Returns whether a removal was committed. */
+  async #removeFrom(channel: StreamChannel): Promise<boolean> {
     try {
-      const due = await this.#dueIn(channel, wall);
-      if (due.length === 0) return true;
-      const { markers, putOff } = await this.#markersFor(channel, due, wall);
+      const due = await this.#dueIn(channel);
+      if (due.length === 0) return false;
+      const { markers, putOff } = await this.#markersFor(channel, due, this.#deps.clock.wall());
       const { name, incarnation } = channel;
       const removed = runsOf(putOff.size === 0 ? due : due.filter((sequence) => !putOff.has(sequence)));
       const removal: Operation = { kind: "remove messages", channel: name, incarnation, removed, exhausted: [] };
@@ -94,14 +97,15 @@ export class MessageExpirer {
   }
 
   /** Returns the expired sequences in ascending order. */
-  async #dueIn(channel: StreamChannel, wall: Nanos): Promise<readonly Sequence[]> {
+  async #dueIn(channel: StreamChannel): Promise<readonly Sequence[]> {
     const { name, stream } = channel;
     const { index, config } = stream;
     if (index?.isComplete !== true) return [];
-    const due = index.ending.due(millisFromNanos(wall), AT_ONCE);
+    const due = await this.#deadlines.due(channel, AT_ONCE);
     const messages = this.#deps.recorder.channels.get(name)?.messages;
     if (config.allow_msg_ttl !== true || config.max_age === 0 || messages === undefined) return due;
-    const first = await messages.sequenceAt(wall - BigInt(config.max_age) + 1n, wall);
+    const { clock } = this.#deps;
+    const first = await messages.sequenceAt(clock.cutoff(BigInt(config.max_age)) + 1n, clock.wall());
     if (index.first === 0 || index.first >= first) return due;
     // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
     const isExact = appliesTo(this.#deps.machine, channel.stream, Feature.maxAgeOverTtl);

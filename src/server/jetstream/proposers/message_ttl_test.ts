@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
+import { silentLog } from "../../../ports/log.ts";
 import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
 import type { Operation } from "../../../protocol/operations.ts";
 import { millisFromNanos } from "../../../protocol/units.ts";
 import { SubjectIndex } from "../../../streaming/contents/subject_index.ts";
-import { Timers } from "../../replica/mod.ts";
+import { ClusterTime, Timers } from "../../replica/mod.ts";
 import { MessageExpirer } from "./message_ttl.ts";
 
 /** A stream with one message that has a TTL of one second, and one without a TTL. */
@@ -20,7 +21,7 @@ function watched() {
   const commits: { readonly at: number; readonly operations: readonly Operation[] }[] = [];
   const journal = {
     mayServe: true,
-    clocksAgree: true,
+    agreedTime: { earliest: clock.wall(), latest: clock.wall() },
     flushReports: () => {},
     commit: (operations: readonly Operation[]) => {
       commits.push({ at: clock.now(), operations });
@@ -30,7 +31,8 @@ function watched() {
     },
   };
   const parts = {
-    ...{ clock, journal, timers: new Timers(clock), outbound: { leading: true }, publisher: { flush: () => {} } },
+    clock: new ClusterTime({ clock, log: silentLog, cluster: journal, record: "", newest: 0n }),
+    ...{ journal, timers: new Timers(clock), outbound: { leading: true }, publisher: { flush: () => {} } },
     machine: { state: { streams: new Map([["s", channel]]) } },
     recorder: { channels: new Map() },
   };
@@ -56,11 +58,12 @@ Deno.test("a message expires at its TTL, not half a second later", async () => {
 
 Deno.test("a leader with a skewed clock expires nothing", async () => {
   const { clock, journal, commits, times } = watched();
-  journal.clocksAgree = false;
+  const certain = journal.agreedTime;
+  journal.agreedTime = { ...certain, earliest: certain.earliest - 3_600_000_000_000n };
   await times.watch();
   await clock.advance(3_000);
   assert.equal(commits.length, 0);
-  journal.clocksAgree = true;
+  journal.agreedTime = certain;
   await clock.advance(1_000);
   assert.equal(commits.length, 1);
 });

@@ -1,4 +1,5 @@
 /** Builds the message that a due schedule produces. */
+import type { ClusterClock } from "../../../ports/clock.ts";
 import { joined } from "../../../protocol/bytes.ts";
 import {
   formatInZone,
@@ -53,9 +54,9 @@ export function transformedSubject(
   return (rule && new SubjectRewriting(rule, isExact).apply(subject)) ?? subject;
 }
 
-/** `now` is the wall time of the publish that will store the message. Throws StoreFailed. */
+/** `now` is no later than the publish that will store the message. Throws StoreFailed. */
 export async function scheduledMessage(
-  stores: MessageStores & { readonly machine: Machine },
+  stores: MessageStores & { readonly machine: Machine; readonly clock: ClusterClock },
   channel: StreamChannel,
   sequence: Sequence,
   now: Millis,
@@ -65,7 +66,7 @@ export async function scheduledMessage(
   const own = sequence > channel.last ? CHANGED : await read(stores, channel, sequence);
   if ("retryAfter" in own) return own;
   const isExact = appliesTo(stores.machine, channel.stream, Feature.maxAgeOverTtl);
-  if (expiryOf(own, config, isExact) <= now) return EXPIRED;
+  if (expiryOf(own, config, isExact) <= millisFromNanos(own.time + stores.clock.ageOf(own.time))) return EXPIRED;
   const headers = readScheduleHeaders(own.headers) ?? {};
   const pattern = parseSchedulePattern(headers.pattern ?? "", headers.timeZone);
   if (pattern === undefined || !headers.target) return UNSUPPORTED;

@@ -79,7 +79,7 @@ export class Scheduler {
     const next = this.#nextOf(name);
     if (!this.#isLeading || next === Infinity) return;
     this.#waiting.add(name);
-    this.#wakeAfter(next - millisOf(this.#deps.clock.wall()));
+    this.#wakeAfter(next - millisOf(this.#deps.clock.earliest()));
   }
 
   /** Returns the wall time of the channel's next firing. */
@@ -99,14 +99,13 @@ export class Scheduler {
   }
 
   async #run(): Promise<void> {
-    const { clock, journal, publisher } = this.#deps;
+    const { journal, publisher } = this.#deps;
     this.#timerAt = Infinity;
     this.#isRunning = true;
     let delay = RETRY_INTERVAL;
     try {
-      // A leader with a wrong clock would fire early.
-      if (journal.mayServe && journal.clocksAgree !== false) {
-        await publisher.writes.run((write) => this.#round(clock.wall(), write));
+      if (journal.mayServe) {
+        await publisher.writes.run((write) => this.#round(write));
         delay = this.#timeToNext();
       }
     } catch (error) {
@@ -127,7 +126,7 @@ export class Scheduler {
       if (own === Infinity && !machine.state.channels.get(name)?.stream?.staged) this.#waiting.delete(name);
       else if (!this.#isBeingRestored(name)) next = Math.min(next, own);
     }
-    return next - millisOf(clock.wall());
+    return next - millisOf(clock.earliest());
   }
 
   #isBeingRestored(name: string): boolean {
@@ -139,9 +138,9 @@ export class Scheduler {
     return clock.now() < this.#restores.get(channel)!.since + RESTORE_PAUSE;
   }
 
-  async #round(time: Nanos, write: StreamWrite): Promise<void> {
-    const { machine } = this.#deps;
-    const now = millisOf(time);
+  async #round(write: StreamWrite): Promise<void> {
+    const { machine, clock } = this.#deps;
+    const [now, time] = [millisOf(clock.earliest()), clock.wall()];
     const budget = { schedules: SCHEDULES_AT_ONCE, bytes: BYTES_AT_ONCE };
     const prepared: Firing[] = [];
     for (const name of [...this.#waiting]) {
@@ -159,7 +158,7 @@ export class Scheduler {
     const publishes = firings.map((firing) => publishOf(firing, time));
     const outcomes = await commit(this.#deps, publishes);
     write.committed(publishes, outcomes);
-    firings.forEach((firing, i) => this.#committed(firing, publishes[i]!, outcomes[i]!));
+    firings.forEach((firing, i) => this.#committed(firing, outcomes[i]!));
   }
 
   async #prepare(channel: StreamChannel, now: Millis, budget: Budget, write: StreamWrite): Promise<Firing> {
@@ -182,11 +181,11 @@ export class Scheduler {
     return { channel, messages };
   }
 
-  #committed({ channel, messages }: Firing, publish: Publish, outcome: Outcome): void {
+  #committed({ channel, messages }: Firing, outcome: Outcome): void {
     const results = new PublishOutcomes(outcome);
     for (const { schedule } of messages) {
       if ("err_code" in results.next()) {
-        this.#postpone(channel, schedule, millisOf(publish.time) + RETRY_INTERVAL, undefined);
+        this.#postpone(channel, schedule, millisOf(this.#deps.clock.earliest()) + RETRY_INTERVAL, undefined);
       }
     }
   }

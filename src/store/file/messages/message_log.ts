@@ -129,15 +129,15 @@ export class FileMessageLog implements MessageLog {
   }
 
   /**
-   * Installs the recovered slices (ascending) and the `missing` ones. Then reapplies earlier evictions, and the limits
-   * as of `now`.
+   * Installs the recovered slices (ascending) and the `missing` ones. Then reapplies earlier evictions, and the limits.
    */
-  adopt(slices: readonly Slice[], now: Nanos, missing: readonly KnownSlice[] = []): void {
+  adopt(slices: readonly Slice[], missing: readonly KnownSlice[] = []): void {
     this.#held.adopt(slices, missing, this.gapMarker.endAfter(slices.at(-1)?.last ?? 0));
     this.#recount(0);
     this.#held.enforce(this.#limits);
     const { maxAge } = this.#limits;
-    if (maxAge > 0n) this.evictBefore(this.#entries.firstAfter(slices, this.first, now - maxAge) ?? this.last + 1);
+    const expired = maxAge > 0n ? this.context.expiredUpTo(maxAge) : -1n;
+    if (expired >= 0n) this.evictBefore(this.#entries.firstAfter(slices, this.first, expired) ?? this.last + 1);
     const marked = this.firstMarker.read() ?? 0;
     this.#unmarkedFirst = this.context.options.replicated && marked === 0 ? slices[0]?.first ?? 0 : 0;
     this.evictBefore(marked);

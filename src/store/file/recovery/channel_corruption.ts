@@ -29,7 +29,7 @@ export function channelCorruption(
   const readable = found.filter(({ number }) => worst === undefined || number < worst.number);
   const lost = lostBeginning(readable, messages.firstMarker.read());
   const sound = lost === undefined ? readable.slice(0, soundCount(readable, messages)) : [];
-  messages.adopt(worst === undefined ? found : readable, context.ports.clock.wall());
+  messages.adopt(worst === undefined ? found : readable);
   if (worst === undefined && sound.length === found.length) return undefined;
   const after = sound.at(-1)?.last ?? 0;
   const what = lost ??
@@ -44,7 +44,7 @@ export function channelCorruption(
       const kept = sound.filter(({ created }) => created);
       const names = sliceFiles(messages.directory, new Set(kept.map(({ number }) => number)), context);
       const aside = setFilesAside(messages.directory, names, context);
-      messages.adopt(kept, context.ports.clock.wall());
+      messages.adopt(kept);
       const left = messages.count === 0 ? "nothing" : `messages ${messages.first} to ${messages.last}`;
       return `${left} of ${channelLabel(messages.channel)} could be kept, the rest was set aside in ${aside}`;
     },

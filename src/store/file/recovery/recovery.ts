@@ -191,7 +191,7 @@ function recoverMessages(
   context: FileContext,
   losses: Loss[],
 ): Corruption | undefined {
-  const { files, clock } = context.ports;
+  const { files } = context.ports;
   const { replicated } = context.options;
   const bad: BadSlice[] = [];
   const folder = messages.directory.slice(messages.directory.lastIndexOf("/") + 1);
@@ -241,7 +241,7 @@ function recoverMessages(
     if (replicated) return channelCorruption(messages, found, bad, context);
     const missing = findMissing(messages, found, names, limits, context);
     losses.push(...missing.map((part) => missingLoss(messages, part)));
-    messages.adopt(found, clock.wall(), missing);
+    messages.adopt(found, missing);
     return undefined;
   } catch (error) {
     throw refused(error);
