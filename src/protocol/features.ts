@@ -59,6 +59,8 @@ export const Feature = {
   /** Turning `allow_batched` off ends the open fast batches. */
   fastBatchesEnd: 4,
   // Release 1.6.0.
+  /** A subject transform may use `random`, and `partition` with 0 or with ten digits. */
+  randomTransforms: 5,
   /** A publish can say which message ids its stream forgets. */
   idCutoffs: 5,
 } as const;

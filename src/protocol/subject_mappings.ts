@@ -1,9 +1,18 @@
 /** Subject mappings, which redirect published messages. They are given as text, and applied to a subject's bytes. */
 import { type ByteText, byteTextOf, NO_BYTES } from "./byte_text.ts";
-import { BadTransform, numbered, SubjectTransform } from "./subject_transform.ts";
+import {
+  BadTransform,
+  type Draw,
+  isCallWithoutWildcards,
+  numbered,
+  SubjectTransform,
+  unresolvedHashIn,
+} from "./subject_transform.ts";
 import { hasWildcard, matches } from "./subjects.ts";
 
 const FULL_WEIGHT = 100;
+/** The most results of `random` that {@link SubjectMappings.destinationsOf} lists for one destination. */
+const LISTED_DRAWS = 1_024;
 
 /** Messages to `subject` go to one of `destinations`, chosen by weight in per cent. */
 export interface SubjectMapping {
@@ -24,11 +33,16 @@ export interface MappingDestination {
 export function mappingFault({ subject, destinations }: SubjectMapping): string | undefined {
   const totals = new Map<string, number>();
   for (const { subject: to, weight, cluster } of destinations) {
-    // Only functions may contain spaces, and only a source with wildcards has its functions evaluated.
-    const literal = hasWildcard(subject) ? to.replace(/(?<=^|\.)\{\{[^.]*\}\}(?=\.|$)/g, "") : to;
-    if (/[ \t\r\n]/.test(literal)) return `to ${JSON.stringify(to)} : a subject cannot contain whitespace`;
+    const unresolved = unresolvedHashIn(subject) ?? unresolvedHashIn(to);
+    if (unresolved !== undefined) return `to ${JSON.stringify(to)} : ${unresolved}`;
+    // Only the functions that are evaluated may contain spaces.
+    const isCall = (token: string) =>
+      hasWildcard(subject) ? /^\{\{.*\}\}$/s.test(token) : isCallWithoutWildcards(token);
+    if (to.split(".").some((token) => !isCall(token) && /[ \t\r\n]/.test(token))) {
+      return `to ${JSON.stringify(to)} : a subject cannot contain whitespace`;
+    }
     try {
-      new SubjectTransform(subject, to);
+      new SubjectTransform(subject, to, "stream");
     } catch (cause) {
       if (!(cause instanceof BadTransform)) throw cause;
       return `to "${to}" : ${cause.message}`;
@@ -53,11 +67,10 @@ interface Rule {
 
 export class SubjectMappings {
   readonly #rules: readonly Rule[];
-  /** Returns a random integer in `[0, bound)`. */
-  readonly #random: (bound: number) => number;
+  readonly #random: Draw;
 
   /** The mappings must have no {@link mappingFault}. */
-  constructor(mappings: readonly SubjectMapping[], random: (bound: number) => number) {
+  constructor(mappings: readonly SubjectMapping[], random: Draw) {
     this.#rules = mappings.map((mapping) => {
       const subject = byteTextOf(mapping.subject);
       const destinations = mapping.destinations.map((one) => ({ ...one, subject: byteTextOf(one.subject) }));
@@ -73,12 +86,12 @@ export class SubjectMappings {
     const choices = this.#choicesFor(subject, cluster);
     if (choices === undefined) return subject;
     const draw = choices[0]?.below === FULL_WEIGHT ? 0 : this.#random(FULL_WEIGHT);
-    return choices.find(({ below }) => draw < below)?.transform.apply(subject) ?? NO_BYTES;
+    return choices.find(({ below }) => draw < below)?.transform.apply(subject, this.#random) ?? NO_BYTES;
   }
 
   /** Returns every subject that {@link apply} may choose. */
   destinationsOf(subject: ByteText, cluster: string): ByteText[] {
-    return this.#choicesFor(subject, cluster)?.map(({ transform }) => transform.apply(subject)) ?? [subject];
+    return this.#choicesFor(subject, cluster)?.flatMap(({ transform }) => resultsOf(transform, subject)) ?? [subject];
   }
 
   #choicesFor(subject: ByteText, cluster: string): readonly Choice[] | undefined {
@@ -86,6 +99,22 @@ export class SubjectMappings {
       this.#rules.find((one) => matches(one.subject, subject));
     return rule?.choices.get(cluster) ?? rule?.choices.get("");
   }
+}
+
+/** Counts through the combinations of the random numbers, each of which is one digit of `index`. */
+function resultsOf(transform: SubjectTransform<ByteText>, subject: ByteText): ByteText[] {
+  const results: ByteText[] = [];
+  for (let index = 0; index < LISTED_DRAWS; index++) {
+    let rest = index;
+    const result = transform.apply(subject, (bound) => {
+      const digit = rest % bound;
+      rest = Math.floor(rest / bound);
+      return digit;
+    });
+    if (rest > 0) break;
+    results.push(result);
+  }
+  return results;
 }
 
 /**
@@ -100,7 +129,7 @@ function choicesOf(
   let below = 0;
   const choices = all.filter((one) => one.cluster === cluster).map(({ subject: to, weight }) => {
     below += weight;
-    return { below, transform: new SubjectTransform(subject, to) };
+    return { below, transform: new SubjectTransform(subject, to, "stream") };
   });
   if (below < FULL_WEIGHT && !all.some((one) => one.subject === subject)) {
     choices.push({ below: FULL_WEIGHT, transform: new SubjectTransform(subject, numbered(subject)) });

@@ -1,19 +1,19 @@
-/**
- * Subject transforms, such as `orders.*` to `shop.$1`. Strings hold one character per byte, like subjects on the wire.
- * The functions in a destination are those of NATS 2.9.
- */
+/** Subject transforms, such as `orders.*` to `shop.$1`. Strings hold one character per byte, like subjects on the wire. */
 import type { ByteText, PlainText } from "./byte_text.ts";
 import { hasWildcard } from "./subjects.ts";
 import { fnv1a } from "./text.ts";
 
 /** One token of a destination: a literal, or a function of the source's tokens. */
-type Part = string | ((wildcards: readonly string[], subject: string) => string);
+type Part = string | ((wildcards: readonly string[], subject: string, random: Draw) => string);
+
+/** Returns a random integer in `[0, bound)`. */
+export type Draw = (bound: number) => number;
 
 /**
- * `mapping`: the rules of NATS 2.9, under which a destination uses every wildcard. `stream`: the rules of current NATS
- * servers, under which it may drop wildcards and has more functions.
+ * `complete`: the rules of NATS 2.9, under which a destination uses every wildcard; imports need that. `stream`: the
+ * rules of current NATS servers for streams and mappings, under which it may drop wildcards and has more functions.
  */
-export type TransformRules = "mapping" | "stream";
+export type TransformRules = "complete" | "stream";
 
 /** Returns the 1-based wildcard number of a placeholder, or `undefined` for any other token. */
 function placeholder(token: string): number | undefined {
@@ -25,13 +25,18 @@ function placeholder(token: string): number | undefined {
 export class BadTransform extends Error {}
 
 const BAD = "invalid mapping destination";
-/** `partition(n)` without wildcards hashes the whole subject. */
-const WHOLE_PARTITION = /^\{\{\s*partition\s*\(\s*([1-9]\d{0,8})\s*\)\s*\}\}$/i;
+/** The calls that need no wildcard. `partition(n)` then hashes the whole subject. */
+const WITHOUT_WILDCARDS = /^\{\{\s*(partition|random)\s*\(\s*\+?(\d{1,10})\s*\)\s*\}\}$/i;
+/** The functions that `account_hashes.ts` resolves when a configuration is read. */
+export const HASH_CALL = /^\{\{\s*(account-hash(?:-import|-leaf-remote)?)\s*\((.*)\)\s*\}\}$/i;
+const MAX_INT32 = 2 ** 31 - 1;
 
 /** `Text`: the representation of the source, the destination and every subject. */
 export class SubjectTransform<Text extends string = string> {
   readonly source: string;
   readonly destination: string;
+  /** Whether {@link apply} draws random numbers. */
+  readonly isRandom: boolean;
   readonly #parts: readonly Part[];
   /** Tokens before the `>` of the source; -1 without one. */
   readonly #head: number;
@@ -39,7 +44,7 @@ export class SubjectTransform<Text extends string = string> {
   readonly #wildcards: readonly number[];
 
   /** Throws BadTransform. */
-  constructor(source: Text, destination: Text, rules: TransformRules = "mapping") {
+  constructor(source: Text, destination: Text, rules: TransformRules = "complete") {
     this.source = source;
     this.destination = destination;
     const from = source.split(".");
@@ -48,15 +53,16 @@ export class SubjectTransform<Text extends string = string> {
     this.#wildcards = from.flatMap((token, index) => token === "*" ? [index] : []);
     if (to.includes("")) throw new BadTransform(`${BAD}: invalid subject in `);
     if ((to.at(-1) === ">") !== (this.#head >= 0) || to.includes("*")) throw new BadTransform("invalid subject");
-    // If the source has no wildcard, the destination is literal.
+    this.isRandom = to.some((token) => WITHOUT_WILDCARDS.exec(token)?.[1]?.toLowerCase() === "random");
+    // If the source has no wildcard, a placeholder is literal text.
     if (!hasWildcard(source)) {
-      const isCall = (token: string) => rules === "stream" && WHOLE_PARTITION.test(token);
+      const isCall = (token: string) => rules === "stream" && isCallWithoutWildcards(token);
       this.#parts = to.map((token) => isCall(token) ? partOf(token, 0, [], rules) : token);
     } else {
       const used: number[] = [];
       const tokens = this.#head >= 0 ? to.slice(0, -1) : to;
       this.#parts = tokens.map((token) => partOf(token, this.#wildcards.length, used, rules));
-      if (rules === "mapping" && used.length < this.#wildcards.length) {
+      if (rules === "complete" && used.length < this.#wildcards.length) {
         throw new BadTransform(`${BAD}: not using all of the token wildcard(s)`);
       }
     }
@@ -68,13 +74,24 @@ export class SubjectTransform<Text extends string = string> {
   }
 
   /** Transforms a subject that matches the source. */
-  apply(subject: Text): Text {
+  apply(subject: Text, random: Draw = () => 0): Text {
     if (this.source === this.destination) return subject;
     const tokens = subject.split(".");
     const wildcards = this.#wildcards.map((index) => tokens[index]!);
-    const parts = this.#parts.map((part) => typeof part === "string" ? part : part(wildcards, subject));
+    const parts = this.#parts.map((part) => typeof part === "string" ? part : part(wildcards, subject, random));
     return (this.#head < 0 ? parts : [...parts, ...tokens.slice(this.#head)]).join(".") as Text;
   }
+}
+
+/** Whether a token of a destination is evaluated even if the source has no wildcard. */
+export function isCallWithoutWildcards(token: string): boolean {
+  return WITHOUT_WILDCARDS.test(token);
+}
+
+/** Returns why a subject cannot be used, if `withHashes` has left a call in it. */
+export function unresolvedHashIn(subject: string): string | undefined {
+  const call = subject.split(".").find((token) => HASH_CALL.test(token));
+  return call && `${call} is not available here: write the hash itself, or a wildcard`;
 }
 
 /** Numbers the wildcards of a pattern: `orders.*.*` becomes `orders.$1.$2`. */
@@ -146,8 +163,12 @@ function partOf(token: string, wildcards: number, used: number[], rules: Transfo
     return (tokens) => tokens[index]!;
   }
   if (!token.startsWith("{{") || !token.endsWith("}}")) return token;
-  const partitions = rules === "stream" ? WHOLE_PARTITION.exec(token)?.[1] : undefined;
-  if (partitions !== undefined) return (_, subject) => String(fnv1a(subject) % Number(partitions));
+  const [, name, digits] = (rules === "stream" ? WITHOUT_WILDCARDS.exec(token) : null) ?? [];
+  if (name !== undefined && Number(digits) <= MAX_INT32) {
+    const bound = Math.max(1, Number(digits));
+    const isRandom = name.toLowerCase() === "random";
+    return (_, subject, random) => String(isRandom ? random(bound) : fnv1a(subject) % bound);
+  }
   const call = /^\{\{\s*(\w+)\s*\((.*)\)\s*\}\}$/.exec(token);
   const make = FUNCTIONS.get(call?.[1]?.toLowerCase() ?? "");
   if (call?.[1]?.toLowerCase() === "wildcard" && call[2]?.includes(",")) {
@@ -164,8 +185,8 @@ function partOf(token: string, wildcards: number, used: number[], rules: Transfo
   if (!make.isList && texts.length > 2) bad("too many arguments passed to the function");
   const text = (index: number) => texts[index] || bad("not enough arguments passed to the function");
   const whole = (index: number, least = -Infinity): number => {
-    const number = /^-?\d{1,9}$/.test(text(index)) ? Number(texts[index]) : NaN;
-    return number >= least ? number : bad("function argument is invalid or in the wrong format");
+    const number = /^[-+]?\d{1,10}$/.test(text(index)) ? Number(texts[index]) : NaN;
+    return number >= least && number <= MAX_INT32 ? number : bad("function argument is invalid or in the wrong format");
   };
   return make.of({ count: texts.length, text, whole, wildcard: (index) => take(whole(index)) });
 }
@@ -198,10 +219,16 @@ function split(given: Arguments): Part {
 }
 
 function partition(given: Arguments): Part {
-  const partitions = given.whole(0, 1);
+  const partitions = Math.max(1, given.whole(0, 0));
   const indexes = [given.wildcard(1)];
   for (let i = 2; i < given.count; i++) indexes.push(given.wildcard(i));
   return (tokens) => String(fnv1a(indexes.map((index) => tokens[index]).join("")) % partitions);
+}
+
+/** A valid call is {@link WITHOUT_WILDCARDS}, so this only names what is wrong. */
+function invalidRandom(given: Arguments): never {
+  given.whole(0, 0);
+  throw new BadTransform(`${BAD}: random takes one argument`);
 }
 
 /** The functions of destinations, by their names in lower case. */
@@ -212,6 +239,7 @@ const FUNCTIONS = new Map<
   ["left", { of: ofToken((token, size) => token.slice(0, size)), rules: "stream" }],
   ["right", { of: ofToken((token, size) => token.slice(-size)), rules: "stream" }],
   ["partition", { of: partition, isList: true }],
+  ["random", { of: invalidRandom, rules: "stream" }],
   ["split", { of: split }],
   ["splitfromleft", { of: ofToken((token, at) => `${token.slice(0, at)}.${token.slice(at)}`) }],
   ["splitfromright", { of: ofToken((token, at) => `${token.slice(0, -at)}.${token.slice(-at)}`) }],

@@ -37,7 +37,7 @@ Deno.test("an invalid destination is refused with the reason", () => {
     ["a.*", "b.{{wildcard()}}", /unknown function/],
     ["a.*", "b.{{partition(3)}}", /not enough arguments/],
     ["a.*", "b.{{partition(x,1)}}", /invalid or in the wrong format/],
-    ["a.*", "b.{{partition(0,1)}}", /invalid or in the wrong format/],
+    ["a.*", "b.{{partition(-1,1)}}", /invalid or in the wrong format/],
     ["a.*", "b.{{split(1)}}", /not enough arguments/],
     ["a.*", "b.{{split(1,2,3)}}", /too many arguments/],
   ];

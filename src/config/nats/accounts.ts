@@ -83,7 +83,7 @@ function readAccount(entry: Entry, nats: NatsOptions, problems: NatsProblems, sh
         shared.push(...readExports(part, account, problems));
         break;
       case "mappings":
-        account.mappings = readMappings(part, problems);
+        account.mappings = readMappings(part, problems, account.name);
         break;
       case "msg_trace":
         readAccountTrace(part, account, problems);

@@ -1,4 +1,6 @@
 /** Reads the exports and imports of accounts. */
+import { exportWithHashes, importWithHashes } from "../../protocol/account_hashes.ts";
+import { unresolvedHashIn } from "../../protocol/subject_transform.ts";
 import {
   type AccountExport,
   type AccountImport,
@@ -23,8 +25,9 @@ type Draft<T> = { -readonly [K in keyof T]: T[K] };
 
 export function readExports(entry: Entry, account: NatsAccount, problems: NatsProblems): Shared[] {
   return itemsOf(entry, "Exports", problems).flatMap(({ place, map }) => {
-    const result = readExport(map, problems);
-    const fault = result && exportFault(result);
+    const read = readExport(map, problems);
+    const result = read && exportWithHashes(read, account.name);
+    const fault = result && (unresolvedHashIn(result.subject) ?? exportFault(result));
     if (fault !== undefined) problems.error(place, fault);
     return result === undefined || fault !== undefined ? [] : [{ place, account, export: result }];
   });
@@ -33,7 +36,7 @@ export function readExports(entry: Entry, account: NatsAccount, problems: NatsPr
 export function readImports(entry: Entry, account: NatsAccount, problems: NatsProblems): Shared[] {
   return itemsOf(entry, "Imports", problems).flatMap(({ place, map }) => {
     const result = readImport(place, map, problems);
-    return result === undefined ? [] : [{ place, account, import: result }];
+    return result === undefined ? [] : [{ place, account, import: importWithHashes(result, account.name) }];
   });
 }
 
@@ -61,7 +64,8 @@ export function checkImportsAndExports(
       continue;
     }
     const isValid = isValidSubject(one.subject) && isValidSubject(one.to);
-    const fault = isValid ? importFault(one, account, byName, account.imports) : "invalid subject";
+    const fault = unresolvedHashIn(one.subject) ?? unresolvedHashIn(one.to) ??
+      (isValid ? importFault(one, account, byName, account.imports) : "invalid subject");
     if (fault === undefined) account.imports.push(one);
     else problems.error(place, `Error adding ${one.kind} import ${quoted(one.subject)}: ${fault}`);
   }

@@ -1,4 +1,6 @@
 /** Reads the `leafnodes` block of the NATS server: its port for leaf nodes, and the hubs that it is a leaf of. */
+import { withHashes } from "../../protocol/account_hashes.ts";
+import { unresolvedHashIn } from "../../protocol/subject_transform.ts";
 import { parseNatsUrl } from "../addresses.ts";
 import { ConfigError, type ConfigIo, ConfigMap, type Entry, natsKind, type Node, quoted } from "../language/mod.ts";
 import type { NatsLeafOptions, NatsLeafRemote, NatsOptions } from "../nats_options.ts";
@@ -154,6 +156,11 @@ function readRemotes(entry: Entry, problems: NatsProblems, io: ConfigIo): NatsLe
 function readRemote(node: Node, map: ConfigMap, problems: NatsProblems, io: ConfigIo): NatsLeafRemote {
   const remote = emptyRemote();
   for (const part of map.entries.values()) readRemotePart(part, remote, problems, io);
+  for (const list of ["denyImports", "denyExports"] as const) {
+    remote[list] = remote[list].map((subject) => withHashes(subject, remote.account || "$G"));
+    // As literal text, a call would deny nothing.
+    for (const fault of remote[list].map(unresolvedHashIn)) if (fault !== undefined) problems.error(node, fault);
+  }
   if (remote.urls.length === 0) problems.error(node, 'a remote of "leafnodes" needs "url": nats-leaf://host:port');
   if (remote.credentials !== "" && remote.nkeySeed !== "") {
     problems.error(node, "Remote leafnode can not have both creds and nkey defined");

@@ -1,4 +1,5 @@
 /** Reads subject mappings. */
+import { mappingWithHashes } from "../../protocol/account_hashes.ts";
 import { type MappingDestination, mappingFault, type SubjectMapping } from "../../protocol/subject_mappings.ts";
 import { isValidSubject } from "./permissions.ts";
 import type { NatsProblems } from "./problems.ts";
@@ -7,8 +8,8 @@ import { ConfigMap, type Entry, type Node, quoted, shownValue } from "../languag
 const FULL_WEIGHT = 100;
 const NO_DESTINATION = "Expected an entry for the mapping destination";
 
-/** Reads a map of mappings and omits the invalid ones. */
-export function readMappings(entry: Entry, problems: NatsProblems): SubjectMapping[] {
+/** Reads an account's map of mappings and omits the invalid ones. */
+export function readMappings(entry: Entry, problems: NatsProblems, account = "$G"): SubjectMapping[] {
   if (!(entry.value instanceof ConfigMap)) {
     problems.wrongType(entry, "map[string]interface {}");
     return [];
@@ -19,10 +20,10 @@ export function readMappings(entry: Entry, problems: NatsProblems): SubjectMappi
       problems.error(entry, `Subject ${quoted(part.key)} is not a valid subject`);
       continue;
     }
-    const destinations = readDestinations(part, problems);
-    const fault = mappingFault({ subject: part.key, destinations });
+    const mapping = mappingWithHashes({ subject: part.key, destinations: readDestinations(part, problems) }, account);
+    const fault = mappingFault(mapping);
     if (fault !== undefined) problems.error(part, `Error adding mapping for ${quoted(part.key)} ${fault}`);
-    else if (destinations.length > 0) mappings.push({ subject: part.key, destinations });
+    else if (mapping.destinations.length > 0) mappings.push(mapping);
   }
   return mappings;
 }

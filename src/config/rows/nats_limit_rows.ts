@@ -318,8 +318,8 @@ const otherRows: readonly OptionRow[] = [
     help: "Subject mappings: for each source, a destination subject or a list of maps with `destination` and `weight`",
     type: "map",
     more: "Weights are percentages; `cluster` restricts a destination to one cluster. In a destination, `$1` or " +
-      "`{{wildcard(1)}}` is the first wildcard's token; `partition`, `split` and the other functions of " +
-      "NATS 2.9 are supported. Top-level mappings apply to the global account.",
+      "`{{wildcard(1)}}` is the first wildcard's token; `partition`, `random`, `account-hash` and nats-server's " +
+      "other functions are supported. Top-level mappings apply to the global account.",
     defaultText: "none",
   },
   {

@@ -21,7 +21,7 @@ export {
   readStreamConfig,
   readStreamConfigInSteps,
 } from "./stream_request.ts";
-export { refusalToChange, settingOfNewerRelease } from "./stream_update.ts";
+export { randomTransformOf, refusalToChange, settingOfNewerRelease } from "./stream_update.ts";
 export { headersProblem, keywordRanges, sourceHeaderRanges } from "./header_admission.ts";
 export { extendedPublishOption } from "./publish_options.ts";
 export { isInRepublishCycle, timesRepublishedBy } from "./republish_cycles.ts";

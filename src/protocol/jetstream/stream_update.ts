@@ -37,13 +37,24 @@ export function refusalToChange(present: StreamConfig, wanted: StreamConfig): Ap
 export function settingOfNewerRelease(wanted: StreamConfig, present: StreamConfig | undefined): string | undefined {
   const subject = wanted.subjects.find((each) => !isSubjectOfFirstRelease(each));
   if (subject !== undefined) return `the subject "${subject}"`;
-  const origins = [wanted.mirror ?? [], wanted.sources ?? []].flat();
-  const rules = [wanted.subject_transform, wanted.republish, ...origins.flatMap((each) => each.subject_transforms)];
-  const rule = rules.find((each) => each !== undefined && !isRuleOfFirstRelease(each));
+  const rule = rulesOf(wanted).find((each) => !isRuleOfFirstRelease(each));
   if (rule !== undefined) return `the destination "${rule.dest}"`;
   if (present === undefined) return undefined;
   if (present.retention !== wanted.retention) return "a change of the retention policy";
   return present.mirror !== undefined && wanted.mirror === undefined ? "the removal of a mirror" : undefined;
+}
+
+/** Names a destination that needs `Feature.randomTransforms`. A node without it would store the subject unchanged. */
+export function randomTransformOf(config: StreamConfig): string | undefined {
+  const rule = rulesOf(config).find(({ dest }) =>
+    /\{\{\s*(random\s*\(|partition\s*\(\s*0)|\{\{[^.]*(\+\d|\d{10})/i.test(dest)
+  );
+  return rule && `the destination "${rule.dest}"`;
+}
+
+function rulesOf({ mirror, sources = [], subject_transform: own, republish }: StreamConfig): SubjectRule[] {
+  const origins = mirror === undefined ? sources : [mirror, ...sources];
+  return [own, republish, ...origins.flatMap((each) => each.subject_transforms)].filter((rule) => rule !== undefined);
 }
 
 function isSubjectOfFirstRelease(subject: string): boolean {
@@ -52,7 +63,7 @@ function isSubjectOfFirstRelease(subject: string): boolean {
 
 function isRuleOfFirstRelease({ src, dest }: SubjectRule): boolean {
   try {
-    return dest === "" || new SubjectTransform(src || ">", dest, "mapping") !== undefined;
+    return dest === "" || new SubjectTransform(src || ">", dest, "complete") !== undefined;
   } catch (error) {
     if (error instanceof BadTransform) return false;
     throw error;

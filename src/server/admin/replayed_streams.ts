@@ -9,6 +9,7 @@ import {
   type ConsumerConfig,
   extendedPublishOption,
   extendedSettingOf,
+  randomTransformOf,
   readStoredConsumerConfig,
   readStoredStreamConfig,
   settingOfNewerRelease,
@@ -33,6 +34,7 @@ export function streamCreation(deps: AdminDependencies, channel: string, given: 
     refuseUntilUpgraded(settingOfNewerRelease(config, undefined));
   }
   if (!allSupport(deps.journal, Feature.publishOptions)) refuseUntilUpgraded(extendedPublishOption(config));
+  if (!allSupport(deps.journal, Feature.randomTransforms)) refuseUntilUpgraded(randomTransformOf(config));
   if (isAccountChannel(channel) && !allSupport(deps.journal, Feature.accounts)) {
     refuseUntilUpgraded(`the account's stream in ${JSON.stringify(channel)}`);
   }

@@ -1,4 +1,5 @@
 /** The claims of an account's JWT. */
+import { exportWithHashes, importWithHashes, mappingWithHashes } from "../../../protocol/account_hashes.ts";
 import { assert } from "../../../protocol/assert.ts";
 import { type Claims, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields, isObject } from "../../../protocol/unchecked_fields.ts";
@@ -58,7 +59,7 @@ export interface AccountClaims {
 export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | string {
   const { subject: key, name, nats, expires } = jwt.claims;
   const claims = new Fields(nats);
-  const fault = ACCOUNT_CLAIMS(nats, "nats") ?? importExportLimitFault(claims) ?? mappingsFault(claims);
+  const fault = ACCOUNT_CLAIMS(nats, "nats") ?? importExportLimitFault(claims) ?? mappingsFault(claims, key);
   if (fault !== undefined) return `the account's JWT is invalid: ${fault}`;
   const limits = claims.fields("limits");
   const signers = new Map<string, Fields | undefined>(isStrict ? [] : [[key, undefined]]);
@@ -86,9 +87,9 @@ export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | st
       ...jetStreamOf(limits),
       ...traceOf(claims.fields("trace")),
     },
-    imports: claims.list("imports").map((each) => importOf(new Fields(each))),
-    exports: claims.list("exports").map((each) => exportOf(new Fields(each))),
-    mappings: claims.entries("mappings").map(mappingOf),
+    imports: claims.list("imports").map((each) => importWithHashes(importOf(new Fields(each)), key)),
+    exports: claims.list("exports").map((each) => exportWithHashes(exportOf(new Fields(each)), key)),
+    mappings: mappingsOf(claims, key),
   };
 }
 
@@ -160,8 +161,12 @@ function importExportLimitFault(claims: Fields): string | undefined {
   return wide && `it exports ${JSON.stringify(wide)}, and "limits.wildcards" is not set`;
 }
 
-function mappingsFault(claims: Fields): string | undefined {
-  for (const mapping of claims.entries("mappings").map(mappingOf)) {
+function mappingsOf(claims: Fields, account: string): SubjectMapping[] {
+  return claims.entries("mappings").map((entry) => mappingWithHashes(mappingOf(entry), account));
+}
+
+function mappingsFault(claims: Fields, account: string): string | undefined {
+  for (const mapping of mappingsOf(claims, account)) {
     const fault = mappingFault(mapping);
     if (fault !== undefined) return `the mapping of ${JSON.stringify(mapping.subject)} ${fault}`;
   }

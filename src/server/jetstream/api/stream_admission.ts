@@ -8,6 +8,7 @@ import {
   invalidStream,
   JsonFields,
   parseRequest,
+  randomTransformOf,
   readStreamConfigInSteps,
   settingOfNewerRelease,
   type StreamConfig,
@@ -85,9 +86,11 @@ export async function admitStream(
   const hasOldNodes = !allSupport(journal, Feature.unrestrictedConfigs);
   const setting = hasOldNodes ? settingOfNewerRelease(config, configOf(name)) : undefined;
   const option = extendedPublishOption(config);
+  const random = randomTransformOf(config);
   const problem = (action === "create" ? creationProblem(config) : undefined) ?? messageSizeProblem(config, configOf) ??
     unwanted ??
     (setting === undefined ? undefined : refusalByVersion(journal, Feature.unrestrictedConfigs, setting)) ??
+    (random === undefined ? undefined : refusalByVersion(journal, Feature.randomTransforms, random)) ??
     (option === undefined ? undefined : refusalByVersion(journal, Feature.publishOptions, option));
   if (problem !== undefined) return problem;
   const { mirror } = config;

@@ -14,7 +14,7 @@ import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { type Copied, copyMark, microsFromNanos } from "../../../streaming/mod.ts";
 import type { OriginMessage } from "./mirror_reader.ts";
 import { SubjectRewriting } from "../publish/republishing.ts";
-import { natsHash } from "./source_positions.ts";
+import { natsHash } from "../../../protocol/account_hashes.ts";
 
 /** Limits of one commit. */
 const BYTES_MAX = 256 * 1024;
@@ -101,11 +101,11 @@ export class BatchBuilder {
   }
 
   /** Applies the first matching transform of the origin, and then the stream's own. */
-  #subjectOf({ subject }: OriginMessage): Uint8Array {
+  #subjectOf({ subject, sequence }: OriginMessage): Uint8Array {
     let mapped: Uint8Array | undefined;
-    for (const transform of this.#transforms) mapped ??= transform.apply(subject);
+    for (const transform of this.#transforms) mapped ??= transform.apply(subject, sequence);
     mapped ??= subject;
-    return this.#streamTransform?.apply(mapped) ?? mapped;
+    return this.#streamTransform?.apply(mapped, -sequence) ?? mapped;
   }
 
   #counterSourceOf({ subject }: OriginMessage): CounterSource | undefined {

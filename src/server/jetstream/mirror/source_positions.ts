@@ -1,5 +1,5 @@
 /** The source headers of messages say how far each source has been copied. This server's differ from nats-server's. */
-import { createHash } from "node:crypto";
+import { natsHash } from "../../../protocol/account_hashes.ts";
 import {
   type InheritedOrigin,
   parseApiTime,
@@ -14,8 +14,6 @@ import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import type { Stream } from "../../../streaming/mod.ts";
 import { apiTime } from "../read/stored_copy.ts";
 
-const HASH_DIGITS = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-const HASH_LENGTH = 8;
 const OWN_HEADER = /Nats-Stream-Source: (\S+) (\d+)\r\n\r\n$/;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -27,11 +25,6 @@ export function natsSourceName(source: StreamSource): readonly [name: string, fi
   const place = [name, external && natsHash(external.api), consumer && `C=${natsHash(consumer.name)}`];
   const joined = (part: "src" | "dest") => rules.map((rule) => rule[part] || ">").join("\f");
   return [place.filter((part) => part !== undefined).join(":"), joined("src"), joined("dest")];
-}
-
-export function natsHash(text: string): string {
-  const digest = createHash("sha256").update(text).digest().subarray(0, HASH_LENGTH);
-  return Array.from(digest, (byte) => HASH_DIGITS[byte % HASH_DIGITS.length]).join("");
 }
 
 /** Where a stream is. `account` is empty on a server without accounts. */

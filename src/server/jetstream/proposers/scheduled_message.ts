@@ -50,8 +50,9 @@ export function transformedSubject(
   { subject_transform: rule }: StreamConfig,
   subject: Uint8Array,
   isExact: boolean,
+  seed = 0,
 ): Uint8Array {
-  return (rule && new SubjectRewriting(rule, isExact).apply(subject)) ?? subject;
+  return (rule && new SubjectRewriting(rule, isExact).apply(subject, seed)) ?? subject;
 }
 
 /** `now` is no later than the publish that will store the message. Throws StoreFailed. */
@@ -82,7 +83,7 @@ export async function scheduledMessage(
   const copied = content.headers.length + content.data.length - own.headers.length - own.data.length;
   return {
     schedule: sequence,
-    subject: transformedSubject(config, encoder.encode(headers.target), isExact),
+    subject: transformedSubject(config, encoder.encode(headers.target), isExact, now + sequence),
     payload: joined([block, content.data]),
     headersLength: block.length,
     growth: due === undefined ? Math.max(0, copied) : block.length + content.data.length,

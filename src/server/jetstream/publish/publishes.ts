@@ -89,6 +89,8 @@ interface Endpoint {
   readonly keySeed: number;
   readonly buffered: TakeLate;
   readonly transform: SubjectRewriting | undefined;
+  /** Counts the publishes that `random` has transformed; absent in a cluster. */
+  readonly draws: { count: number } | undefined;
   readonly republish: Republishing | undefined;
 }
 
@@ -148,6 +150,7 @@ export class StreamPublishes implements PlainReplies {
       keySeed: streamSeed(channel),
       buffered: { keyOf: (message) => keyOf(endpoint, message), replay: (message) => this.#admit(channel, message) },
       transform: transform && new SubjectRewriting(transform, isExact),
+      draws: machine.isClustered ? undefined : { count: 0 },
       republish: republish && new Republishing(bus, config.name, republish, isExact),
     };
     this.#endpoints.set(channel, endpoint);
@@ -426,9 +429,15 @@ export class StreamPublishes implements PlainReplies {
   }
 }
 
-function storedSubject({ literalSubject, transform }: Endpoint, message: Inbound): Uint8Array {
+function storedSubject(endpoint: Endpoint, message: Inbound): Uint8Array {
+  const { literalSubject, transform } = endpoint;
   const subject = literalSubject ?? message.buffer.subarray(message.subjectStart, message.subjectEnd);
-  return transform?.apply(subject) ?? subject;
+  return transform?.apply(subject, transform.isRandom ? seedOf(endpoint, subject, message) : 0) ?? subject;
+}
+
+/** In a cluster the request decides, because a follower recognises a committed publish by its stored subject. */
+function seedOf({ keySeed, draws }: Endpoint, subject: Uint8Array, message: Inbound): number {
+  return draws === undefined ? streamPublishKey(keySeed, subject, message) : draws.count++;
 }
 
 function keyOf(endpoint: Endpoint, message: Inbound): RequestKey {

@@ -12,7 +12,8 @@ import { MARKS, type PackedMessages, type Publish } from "../../../protocol/oper
 import type { Outcome } from "../../../protocol/outcomes.ts";
 import { PublishOutcomes, type Stored } from "../../../protocol/publish_outcomes.ts";
 import { subjectFilter } from "../../../protocol/subject_filter.ts";
-import { BadTransform, SubjectTransform } from "../../../protocol/subject_transform.ts";
+import { fnv1a } from "../../../protocol/text.ts";
+import { BadTransform, type Draw, SubjectTransform } from "../../../protocol/subject_transform.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import { type Channel, isOfInterest, type Machine } from "../../../streaming/mod.ts";
 import { sendWithAddedHeaders } from "../read/added_headers.ts";
@@ -44,17 +45,24 @@ const CODE_UNITS: Coding<string> = {
 };
 
 export class SubjectRewriting {
-  /** Returns `undefined` if the rule does not match, or if the result is not a subject, as for `split` of a lone delimiter. */
-  readonly apply: (subject: Uint8Array) => Uint8Array | undefined;
+  /**
+   * Returns `undefined` if the rule does not match, or if the result is not a subject, as for `split` of a lone
+   * delimiter. `seed` decides the results of `random`, so that all nodes agree on them.
+   */
+  readonly apply: (subject: Uint8Array, seed: number) => Uint8Array | undefined;
+  /** Whether the seed matters. */
+  readonly isRandom: boolean;
 
   /** `isExact`: every node has `Feature.byteTransforms`. */
   constructor(rule: SubjectRule, isExact: boolean) {
-    this.apply = isExact ? compile(rule, BYTES) : compile(rule, CODE_UNITS);
+    const { apply, isRandom } = isExact ? compile(rule, BYTES) : compile(rule, CODE_UNITS);
+    this.apply = apply;
+    this.isRandom = isRandom;
   }
 }
 
 /** Never throws: an earlier release committed rules without a destination, and such a rule matches nothing. */
-function compile<Text extends string>({ src, dest }: SubjectRule, coding: Coding<Text>): SubjectRewriting["apply"] {
+function compile<Text extends string>({ src, dest }: SubjectRule, coding: Coding<Text>): SubjectRewriting {
   const source = coding.ofRule(src || ">");
   const matches = subjectFilter(source);
   let transform: SubjectTransform<Text> | undefined;
@@ -63,11 +71,19 @@ function compile<Text extends string>({ src, dest }: SubjectRule, coding: Coding
   } catch (error) {
     if (!(error instanceof BadTransform)) throw error;
   }
-  return (subject) => {
+  const isRandom = transform?.isRandom === true;
+  const apply = (subject: Uint8Array, seed: number) => {
     const text = coding.decode(subject);
-    const result = matches(text) ? transform?.apply(text) : undefined;
+    const result = matches(text) ? transform?.apply(text, isRandom ? drawsFrom(seed) : undefined) : undefined;
     return result !== undefined && isSubject(result) ? coding.encode(result) : undefined;
   };
+  return { apply, isRandom };
+}
+
+/** The high bits of the hash decide, because its low bits follow those of consecutive seeds. */
+function drawsFrom(seed: number): Draw {
+  let state = seed;
+  return (bound) => Math.floor((state = fnv1a(`${fnv1a(`${state}`)}.`)) / 2 ** 32 * bound);
 }
 
 export class Republishing {
@@ -101,7 +117,7 @@ export class Republishing {
       !isOfInterest(channel, { bytes, start: parts.subjectStart, end: parts.subjectEnd });
     if (isDropped) return;
     const subject = bytes.subarray(parts.subjectStart, parts.subjectEnd);
-    const to = this.#rewriting.apply(subject);
+    const to = this.#rewriting.apply(subject, sequence);
     if (to === undefined) return;
     const headers = bytes.subarray(parts.headersStart, parts.headersEnd);
     if (headers.length > 0 && timesRepublishedBy(this.#stream, decoder.decode(headers)) >= REPUBLISHES_MAX) return;
