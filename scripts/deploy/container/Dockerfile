@@ -24,6 +24,9 @@ COPY scripts/deploy/container/entrypoint.sh /nats-streaming-server
 COPY scripts/deploy/container/healthcheck.sh /usr/local/bin/
 # V8 sizes its heap by the container's memory limit, and a busy server polls for I/O more often, in smaller batches.
 ENV DENO_USE_CGROUPS=1 DENO_TOKIO_EVENT_INTERVAL=2 DENO_TOKIO_GLOBAL_QUEUE_INTERVAL=1 DENO_TOKIO_MAX_IO_EVENTS_PER_TICK=64
+LABEL org.opencontainers.image.title="nats-streaming-deno" \
+  org.opencontainers.image.description="A NATS server with durable streams that serves JetStream, NATS Streaming (STAN) and MQTT 5 on one replicated log" \
+  org.opencontainers.image.licenses="Apache-2.0"
 EXPOSE 4222 8222
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["healthcheck.sh"]
 # The entry point drops privileges to user 10001.
