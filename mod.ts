@@ -1,7 +1,7 @@
 /**
- * NATS Streaming server, as a library: `startServer({ store: "file", dir: "data" })` starts one with the flags of the
- * command line. `serve(options, host)` is the level below, for programs with their own log, clock and files. The command line is
- * `cli.ts`.
+ * A NATS server with durable streams, as a library. It serves JetStream, NATS Streaming (STAN) and MQTT 5.
+ * `startServer({ store: "file", dir: "data" })` starts one with the flags of the command line. `serve(options, host)` is
+ * the level below, for programs with their own log, clock and files. The command line is `cli.ts`.
  */
 export * from "./src/library/mod.ts";
 export {
