@@ -2,9 +2,10 @@
  * Runs the benchmarks one after another, each in its own process. Usage: `deno task bench [part of a name] [arguments]`.
  * A benchmark's first comment describes its arguments.
  */
+import { fileURLToPath } from "node:url";
 import { RUNTIME_ENVIRONMENT } from "./engine_flags.ts";
 
-const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("..", import.meta.url));
 
 async function main(): Promise<void> {
   const [part = "", ...rest] = Deno.args;

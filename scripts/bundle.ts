@@ -8,9 +8,10 @@
  *   name at run time, so a packager must include them explicitly.
  * - The other files are chunks of the first two, loaded on demand.
  */
+import { fileURLToPath } from "node:url";
 import type { Build } from "../src/config/version.ts";
 
-const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("..", import.meta.url));
 
 /** Worker entry points, which the bundles start by file name. */
 export const THREADS = ["bcrypt_worker.js"] as const;
@@ -95,8 +96,13 @@ function asSource(name: string): string {
 async function currentBuild(): Promise<Build> {
   const git = async (...args: string[]) => {
     const command = new Deno.Command("git", { args, cwd: root, stdin: "null", stderr: "null" });
-    const { success, stdout } = await command.output().catch(() => ({ success: false, stdout: new Uint8Array() }));
-    return success ? new TextDecoder().decode(stdout).trim() : "";
+    try {
+      const { success, stdout } = await command.output();
+      return success ? new TextDecoder().decode(stdout).trim() : "";
+    } catch (error) {
+      if (error instanceof Deno.errors.NotFound) return "";
+      throw error;
+    }
   };
   const commit = await git("rev-parse", "--short=10", "HEAD");
   const changes = await git("status", "--porcelain", "--untracked-files=no");

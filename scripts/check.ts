@@ -1,19 +1,21 @@
 /** Runs every static check and lists the failed ones at the end. Usage: `deno task check`. */
+import { fileURLToPath } from "node:url";
 import { cycleViolations } from "./check_cycles.ts";
 import { oversized } from "./check_sizes.ts";
 import { entryPointViolations, mapViolations } from "./check_entry_points.ts";
+import { isCheckoutOf, versionViolations } from "./check_version.ts";
 import { wordViolations } from "./check_words.ts";
 import { flagTypesPath, flagTypesViolations } from "./flag_types.ts";
 import { configurationDocPath, configurationDocViolations } from "./configuration_doc.ts";
 
-const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("..", import.meta.url));
 
 async function main(): Promise<void> {
   const failed: string[] = [];
   // Layers and purity are rules of the linter: see "lint" in deno.json.
   const tools: readonly [name: string, ...args: string[]][] = [
     ["format", "fmt", "--check", "--quiet"],
-    ["lint, layers, purity, lookups", "lint", "--quiet"],
+    ["lint, layers, purity, lookups, paths", "lint", "--quiet"],
     ["types", "check", "--quiet", "."],
   ];
   for (const [name, ...args] of tools) {
@@ -27,6 +29,7 @@ async function main(): Promise<void> {
     ["import cycles", cycleViolations(files)],
     ["maps", mapViolations(files)],
     ["words", wordViolations(files)],
+    ["version", versionViolations(files, (release) => isCheckoutOf(root, release))],
     ["types of the library's options", flagTypesViolations(files.get(flagTypesPath))],
     ["configuration document", configurationDocViolations(files.get(configurationDocPath))],
   ];

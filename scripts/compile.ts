@@ -3,10 +3,11 @@
  * compiled in a temporary folder, because the compiler would embed unrelated files. If `deno compile` cannot download
  * its runtime, set DENORT_BIN to one of the same version.
  */
+import { fileURLToPath } from "node:url";
 import { DRIVERS, makeBundles, THREADS } from "./bundle.ts";
 import { ENGINE_FLAGS } from "./engine_flags.ts";
 
-const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("..", import.meta.url));
 
 /** The binary of this platform. */
 export const BINARY = `${root}dist/nats-streaming-server${Deno.build.os === "windows" ? ".exe" : ""}`;

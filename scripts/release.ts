@@ -4,10 +4,11 @@
  * this platform, and `--dry-run` only prints the compiler's command lines.
  */
 import { Buffer } from "node:buffer";
+import { fileURLToPath } from "node:url";
 import { BINARY, compile, compileCommand, withBundles } from "./compile.ts";
 import { sbom } from "./sbom.ts";
 
-const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("..", import.meta.url));
 const release = `${root}dist/release`;
 
 /** The compiler target of each platform. `install.sh` and the release workflow use the same platform names. */

@@ -3,7 +3,9 @@
  * folder that need no process are imported into one module, because starting a runtime for each file takes longer than
  * most of the tests.
  */
-const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
+import { fileURLToPath } from "node:url";
+
+const root = fileURLToPath(new URL("..", import.meta.url));
 
 const UNIT_FOLDERS = ["src", "scripts", "tests/support", "tests/differential"];
 const INTEGRATION_FOLDERS = ["tests/simulation", "tests/scenarios"];
@@ -65,6 +67,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/partitioning_test.ts",
   "tests/scenarios/released_backups_test.ts",
   "tests/scenarios/released_stores_test.ts",
+  "tests/scenarios/released_streams_test.ts",
   "tests/scenarios/restart_test.ts",
   "tests/scenarios/restore_faults_test.ts",
   "tests/scenarios/rolling_upgrade_test.ts",
@@ -100,7 +103,7 @@ export type Suite = typeof SUITES[number];
 
 /**
  * Selects a suite's files from those in the test folders. `scales` tells whether a file runs more rounds in the long
- * series. Invariant: `ci` and {@link BINARY_FILES} have each file of `all` and of `long` exactly once.
+ * series. Invariant: `ci` and {@link BINARY_FILES} have each file of `long` exactly once.
  */
 export function filesOf(suite: Suite, files: readonly string[], scales: (file: string) => boolean): string[] {
   const short = files.filter((file) => !LONG_FILES.includes(file));
@@ -112,7 +115,7 @@ export function filesOf(suite: Suite, files: readonly string[], scales: (file: s
     case "long":
       return [...LONG_FILES, ...short.filter(scales)];
     case "ci":
-      return [...LONG_FILES.filter((file) => !BINARY_FILES.includes(file)), ...short];
+      return [...LONG_FILES.filter((file) => !BINARY_FILES.includes(file)), ...short.filter(scales)];
   }
 }
 
@@ -157,6 +160,8 @@ async function main(): Promise<number> {
   try {
     const modules = modulesOf(files.filter(sharesModule), (file) => new URL(`../${file}`, import.meta.url).href);
     for (const [name, text] of modules) Deno.writeTextFileSync(`${folder}/${name}`, text);
+    const skips = Deno.env.get("TEST_SKIPS") ?? `${folder}/skips`;
+    Deno.writeTextFileSync(skips, "", { append: true });
     const { code } = await new Deno.Command(Deno.execPath(), {
       args: [
         "test",
@@ -171,10 +176,12 @@ async function main(): Promise<number> {
       env: {
         // Many tests spend part of their time waiting for processes.
         DENO_JOBS: `${2 * navigator.hardwareConcurrency}`,
+        TEST_SKIPS: skips,
         ...(suite === "long" || suite === "ci" ? { TEST_SERIES: suite } : {}),
       },
       cwd: root,
     }).spawn().status;
+    for (const reason of new Set(Deno.readTextFileSync(skips).match(/.+/g))) console.log(reason);
     return code;
   } finally {
     Deno.removeSync(folder, { recursive: true });

@@ -8,10 +8,6 @@ import { ENGINE_FLAGS } from "./engine_flags.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
-/** Present on some development machines: an installer of the emulated runtimes, and the data of released builds. */
-const INSTALLER = `${root}../shared/tools/other_platform.sh`;
-const RELEASED = `${root}../shared/fixtures/released`;
-
 const EMULATED = new Map([
   ["windows", { variable: "DENO_WINDOWS", needs: "deno.exe (npm: @deno/win32-x64) under Wine 10 or later" }],
   ["arm64", { variable: "DENO_ARM64", needs: "Deno for arm64 (npm: @deno/linux-arm64-glibc) under qemu-user" }],
@@ -22,15 +18,17 @@ const TEST = ["test", "-A", "--no-check"];
 const SYSTEM_TESTS = ["conformance", "files", "file_lock", "file_limit", "system_descriptor"]
   .map((name) => `src/system/${name}_test.ts`);
 const REAL_FILE_TESTS = ["tests/platforms/store_test.ts", "tests/platforms/raft_log_test.ts"];
-const STORED_DATA_TESTS = ["tests/scenarios/released_stores_test.ts", "tests/scenarios/go_cluster_test.ts"];
+const STORED_DATA_TESTS = [
+  "tests/scenarios/released_stores_test.ts",
+  "tests/scenarios/released_streams_test.ts",
+  "tests/scenarios/go_cluster_test.ts",
+];
 /** The modules that the server loads by a computed name. An emulated runtime may be unable to download packages. */
 const DRIVERS = [
   "src/compose/plugins/mysql_driver.ts",
   "src/compose/plugins/postgres_driver.ts",
   "src/system/web_socket_driver.ts",
 ];
-/** The ports that the released data's checks use. */
-const RELEASED_PORTS = [4222, 4223, 4224, 6222, 6223, 6224];
 
 const total = { passed: 0, failed: 0 };
 
@@ -61,10 +59,6 @@ async function outputOf(program: string, ...args: string[]): Promise<string> {
     .output();
   if (!success) throw new Error(`${program} ${args.join(" ")} failed`);
   return new TextDecoder().decode(stdout).trim();
-}
-
-function exists(path: string): Promise<boolean> {
-  return Deno.stat(path).then(() => true, () => false);
 }
 
 async function testNative(isSmoke: boolean): Promise<void> {
@@ -108,54 +102,11 @@ async function testEmulated(platform: string, deno: string, isSmoke: boolean): P
     await step("windows: mixed cluster", [host, ...TEST, "tests/platforms/mixed_cluster_test.ts"], {
       OTHER_PLATFORM_SERVER: server,
     });
-    await testReleasedStreams(server, folder);
   } finally {
     await first.stdin.close();
     await Promise.all([first.status, started.cancel()]);
     await Deno.remove(folder, { recursive: true });
   }
-}
-
-/** The archives come with programs that open and compare their streams. MODULES may name a folder with their clients. */
-async function testReleasedStreams(server: string, folder: string): Promise<void> {
-  if (!await exists(RELEASED)) {
-    return console.log(`SKIPPED: the streams of released builds, which are not in ${RELEASED}`);
-  }
-  if (!RELEASED_PORTS.every(isFree)) {
-    return console.log(`SKIPPED: the streams of released builds, which need the ports ${RELEASED_PORTS.join(", ")}`);
-  }
-  const modules = Deno.env.get("MODULES");
-  if (modules === undefined) {
-    const { imports } = JSON.parse(await Deno.readTextFile(`${root}deno.json`));
-    const clients = ["transport-node", "jetstream", "kv", "obj"].map((name) =>
-      imports[`@nats-io/${name}`].slice("npm:".length)
-    );
-    await outputOf("npm", "install", "--silent", "--prefix", folder, ...clients);
-  }
-  for (const { name } of [...Deno.readDirSync(RELEASED)].filter(({ name }) => name.endsWith(".tgz"))) {
-    const copy = await Deno.makeTempDir({ dir: folder });
-    await outputOf("tar", "xzf", `${RELEASED}/${name}`, "-C", copy);
-    for (const check of ["streams", "features"]) {
-      if (!await exists(`${copy}/${check}.json`)) continue;
-      const command = ["node", `${RELEASED}/${check}.mjs`, "check", copy, "shop", server];
-      await step(`windows: ${check} of ${name}`, command, { MODULES: modules ?? `${folder}/` });
-    }
-  }
-}
-
-function isFree(port: number): boolean {
-  try {
-    Deno.listen({ port }).close();
-    return true;
-  } catch (error) {
-    if (error instanceof Deno.errors.AddrInUse) return false;
-    throw error;
-  }
-}
-
-async function emulatedDeno(platform: string, variable: string): Promise<string | undefined> {
-  const canInstall = Deno.build.os === "linux" && Deno.uid() === 0 && await exists(INSTALLER);
-  return Deno.env.get(variable) ?? (canInstall ? await outputOf(INSTALLER, platform) : undefined);
 }
 
 async function main(): Promise<number> {
@@ -170,7 +121,7 @@ async function main(): Promise<number> {
   if (platforms.includes("native")) await testNative(isSmoke);
   for (const [platform, { variable, needs }] of EMULATED) {
     if (!platforms.includes(platform)) continue;
-    const deno = await emulatedDeno(platform, variable);
+    const deno = Deno.env.get(variable);
     if (deno !== undefined) await testEmulated(platform, deno, isSmoke);
     else console.log(`SKIPPED: ${platform}; set ${variable} to a command that runs ${needs}`);
   }

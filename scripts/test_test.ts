@@ -9,14 +9,14 @@ Deno.test("the test files of one folder become one module that is named for it",
   ]);
 });
 
-Deno.test("CI runs every file once, and the long suite repeats only the files that scale", () => {
+Deno.test("the long suite and that of CI repeat only the files that scale", () => {
   const [unit, property, scenario] = ["src/a_test.ts", "src/property_test.ts", "tests/scenarios/b_test.ts"];
   const select = (suite: Suite) =>
     filesOf(suite, [unit, LONG_FILES[0]!, property, scenario], (file) => file === property);
   assert.deepEqual(select("quick"), [unit, property]);
   assert.deepEqual(select("all"), [unit, property, scenario]);
   assert.deepEqual(select("long"), [...LONG_FILES, property]);
-  assert.deepEqual([...select("ci"), ...BINARY_FILES].sort(), [...LONG_FILES, unit, property, scenario].sort());
+  assert.deepEqual([...select("ci"), ...BINARY_FILES].sort(), [...LONG_FILES, property].sort());
 });
 
 Deno.test("CI runs the files that its suite leaves out", () => {

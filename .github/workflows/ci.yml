@@ -17,6 +17,8 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+          # The tests of upgrades and backups run earlier releases from the history.
+          fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
           deno-version: 2.9.6
@@ -27,6 +29,8 @@ jobs:
         with:
           go-version: stable
           cache: false
+      # Git refuses root a repository that another user owns.
+      - run: sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
       # Root installs the databases, and the tests need it for network namespaces, mounts and cgroups.
       - run: sudo env "PATH=$PATH" CI=true bash .ci/run
 

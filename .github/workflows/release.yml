@@ -1,4 +1,4 @@
-# A tag such as v1.3.0 publishes a release. A manual run builds and tests everything and publishes nothing.
+# A tag such as v1.6.0 publishes a release. A manual run builds and tests everything and publishes nothing.
 name: Release
 
 on:

@@ -1,6 +1,6 @@
 /** Commands that read existing directories: their output, their exit codes, and that they change nothing. */
 import assert from "node:assert/strict";
-import { goClusterInMemory, goClusterNames } from "../../tests/support/go_cluster_fixtures.ts";
+import { goClusterInMemory } from "../../tests/support/go_cluster_fixtures.ts";
 import { MemoryFiles } from "../../tests/support/memory_files.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { contents, writeFile } from "../../tests/support/store_fixtures.ts";
@@ -119,7 +119,6 @@ Deno.test("export-go requires the options of the server that owns the store", as
 
 Deno.test({
   name: "inspect needs the key of an encrypted node",
-  ignore: !goClusterNames().includes("encrypted"),
   async fn() {
     const files = goClusterInMemory("encrypted");
     const args = ["inspect", "--log", "/data/a/log", "/data/a/store"];

@@ -7,7 +7,7 @@ const ROOT = new URL("../../", import.meta.url);
 /** Returns the commit of the sources in a folder; empty if it is not recorded. */
 export function sourceCommit(root: URL = ROOT): string {
   if (root.protocol !== "file:") return "";
-  const folder = decodeURIComponent(root.pathname).replace(/\/$/, "");
+  const folder = process.getBuiltinModule("node:url").fileURLToPath(root).replaceAll("\\", "/").replace(/\/$/, "");
   return checkedOut(folder) || installed(folder);
 }
 
@@ -34,7 +34,7 @@ function checkedOut(folder: string): string {
 }
 
 function placeOf(folder: string, path: string): string {
-  return path.startsWith("/") ? path : `${folder}/${path}`;
+  return /^([A-Za-z]:)?\//.test(path) ? path : `${folder}/${path}`;
 }
 
 /** npm records it for a project's packages, but not for global ones. */

@@ -4,10 +4,11 @@
  *
  *     deno run -A tests/bench/calls_bench.ts [parts of rows' names, separated by ;] [nodes] [functions to list] [another cli.ts]
  */
+import { fileURLToPath } from "node:url";
 import { ENGINE_FLAGS } from "../../scripts/engine_flags.ts";
 import { findProgram } from "../support/programs.ts";
 
-const pathOf = (relative: string): string => decodeURIComponent(new URL(relative, import.meta.url).pathname);
+const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 const [rows = "one at a time;kv get", nodes = "3", listed = "0", cli = pathOf("../../cli.ts")] = Deno.args;
 const go = findProgram("go", { remedy: "install Go to build the client" });
 

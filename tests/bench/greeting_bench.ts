@@ -3,6 +3,7 @@
  * more reliable on a busy machine. Covers the sources, and the binary and the Go server if present, each with both
  * stores. Usage: `deno task bench greeting`.
  */
+import { fileURLToPath } from "node:url";
 import { findGoStreamingServer } from "../support/programs.ts";
 import { freePort } from "../support/ports.ts";
 import { serverCommand } from "../support/server_process.ts";
@@ -11,7 +12,7 @@ const RUNS = 9;
 /** How long a start may take. */
 const START_TIMEOUT = 30_000;
 
-const binary = decodeURIComponent(new URL("../../dist/nats-streaming-server", import.meta.url).pathname);
+const binary = fileURLToPath(new URL("../../dist/nats-streaming-server", import.meta.url));
 const reference = findGoStreamingServer();
 
 const programs: Readonly<Record<string, readonly string[] | undefined>> = {

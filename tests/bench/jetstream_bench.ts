@@ -5,6 +5,7 @@
  *
  *     deno run -A tests/bench/jetstream_bench.ts [parts of rows' names, separated by ;] [rounds] [nodes]
  */
+import { fileURLToPath } from "node:url";
 import { findProgram } from "../support/programs.ts";
 import { serverCommand } from "../support/server_process.ts";
 
@@ -13,7 +14,7 @@ const go = findProgram("go", { remedy: "install Go to build the client" });
 const peer = findProgram("nats-server", { variable: "NATS_SERVER" });
 
 if (go !== undefined && peer !== undefined) {
-  const cwd = decodeURIComponent(new URL("jetstream", import.meta.url).pathname);
+  const cwd = fileURLToPath(new URL("jetstream", import.meta.url));
   await new Deno.Command(peer, { args: ["-v"] }).spawn().status;
   for (const count of nodes === undefined ? ["3", "1"] : [nodes]) {
     const servers = ["-ours", serverCommand().join("\n"), "-peer", peer];

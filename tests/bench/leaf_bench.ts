@@ -4,6 +4,7 @@
  *
  *     deno run -A tests/bench/leaf_bench.ts [rounds] [messages] [size]
  */
+import { fileURLToPath } from "node:url";
 import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
 import { freePort } from "../support/ports.ts";
 
@@ -34,7 +35,7 @@ class Running {
   #rest = "";
 
   constructor(file: string, args: readonly (string | number)[]) {
-    const path = new URL(file, import.meta.url).pathname;
+    const path = fileURLToPath(new URL(file, import.meta.url));
     this.process = new Deno.Command(Deno.execPath(), {
       ...{ args: ["run", "-A", "--no-check", path, ...args.map(String)], stdin: "piped", stdout: "piped" },
     }).spawn();

@@ -1,6 +1,7 @@
 /** Clients of a streaming load test, each in a process of its own. */
+import { fileURLToPath } from "node:url";
 
-const load = decodeURIComponent(new URL("streaming_load.ts", import.meta.url).pathname);
+const load = fileURLToPath(new URL("streaming_load.ts", import.meta.url));
 
 export interface LoadClient {
   readonly ready: Promise<unknown>;

@@ -5,6 +5,7 @@
  *
  *     deno run -A tests/bench/mqtt_bench.ts [part of a row's name] [rounds]
  */
+import { fileURLToPath } from "node:url";
 import { eventually } from "../support/deadline.ts";
 import { connectDevice, startMosquitto } from "../support/mqtt_clients.ts";
 import { freePorts } from "../support/ports.ts";
@@ -104,7 +105,7 @@ async function measure(client: string, broker: Broker, [, , nodes, args]: Row): 
 
 if (go !== undefined && natsServer !== undefined && mosquitto !== undefined) {
   const client = `${Deno.makeTempDirSync()}/load`;
-  const cwd = decodeURIComponent(new URL("mqtt", import.meta.url).pathname);
+  const cwd = fileURLToPath(new URL("mqtt", import.meta.url));
   if (!(await new Deno.Command(go, { args: ["build", "-o", client], cwd }).spawn().status).success) Deno.exit(1);
   for (const row of ROWS.filter(([name]) => name.includes(part))) {
     const [name, peer] = row;

@@ -7,6 +7,7 @@
  * Runs are interleaved and medians are shown, because a machine's speed varies over time. `share` shortens the runs,
  * e.g. 0.3. Without nats-server on PATH, only this server is measured.
  */
+import { fileURLToPath } from "node:url";
 import { certificatePath } from "../support/certificates.ts";
 import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
 
@@ -64,7 +65,7 @@ function loadsOf(encryption: Encryption, size: number): Load[] {
   }));
 }
 
-const here = (file: string) => new URL(file, import.meta.url).pathname;
+const here = (file: string) => fileURLToPath(new URL(file, import.meta.url));
 
 function lines(stream: ReadableStream<Uint8Array>): () => Promise<string> {
   const reader = stream.pipeThrough(new TextDecoderStream()).getReader();

@@ -5,6 +5,7 @@
  *
  *     deno run -A tests/bench/publish_to_stream_bench.ts [part of a row's name] [rounds] [publishes in flight]
  */
+import { fileURLToPath } from "node:url";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
@@ -92,7 +93,7 @@ async function measure({ messages, start }: Row): Promise<Figures> {
 
 /** Returns the duration in seconds. */
 async function publish(url: string, messages: number): Promise<number> {
-  const load = decodeURIComponent(new URL("nats_load.ts", import.meta.url).pathname);
+  const load = fileURLToPath(new URL("nats_load.ts", import.meta.url));
   const args = [new URL(url).port, "plain", "store", messages, 128, inFlight].map(String);
   const { stdout, success } = await new Deno.Command(Deno.execPath(), {
     args: ["run", "-A", "--no-check", load, ...args],

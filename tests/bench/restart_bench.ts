@@ -4,13 +4,14 @@
  *
  *     deno run -A tests/bench/restart_bench.ts [messages] [rounds]
  */
+import { fileURLToPath } from "node:url";
 import { Scenario } from "../support/scenario.ts";
 import type { LaunchOptions } from "../support/server_process.ts";
 import { inTurns } from "./comparison.ts";
 
 const [messages = 10_000_000, rounds = 5] = Deno.args.map(Number);
 const SIZE = 128;
-const load = decodeURIComponent(new URL("streaming_load.ts", import.meta.url).pathname);
+const load = fileURLToPath(new URL("streaming_load.ts", import.meta.url));
 const flags = ["-store", "file", "-dir", "data", "-mm", "0", "-mb", "0"];
 
 /** Returns the milliseconds until the server is ready, and stops it. */

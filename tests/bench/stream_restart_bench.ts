@@ -5,6 +5,7 @@
  *
  *     deno run -A tests/bench/stream_restart_bench.ts [messages] [subjects] [rounds] [part of a server's name]
  */
+import { fileURLToPath } from "node:url";
 import { jetStreamServers } from "../support/jetstream_server.ts";
 import { deadline } from "../support/deadline.ts";
 import { startNatsServer } from "../support/nats_server.ts";
@@ -103,7 +104,7 @@ async function fill(candidate: Candidate, port: number): Promise<void> {
   while (!(await ask(port, "STREAM.CREATE.bench", config))?.includes('"created"')) {
     await new Promise((done) => setTimeout(done, 100));
   }
-  const load = decodeURIComponent(new URL("nats_load.ts", import.meta.url).pathname);
+  const load = fileURLToPath(new URL("nats_load.ts", import.meta.url));
   const args = ["plain", "store", messages, String(SIZE), String(BATCH), subjects];
   const { success } = await new Deno.Command(Deno.execPath(), {
     args: ["run", "--quiet", "-A", "--no-check", load, String(port), ...args!],

@@ -1,4 +1,6 @@
 /** The wall clock of one process, which a test can offset. Needs libfaketime. */
+import { reportSkip } from "../support/skips.ts";
+
 const LIBRARY = "libfaketimeMT.so.1";
 
 /** Returns the path of libfaketime, or `undefined` if it is not installed. */
@@ -15,7 +17,7 @@ function findLibrary(): string | undefined {
 
 const library = findLibrary();
 export const canSetClocks = library !== undefined;
-if (!canSetClocks) console.warn(`SKIPPED: no clock can be set: there is no ${LIBRARY} (faketime) on this machine`);
+if (!canSetClocks) reportSkip(`no clock can be set: there is no ${LIBRARY} (faketime) on this machine`);
 
 export class HostClock {
   readonly #file: string;

@@ -4,11 +4,12 @@
  * `deno task compile`.
  */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { cannotContain, Image, run } from "../support/container.ts";
 import { freePort } from "../support/ports.ts";
 import { scenario } from "../support/scenario.ts";
 
-const official = decodeURIComponent(new URL("../golden/store_tiny", import.meta.url).pathname);
+const official = fileURLToPath(new URL("../golden/store_tiny", import.meta.url));
 
 scenario("containers take over the store of the official image, and stop on request", async (fixture) => {
   const image = await Image.build(`${fixture.folder}/image`);

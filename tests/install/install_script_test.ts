@@ -1,10 +1,12 @@
 /** Runs `install.sh` of a locally built release, fetched from a web server. Skipped when there is no release. */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { type Scenario, scenario } from "../support/scenario.ts";
+import { reportSkip } from "../support/skips.ts";
 
-const release = decodeURIComponent(new URL("../../dist/release", import.meta.url).pathname);
+const release = fileURLToPath(new URL("../../dist/release", import.meta.url));
 const ignore = !await Deno.stat(`${release}/SHA256SUMS`).then(() => true, () => false);
-if (ignore) console.warn("SKIPPED: no release; make one with `deno task release --host-only`");
+if (ignore) reportSkip("no release; make one with `deno task release --host-only`");
 
 /** Serves the release; `change` may give other bytes for a file. */
 function published(fixture: Scenario, change = (_name: string, bytes: Uint8Array<ArrayBuffer>) => bytes): string {

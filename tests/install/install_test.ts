@@ -3,6 +3,7 @@
  * result serves a client with a hashed password, which exercises packages and threads too. Needs the npm registry.
  */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { hashSync } from "bcryptjs";
 import { RELEASE } from "../../src/config/mod.ts";
 import { blocksOf, commandsOf } from "../scenarios/docs/page.ts";
@@ -10,7 +11,7 @@ import { follow, readme } from "../scenarios/docs/walkthroughs.ts";
 import { deadline } from "../support/deadline.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
-const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("../..", import.meta.url));
 
 const isRepository = await Deno.stat(`${root}.git`).then(() => true, () => false);
 

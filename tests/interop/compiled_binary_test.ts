@@ -3,6 +3,7 @@
  * system as the sources. Skipped when there is no binary.
  */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { client as loadClient } from "../bench/load_client.ts";
 import { canMount } from "../support/container.ts";
 import { canLimitMemory, limited, removeGroupOf } from "../support/control_group.ts";
@@ -12,10 +13,11 @@ import { freePort } from "../support/ports.ts";
 import { scenario } from "../support/scenario.ts";
 import { serverCommand } from "../support/server_process.ts";
 import { sqlScenarios } from "../support/sql_scenario.ts";
+import { reportSkip } from "../support/skips.ts";
 
-const built = decodeURIComponent(new URL("../../dist/nats-streaming-server", import.meta.url).pathname);
+const built = fileURLToPath(new URL("../../dist/nats-streaming-server", import.meta.url));
 const ignore = !exists(built);
-if (ignore) console.warn("SKIPPED: no compiled binary; make one with `deno task compile`");
+if (ignore) reportSkip("no compiled binary; make one with `deno task compile`");
 
 scenario("the compiled binary serves a client with each store and keeps what it was given", async (fixture) => {
   const binary = `${fixture.folder}/nats-streaming-server`;

@@ -3,7 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
-import { copyGoClusterTo, goClusterNames, readGoCluster } from "../support/go_cluster_fixtures.ts";
+import { copyGoClusterTo, readGoCluster } from "../support/go_cluster_fixtures.ts";
 import { startNatsServer } from "../support/nats_server.ts";
 import { freePort } from "../support/ports.ts";
 import { findGoStreamingServer } from "../support/programs.ts";
@@ -28,7 +28,6 @@ interface Page {
 }
 
 for (const name of ["default-paths", "single", "churn", "expired", "joined", "limits", "old-0.16.2", "snapshots"]) {
-  const isThere = reference !== undefined && goClusterNames().includes(name);
   scenario(`${name}: the Go server continues from the converted directories`, async (harness) => {
     copyGoClusterTo(name, harness.folder);
     const fixture = readGoCluster(name);
@@ -70,7 +69,7 @@ for (const name of ["default-paths", "single", "churn", "expired", "joined", "li
       const inboxes = (list: readonly { readonly ack_inbox: string }[] = []) => list.map((one) => one.ack_inbox).sort();
       assert.deepEqual(inboxes(channel.subscriptions), inboxes(expected.subscriptions), channel.name);
     }
-  }, { ignore: !isThere });
+  }, { ignore: reference === undefined });
 }
 
 scenario("a cluster created by this server is converted for the Go server", async (harness) => {

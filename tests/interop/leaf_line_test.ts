@@ -3,6 +3,7 @@
  * root and iproute2; prints a notice and skips otherwise.
  */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { eventually } from "../support/deadline.ts";
 import { Hosts, networkScenario } from "../support/hosts.ts";
 import { serverCommand } from "../support/server_process.ts";
@@ -26,7 +27,7 @@ networkScenario(
     const [program = "", ...args] = hosts.command("shop", ["tc", "qdisc", "add", "dev", "eth0", ...LINE]);
     assert.ok((await new Deno.Command(program, { args }).output()).success);
 
-    const script = new URL("../support/lone_publisher.ts", import.meta.url).pathname;
+    const script = fileURLToPath(new URL("../support/lone_publisher.ts", import.meta.url));
     const seller = [...serverCommand().slice(0, -1), script, "nats://127.0.0.1:4222", "seller", "orders"];
     const { lines } = fixture.launch([], { command: hosts.command("shop", seller) });
     const acked = () => lines.filter((line) => line.startsWith("acked ")).map((line) => Number(line.split(" ")[1]));

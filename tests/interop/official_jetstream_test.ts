@@ -3,9 +3,10 @@
  * folder that `scripts/prepare_nats_js_tests.sh` has made. Without that variable nothing runs.
  */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 
 const folder = Deno.env.get("NATS_JS_TESTS");
-const sources = decodeURIComponent(new URL("../..", import.meta.url).pathname);
+const sources = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Tests that fail, and why. */
 const EXCEPTIONS: ReadonlyMap<string, string> = new Map([

@@ -34,10 +34,9 @@ const better: Readonly<Record<string, Partial<SqlFixtureChannel> & { readonly pe
 
 for (const kind of kinds) {
   const names = sqlFixtureNames(kind);
-  if (names.length === 0) console.warn(`SKIPPED: no ${kind} databases of the Go server on this machine`);
   Deno.test({
     name: `${kind}: databases that the Go server filled`,
-    ignore: names.length === 0 || !hasDatabase(kind),
+    ignore: !hasDatabase(kind),
     async fn(t) {
       const server = await startDatabase(kind);
       try {

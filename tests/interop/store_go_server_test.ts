@@ -8,7 +8,7 @@ import type { RecoveredState, Store } from "../../src/ports/store.ts";
 import { openFileStore, type OpenFileStoreOptions } from "../../src/store/mod.ts";
 import { systemClock, systemFiles, systemRandom } from "../../src/system/mod.ts";
 import { findGoStreamingServer } from "../support/programs.ts";
-import { contents, copyFixtureTo, fixtureNames } from "../support/store_fixtures.ts";
+import { contents, copyFixtureTo } from "../support/store_fixtures.ts";
 import {
   clientOf,
   limitsWith,
@@ -133,7 +133,7 @@ async function compare(directory: string, cluster: string): Promise<void> {
 }
 
 const options = { sliceMaxMessages: 25, compactMinSize: 0, compactInterval: 1 };
-const ignore = binary === undefined || fixtureNames().length === 0;
+const ignore = binary === undefined;
 
 for (
   const [name, cluster] of [

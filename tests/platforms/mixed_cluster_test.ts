@@ -7,9 +7,10 @@ import { eventually } from "../support/deadline.ts";
 import { freePorts } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import type { ServerProcess } from "../support/server_process.ts";
+import { reportSkip } from "../support/skips.ts";
 
 const other = Deno.env.get("OTHER_PLATFORM_SERVER");
-if (other === undefined) console.warn("SKIPPED: the mixed cluster; run it with `deno task test:platforms`");
+if (other === undefined) reportSkip("the mixed cluster; run it with `deno task test:platforms`");
 
 const NODES = ["other", "a", "b"];
 

@@ -3,6 +3,7 @@
  * dashboard and alert rules use metrics that exist.
  */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { STORES } from "../../src/compose/plugin_list.ts";
 import { parse, parseAllDocuments } from "yaml";
 import { RUNTIME_ENVIRONMENT } from "../../scripts/engine_flags.ts";
@@ -58,7 +59,7 @@ Deno.test("the container takes the arguments of the official image, and listens 
 scenario("the container's health check finds the server's port however it is configured", async (fixture) => {
   // Nothing listens there, so a check that knows the port fails, and one that knows none succeeds.
   const [port] = freePorts(1);
-  const check = decodeURIComponent(new URL("container/healthcheck.sh", folder).pathname);
+  const check = fileURLToPath(new URL("container/healthcheck.sh", folder));
   Deno.writeTextFileSync(`${fixture.folder}/first.sh`, `bash ${check} 2>/dev/null`);
   Deno.writeTextFileSync(`${fixture.folder}/stan.conf`, `http: ${port}\nstreaming { id: "x" }\n`);
   Deno.writeTextFileSync(`${fixture.folder}/other.conf`, `port: 4222\n`);
@@ -271,7 +272,7 @@ async function promtool(command: readonly string[], content: unknown): Promise<v
 
 Deno.test("Prometheus accepts all rules and dashboard queries", async () => {
   const records = dashboardExpressions().map((expr, i) => ({ record: `panel_${i}`, expr }));
-  await promtool(["check", "rules", decodeURIComponent(rules.pathname)], {
+  await promtool(["check", "rules", fileURLToPath(rules)], {
     groups: [{ name: "panels", rules: records }],
   });
 });
@@ -303,7 +304,7 @@ function firing(expected: (name: string) => boolean) {
 }
 
 function testRules(tests: readonly unknown[]): Promise<void> {
-  const evaluated = { rule_files: [decodeURIComponent(rules.pathname)], evaluation_interval: "1m" };
+  const evaluated = { rule_files: [fileURLToPath(rules)], evaluation_interval: "1m" };
   return promtool(["test", "rules"], { ...evaluated, tests });
 }
 

@@ -9,6 +9,7 @@ import { anchorOf, blocksOf, commandsOf, pagePaths, readPage } from "./docs/page
 import { ProgramMissing, Reader, UP } from "./docs/reader.ts";
 import { patternOf, sourceLiterals } from "./docs/source_texts.ts";
 import { follow, skippedCommands, walkthroughs } from "./docs/walkthroughs.ts";
+import { reportSkip } from "../support/skips.ts";
 
 /** Returns the feature that a binary's older runtime lacks, or `undefined` if the error has another cause. */
 function missingFeature(error: unknown): string | undefined {
@@ -21,7 +22,7 @@ for (const walkthrough of walkthroughs) {
     const feature = missingFeature(error);
     if (feature !== undefined) return console.warn(`SKIPPED: the rest of "${name}", as ${feature}`);
     if (!(error instanceof ProgramMissing)) throw error;
-    console.warn(`SKIPPED: the rest of "${name}" needs ${error.message}`);
+    reportSkip(`the rest of "${name}" needs ${error.message}`);
   };
   scenario(name, (fixture) => follow(fixture, walkthrough).catch(skipped), { ignore: !isOwnServer });
 }

@@ -9,20 +9,9 @@ import { scenario } from "../support/scenario.ts";
 import { STEADY } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { findProgram } from "../support/programs.ts";
+import { unpacked } from "../support/archives.ts";
 
-const shared = new URL("../../../shared/fixtures/monitoring/", import.meta.url);
-const golden = new URL("../golden/monitoring/", import.meta.url);
-/** All captures if they are next to this checkout, otherwise a few. */
-const fixtures = hasShared() ? shared : golden;
-
-function hasShared(): boolean {
-  try {
-    return Deno.statSync(shared).isDirectory;
-  } catch {
-    console.warn("SKIPPED: most of the Go server's monitoring pages are not beside this checkout; a few are compared");
-    return false;
-  }
-}
+const fixtures = unpacked("monitoring");
 
 interface Captured {
   readonly path: string;

@@ -4,17 +4,9 @@ import { eventually } from "../support/deadline.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
 import { withEmbedded } from "../support/embedded_nats.ts";
+import { unpacked } from "../support/archives.ts";
 
-const fixtures = new URL("../../../shared/fixtures/monitoring/", import.meta.url);
-
-function hasFixtures(): boolean {
-  try {
-    return Deno.statSync(fixtures).isDirectory;
-  } catch {
-    console.warn("SKIPPED: the Go server's monitoring pages are not beside this checkout");
-    return false;
-  }
-}
+const fixtures = unpacked("monitoring");
 
 function get(server: NatsServer, path: string, query = "") {
   const page = server.monitoring(path, new URLSearchParams(query));
@@ -176,7 +168,6 @@ Deno.test("monitoring: health, index, callbacks, unknown pages", async () => {
 
 Deno.test({
   name: "monitoring: pages have the keys, the order and the kinds of values that the Go server's have",
-  ignore: !hasFixtures(),
   fn: async () => {
     const reference = (name: string) => shapeOf(JSON.parse(Deno.readTextFileSync(new URL(name, fixtures))));
     const without = (shape: unknown, ...keys: string[]) =>

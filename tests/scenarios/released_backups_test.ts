@@ -1,11 +1,14 @@
-/** The `backup` and `restore` commands of release 1.4.0 work with this server, and these commands with that server. */
+/** The `backup` and `restore` commands of earlier releases work with this server, and these commands with those servers. */
 import assert from "node:assert/strict";
+import { nameOf, RELEASES } from "../../scripts/releases.ts";
+import { Feature } from "../../src/protocol/features.ts";
 import { adminClientOf, order } from "../support/admin_client.ts";
 import { ApiClient, describeStreams } from "../support/backup_samples.ts";
 import { hasRelease, unpackRelease } from "../support/releases.ts";
 import { scenario } from "../support/scenario.ts";
 
-const RELEASE = "6be9f022";
+/** The last release that restores streams by publishing their messages again. */
+const RELEASE = RELEASES.findLast(({ operationsVersion }) => operationsVersion < Feature.exactLoads)!;
 const HOUR = 3_600e9;
 const WITHOUT_INTEREST = ["--channels", "single,$JS.events,$JS.jobs"];
 
@@ -32,7 +35,7 @@ async function contentsOf(url: string): Promise<Record<string, unknown>> {
   );
 }
 
-scenario("backups pass between release 1.4.0 and this one, with the command of either", async (fixture) => {
+scenario(`backups pass between ${nameOf(RELEASE)} and this one, with the command of either`, async (fixture) => {
   const command = unpackRelease(fixture, RELEASE);
   const released = async (url: string, ...args: string[]) => {
     const process = fixture.launch([...args, "-nats_server", url], { command });
@@ -73,3 +76,25 @@ scenario("backups pass between release 1.4.0 and this one, with the command of e
   await adminClientOf(oldTarget.url)("restore", fileOf("first"), ...WITHOUT_INTEREST);
   assert.deepEqual(await contentsOf(oldTarget.url), others);
 }, { ignore: !hasRelease(RELEASE) });
+
+for (const release of RELEASES.filter(({ operationsVersion }) => operationsVersion >= Feature.exactLoads)) {
+  scenario(`backups pass between ${nameOf(release)} and this one, with the command of either`, async (fixture) => {
+    const command = unpackRelease(fixture, release);
+    const released = async (url: string, ...args: string[]) => {
+      const process = fixture.launch([...args, "-nats_server", url], { command });
+      assert.equal(await process.exit(), 0, process.tail());
+    };
+    const [old, oldTarget, target] = await Promise.all([
+      fixture.server(["-js"], { command }),
+      fixture.server(["-js"], { command }),
+      fixture.server(["-js"]),
+    ]);
+    const [first, second] = [`${fixture.folder}/first`, `${fixture.folder}/second`];
+    await ApiClient.use(old.url, fill);
+    await adminClientOf(old.url)("backup", first);
+    await released(target.url, "restore", first);
+    await released(target.url, "backup", second);
+    await adminClientOf(oldTarget.url)("restore", second);
+    for (const { url } of [target, oldTarget]) assert.deepEqual(await contentsOf(url), await contentsOf(old.url));
+  }, { ignore: !hasRelease(release) });
+}

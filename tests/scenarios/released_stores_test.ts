@@ -1,21 +1,10 @@
 /** Stores written by released builds are recovered in full and can be continued. */
 import assert from "node:assert/strict";
+import { nameOf, releasesWith } from "../../scripts/releases.ts";
 import { eventually } from "../support/deadline.ts";
 import { adminClientOf } from "../support/admin_client.ts";
+import { unpackSample } from "../support/releases.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-
-/** Per version of the Raft log: whether its folder is next to a node's store, and whether there is a backup. */
-const releases = [{ version: 1, hasLogFolder: true, hasBackup: false }, {
-  version: 2,
-  hasLogFolder: false,
-  hasBackup: true,
-}];
-
-async function unpack(fixture: Scenario, version: number): Promise<void> {
-  const archive = decodeURIComponent(new URL(`../golden/released/log-${version}.tgz`, import.meta.url).pathname);
-  const { success } = await new Deno.Command("tar", { args: ["xzf", archive, "-C", fixture.folder] }).output();
-  assert.ok(success);
-}
 
 /**
  * Reads both channels in full, and the unacknowledged messages of the durable `worker` and the group `shared:group`.
@@ -43,18 +32,18 @@ async function checkContents(fixture: Scenario, url: string, clusterId: string, 
   assert.equal((await (await reader.subscribe("shop.orders", { start: "last" })).take(1))[0]!.sequence, orders);
 }
 
-for (const { version, hasLogFolder, hasBackup } of releases) {
-  scenario(`a released build's store is taken over by a standalone server, log ${version}`, async (fixture) => {
-    await unpack(fixture, version);
+for (const release of releasesWith("channels")) {
+  scenario(`a store of ${nameOf(release)} is taken over by a standalone server`, async (fixture) => {
+    unpackSample(release, fixture.folder, "one");
     const { url } = await fixture.server(["-cid", "shop-one", "-store", "file", "-dir", "one"]);
     await checkContents(fixture, url, "shop-one", 120);
   });
 
-  scenario(`a released build's cluster is taken over by three nodes, log ${version}`, async (fixture) => {
-    await unpack(fixture, version);
+  scenario(`a cluster of ${nameOf(release)} is taken over by three nodes`, async (fixture) => {
+    unpackSample(release, fixture.folder, "a", "b", "c");
     const { url } = await fixture.server(["-cid", "carrier"]);
     const nodes = Object.entries({ a: "b,c", b: "a,c", c: "a,b" }).map(([id, peers]) => {
-      const log = hasLogFolder ? ["-cluster_log_path", `${id}/log`] : [];
+      const log = release.sample.includes("log folders") ? ["-cluster_log_path", `${id}/log`] : [];
       const node = ["-clustered", "-cluster_node_id", id, "-cluster_peers", peers, ...log];
       return fixture.launch([
         "-cid",
@@ -73,9 +62,9 @@ for (const { version, hasLogFolder, hasBackup } of releases) {
     await checkContents(fixture, url, "shop-three", 300);
   });
 
-  if (!hasBackup) continue;
-  scenario("a released build's backup is restored", async (fixture) => {
-    await unpack(fixture, version);
+  if (!release.sample.includes("backup")) continue;
+  scenario(`a backup of ${nameOf(release)} is restored`, async (fixture) => {
+    unpackSample(release, fixture.folder, "one.backup");
     const { url } = await fixture.server(["-cid", "shop-one", "-store", "file", "-dir", "new"]);
     await adminClientOf(url)("restore", `${fixture.folder}/one.backup`, "-cid", "shop-one", "--yes");
     await checkContents(fixture, url, "shop-one", 120);

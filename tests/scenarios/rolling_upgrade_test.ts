@@ -1,18 +1,20 @@
-/** Upgrades a cluster of the last release node by node under load, with old and new leaders at every step. */
+/** Upgrades a cluster of each release with JetStream node by node under load, with old and new leaders at every step. */
 import assert from "node:assert/strict";
 import { AckPolicy, jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { configuration } from "../../scripts/cluster.ts";
+import { nameOf, type Release, RELEASES } from "../../scripts/releases.ts";
+import { Feature } from "../../src/protocol/features.ts";
 import { eventually } from "../support/deadline.ts";
+import { connectDevice } from "../support/mqtt_clients.ts";
 import { freePorts } from "../support/ports.ts";
 import { checkAll, readAll } from "../support/publishing_load.ts";
 import { hasRelease, unpackRelease } from "../support/releases.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { isOwnServer, type ServerProcess } from "../support/server_process.ts";
-import type { StanClient } from "../support/stan_client.ts";
+import type { StanClient, StanSubscription } from "../support/stan_client.ts";
 
-const RELEASE = "f103c8db";
 /** A request that a restart has lost is repeated after this many milliseconds. */
 const TIMEOUT = 2_000;
 
@@ -23,18 +25,24 @@ function retry<T>(request: () => Promise<T>, what: string): Promise<T> {
 
 class Nodes {
   readonly urls: readonly string[];
+  /** Empty if the release has no MQTT. */
+  readonly mqttUrls: readonly string[];
   readonly processes: ServerProcess[];
   readonly #fixture: Scenario;
   readonly #monitorPorts: readonly number[];
 
-  constructor(fixture: Scenario, command: readonly string[]) {
-    const free = freePorts(9);
+  constructor(fixture: Scenario, release: Release) {
+    const command = unpackRelease(fixture, release);
+    const free = freePorts(12);
+    const mqttPorts = release.sample.includes("mqtt") ? free.slice(9) : [];
+    this.mqttUrls = mqttPorts.map((port) => `mqtt://127.0.0.1:${port}`);
     const ports = [0, 1, 2].map((i) => ({ client: free[i]!, monitor: free[3 + i]!, route: free[6 + i]! }));
     this.#fixture = fixture;
     this.#monitorPorts = ports.map(({ monitor }) => monitor);
     this.urls = ports.map(({ client }) => `nats://127.0.0.1:${client}`);
     this.processes = ports.map((_, i) => {
-      const text = `jetstream: enabled\n${configuration(i, ports, fixture.folder)}`;
+      const mqtt = mqttPorts.length === 0 ? "" : `mqtt { listen: "127.0.0.1:${mqttPorts[i]}" }\n`;
+      const text = `jetstream: enabled\n${mqtt}${configuration(i, ports, fixture.folder)}`;
       Deno.writeTextFileSync(`${fixture.folder}/${i}.conf`, text);
       return fixture.launch(["-c", `${i}.conf`], { command });
     });
@@ -62,35 +70,64 @@ class Nodes {
   }
 }
 
-/** A STAN publisher, a JetStream publisher, a KV writer and a work-queue consumer. */
+/** An MQTT publisher and a subscriber with a session. Both reconnect to any node. */
+async function startDevices(fixture: Scenario, urls: readonly string[], received: Set<string>) {
+  const servers = urls.map((url) => ({ host: "127.0.0.1", port: Number(new URL(url).port) }));
+  const options = { servers, clean: false, reconnectPeriod: 100, reconnectOnConnackError: true, resubscribe: false };
+  const start = (clientId: string) =>
+    connectDevice(fixture, urls[0]!, { ...options, clientId, properties: { sessionExpiryInterval: 3_600 } });
+  const [publisher, subscriber] = [await start("publisher"), await start("subscriber")];
+  subscriber.client.on("message", (_topic, payload) => void received.add(String(payload)));
+  await subscriber.client.subscribeAsync("readings", { qos: 1 });
+  return (id: string) => publisher.client.publishAsync("readings", id, { qos: 1, retain: true });
+}
+
+/** Publishers to a channel, a stream, a work queue, a bucket and a topic, and what their consumers have received. */
 class Load {
   readonly stanAcks = new Set<string>();
   readonly jobsDone = new Set<string>();
+  readonly deviceGot = new Set<string>();
   /** The completed rounds of each publisher. */
-  readonly rounds = { stan: 0, stream: 0, bucket: 0 };
-  readonly #running: Promise<unknown>;
+  readonly rounds = { stan: 0, stream: 0, bucket: 0, topic: 0 };
+  readonly #running: Promise<unknown>[];
   #isStopped = false;
 
-  constructor(nc: NatsConnection, stan: StanClient) {
+  constructor(nc: NatsConnection, stan: StanClient, readonly durable: StanSubscription) {
     const js = jetstream(nc, { timeout: TIMEOUT });
     const publish = (subject: string, id: string) => retry(() => js.publish(subject, id, { msgID: id }), subject);
-    this.#running = Promise.all([
+    this.#running = [
       this.#repeat("stan", (id) => stan.publish("foo", id).then(() => this.stanAcks.add(id), () => {})),
       this.#repeat("stream", (id) => Promise.all([publish(`orders.${id.at(-1)}`, id), publish("jobs.new", id)])),
       this.#repeat("bucket", (id) => publish("$KV.state.round", id)),
-    ]);
+    ];
+  }
+
+  get durableGot(): Set<string> {
+    return new Set(this.durable.received.map(({ text }) => text));
+  }
+
+  async addDevices(fixture: Scenario, urls: readonly string[]): Promise<void> {
+    this.#running.push(this.#repeat("topic", await startDevices(fixture, urls, this.deviceGot)));
+    await eventually(() => this.deviceGot.size > 0 || undefined, "an MQTT message");
   }
 
   /** Resolves when every publisher has made progress. */
   async progress(): Promise<void> {
-    const counts = () => [this.stanAcks.size, this.rounds.stream, this.rounds.bucket, this.jobsDone.size];
+    const counts = () => [
+      this.stanAcks.size,
+      this.rounds.stream,
+      this.rounds.bucket,
+      this.jobsDone.size,
+      this.durableGot.size,
+      this.deviceGot.size || Infinity,
+    ];
     const before = counts();
     await eventually(() => counts().every((count, i) => count >= before[i]! + 5) || undefined, "progress");
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await this.#running;
+    await Promise.all(this.#running);
   }
 
   async #repeat(name: keyof Load["rounds"], publish: (id: string) => Promise<unknown>): Promise<void> {
@@ -117,10 +154,13 @@ async function assertComplete(nc: NatsConnection, stan: StanClient, load: Load):
   assert.deepEqual([entry?.string(), entry?.revision], [String(load.rounds.bucket - 1), load.rounds.bucket]);
   await eventually(async () => await countOf("JOBS") === 0 || undefined, "an empty work queue");
   assert.deepEqual(load.jobsDone, new Set(orders));
+  await eventually(async () => await countOf("COPY") === orders.length || undefined, "a complete mirror");
+  await eventually(() => load.stanAcks.isSubsetOf(load.durableGot) || undefined, "the durable's messages");
+  await eventually(() => load.deviceGot.size === load.rounds.topic || undefined, "the MQTT session's messages");
 }
 
-scenario(`a cluster of ${RELEASE} is upgraded node by node without losing a message`, async (fixture) => {
-  const nodes = new Nodes(fixture, unpackRelease(fixture, RELEASE));
+async function upgradeUnderLoad(fixture: Scenario, release: Release): Promise<void> {
+  const nodes = new Nodes(fixture, release);
   const reconnecting = { maxReconnectAttempts: -1, reconnectTimeWait: 100 };
   const nc = await connect({ servers: [...nodes.urls], waitOnFirstConnect: true, ...reconnecting });
   fixture.finally(() => nc.close());
@@ -128,10 +168,12 @@ scenario(`a cluster of ${RELEASE} is upgraded node by node without losing a mess
   await retry(() => streams.add({ name: "ORDERS", subjects: ["orders.*"], num_replicas: 3 }), "three nodes");
   await retry(() => streams.add({ name: "JOBS", subjects: ["jobs.*"], retention: "workqueue" }), "a work queue");
   await retry(() => consumers.add("JOBS", { durable_name: "w", ack_policy: AckPolicy.Explicit, ack_wait: 1e9 }), "w");
+  await retry(() => streams.add({ name: "COPY", mirror: { name: "ORDERS" } }), "a mirror");
   await retry(() => new Kvm(nc).create("state"), "a bucket");
   const stan = await fixture.client(nodes.urls[2]!, "stan", { ackTimeout: TIMEOUT, ...reconnecting });
-  const load = new Load(nc, stan);
+  const load = new Load(nc, stan, await stan.subscribe("foo", { durable: "d", ackWaitMillis: 1_000 }));
   fixture.finally(() => void load.stop().catch(() => {}));
+  if (nodes.mqttUrls.length > 0) await load.addDevices(fixture, nodes.mqttUrls);
   const worker = await retry(() => jetstream(nc).consumers.get("JOBS", "w"), "the worker");
   await worker.consume({
     expires: TIMEOUT,
@@ -156,11 +198,13 @@ scenario(`a cluster of ${RELEASE} is upgraded node by node without losing a mess
   for (const node of [0, 1]) {
     await nodes.upgrade(node);
     await leadInTurn(node);
-    await eventually(async () => {
-      const refusal = await addScheduling();
-      assert.notEqual(refusal, "", "a stream has schedules although a node is not upgraded");
-      return /allow_msg_schedules.* needs every node/.test(refusal) || undefined;
-    }, "the refusal of a new feature");
+    if (release.operationsVersion < Feature.publishOptions) {
+      await eventually(async () => {
+        const refusal = await addScheduling();
+        assert.notEqual(refusal, "", "a stream has schedules although a node is not upgraded");
+        return /allow_msg_schedules.* needs every node/.test(refusal) || undefined;
+      }, "the refusal of a new feature");
+    }
     await retry(() => streams.add({ name: `NEW${node}`, subjects: [`new${node}.*`] }), "a new leader's stream");
     await leadInTurn(2);
     await retry(() => streams.info(`NEW${node}`), "the stream on an old leader");
@@ -179,4 +223,12 @@ scenario(`a cluster of ${RELEASE} is upgraded node by node without losing a mess
     fixture.servers.flatMap(({ lines }) => lines.filter((line) => /\[FTL\]|differs from|a bug/i.test(line))),
     [],
   );
-}, { ignore: !isOwnServer || !hasRelease(RELEASE) });
+}
+
+for (const release of RELEASES.filter(({ operationsVersion }) => operationsVersion >= Feature.jetStream)) {
+  scenario(
+    `a cluster of ${nameOf(release)} is upgraded node by node without losing a message`,
+    (fixture) => upgradeUnderLoad(fixture, release),
+    { ignore: !isOwnServer || !hasRelease(release) },
+  );
+}

@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { collect, routePort, startMember } from "../support/mesh.ts";
 import { RawNatsClient } from "../support/raw_nats_client.ts";
+import { unpacked } from "../support/archives.ts";
 
-const folder = new URL("../../../shared/fixtures/routes/", import.meta.url);
+const folder = unpacked("routes");
 
 interface Side {
   readonly name: string;
@@ -12,13 +13,8 @@ interface Side {
 
 /** Returns the transcript files, except those that negotiate a connection pool, which this server never does. */
 function transcripts(): string[] {
-  try {
-    return [...Deno.readDirSync(folder)].map((entry) => entry.name)
-      .filter((name) => /^(0[1-689]|1[0-6])-/.test(name) && !name.includes("mesh-2.15.1")).sort();
-  } catch {
-    console.warn("SKIPPED: the recorded route sessions are not on this machine");
-    return [];
-  }
+  return [...Deno.readDirSync(folder)].map((entry) => entry.name)
+    .filter((name) => /^(0[1-689]|1[0-6])-/.test(name) && !name.includes("mesh-2.15.1")).sort();
 }
 
 /** Every side of every connection in a transcript, in bytes of one character each. */

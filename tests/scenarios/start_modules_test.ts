@@ -3,8 +3,9 @@
  * a tenth or more to the start-up time, so optional ones are loaded on demand.
  */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 
-const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Folders and files of `src/` that a standalone STAN server without a configuration file does not need. */
 const OPTIONAL = [

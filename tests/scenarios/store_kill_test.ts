@@ -1,5 +1,6 @@
 /** A real process that stores messages is killed repeatedly. Everything that it reported as flushed must survive. */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { silentLog } from "../../src/ports/log.ts";
 import { openFileStore } from "../../src/store/mod.ts";
 import { systemClock, systemFiles, systemRandom } from "../../src/system/mod.ts";
@@ -12,7 +13,7 @@ const writer = new URL("../support/store_writer.ts", import.meta.url);
 
 /** Kills the writer after it has reported `lines` flushes, and returns the last sequence that it reported. */
 async function writeAndKill(directory: string, sync: string, lines: number): Promise<number> {
-  const args = ["run", "-A", "--no-check", "--quiet", writer.pathname, directory, sync];
+  const args = ["run", "-A", "--no-check", "--quiet", fileURLToPath(writer), directory, sync];
   const child = new Deno.Command(Deno.execPath(), { args, stdout: "piped", stderr: "inherit" }).spawn();
   let text = "";
   const decoder = new TextDecoder();

@@ -3,6 +3,7 @@
  * it.
  */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { scenario } from "../support/scenario.ts";
 import { serverCommand } from "../support/server_process.ts";
 
@@ -40,7 +41,7 @@ scenario("a new type of store is one file and one row", async (fixture) => {
   const table = Deno.readTextFileSync(`${copy}/src/compose/plugin_list.ts`);
   assert.ok(table.includes(TABLE));
   Deno.writeTextFileSync(`${copy}/src/compose/plugin_list.ts`, table.replace(TABLE, TABLE + ROW));
-  const command = serverCommand().map((each) => each.replace(root.pathname, `${copy}/`));
+  const command = serverCommand().map((each) => each.replace(fileURLToPath(root), `${copy}/`));
 
   const { server, url } = await fixture.server(["-store", "tape"], { command });
   await server.line(/STREAM: Message store is TAPE$/);

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
+import { releasesWith } from "../../scripts/releases.ts";
+import { unpackSample } from "../support/releases.ts";
 import type { MemoryFiles } from "../support/memory_files.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { rounds } from "../support/series.ts";
@@ -184,11 +186,10 @@ async function releasedStore(disk: MemoryFiles): Promise<Reply> {
     }
   };
   try {
-    const archive = decodeURIComponent(new URL("../golden/released/streams-1.tgz", import.meta.url).pathname);
-    assert.ok((await new Deno.Command("tar", { args: ["xzf", archive, "-C", folder] }).output()).success);
+    unpackSample(releasesWith("streams")[0]!, folder, "js-killed", "streams.json");
     copy("");
     disk.settle();
-    return JSON.parse(Deno.readTextFileSync(`${folder}/streams.json`));
+    return JSON.parse(Deno.readTextFileSync(`${folder}/streams.json`)).killed;
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

@@ -1,5 +1,6 @@
 /** Clients in browsers, and others that speak WebSocket. */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { createAccount, createUser } from "@nats-io/nkeys";
 import { type ConnectionOptions, type NatsConnection, wsconnect } from "@nats-io/transport-node";
 import { BrowserPage, hasBrowser } from "../support/browser.ts";
@@ -200,7 +201,7 @@ scenario("WebSocket: a server with TLS says where it listens, and takes clients 
     console.log((await client.request("a", "", { timeout: 60_000 })).string());
     await client.close();`;
   Deno.writeTextFileSync(`${fixture.folder}/client.ts`, script);
-  const config = decodeURIComponent(new URL("../../deno.json", import.meta.url).pathname);
+  const config = fileURLToPath(new URL("../../deno.json", import.meta.url));
   const { stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: [
       "run",

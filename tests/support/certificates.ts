@@ -2,6 +2,7 @@
  * Test certificates: one CA, a server and a client certificate that it signed, and a self-signed one. Valid until 2126.
  */
 import { readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 
 export interface Identity {
   readonly certificate: string;
@@ -39,7 +40,7 @@ export const directoryUser = text("directory_user.pem");
 
 /** Returns the path of a certificate file, such as `authority.pem`, `server.pem` or `server.key`. */
 export function certificatePath(file: string): string {
-  return decodeURIComponent(new URL(`certificates/${file}`, import.meta.url).pathname);
+  return fileURLToPath(new URL(`certificates/${file}`, import.meta.url));
 }
 
 function identity(name: string): Identity {

@@ -2,11 +2,13 @@
  * Runs the container image without a container engine. The file system is a debootstrap Debian plus what the Dockerfile
  * adds, and kernel namespaces isolate the processes. The container uses the host's network.
  */
+import { fileURLToPath } from "node:url";
 import { findProgram } from "./programs.ts";
 import type { Scenario } from "./scenario.ts";
 import type { ServerProcess } from "./server_process.ts";
+import { reportSkip } from "./skips.ts";
 
-const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("../..", import.meta.url));
 const dockerfile = Deno.readTextFileSync(`${root}scripts/deploy/container/Dockerfile`);
 
 /** The output of the Dockerfile's first stage. */
@@ -51,14 +53,14 @@ exec chroot "$image" "$@"`;
 export function canMount(): boolean {
   const isRoot = Deno.build.os === "linux" && Deno.uid() === 0;
   const can = isRoot && new Deno.Command("unshare", { args: ["--mount", "true"], stdin: "null" }).outputSync().success;
-  if (!can) console.warn("SKIPPED: what needs mounts of its own, which only root on Linux can have");
+  if (!can) reportSkip("what needs mounts of its own, which only root on Linux can have");
   return can;
 }
 
 /** Whether this machine lacks something that the image needs. Prints what is missing. */
 export function cannotContain(): boolean {
   const isBuilt = exists(root + BINARY);
-  if (!isBuilt) console.warn("SKIPPED: no compiled binary; make one with `deno task compile`");
+  if (!isBuilt) reportSkip("no compiled binary; make one with `deno task compile`");
   return !canMount() || !isBuilt || findProgram("debootstrap") === undefined;
 }
 

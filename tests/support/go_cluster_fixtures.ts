@@ -1,18 +1,14 @@
 /** Data directories of whole clusters that the Go server wrote, and the state that it recovers from them. */
 import { createHash } from "node:crypto";
-import { gunzipSync } from "node:zlib";
 import { type Channel, groupLastSent, type State, subscriptionsOf } from "../../src/interop/go_cluster/mod.ts";
 import { inspectMessages } from "./store_inspection.ts";
 import { AES, masterKey, Sealer } from "../../src/store/encryption/sealer.ts";
 import { systemFiles } from "../../src/system/mod.ts";
 import { MemoryFiles } from "./memory_files.ts";
 import { writeFile } from "./store_fixtures.ts";
+import { foldersIn, unpacked } from "./archives.ts";
 
-/** A few fixtures are in the repository. The full set exists only where it was generated. */
-const roots = [
-  new URL("../golden/go_cluster/", import.meta.url),
-  new URL("../../../shared/fixtures/go-cluster/", import.meta.url),
-];
+const root = unpacked("go_cluster");
 
 export interface GoSubscription {
   readonly id: number;
@@ -78,26 +74,12 @@ export interface GoFixture {
   readonly nodes: Readonly<Record<string, GoNodeFixture>>;
 }
 
-function rootOf(name: string): URL {
-  return roots.find((root) => namesIn(root).includes(name))!;
-}
-
-function namesIn(root: URL): string[] {
-  try {
-    return [...Deno.readDirSync(root)].filter((entry) => entry.isDirectory).map((entry) => entry.name);
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return [];
-    throw error;
-  }
-}
-
-/** The names of all fixtures that are on this machine. */
 export function goClusterNames(): string[] {
-  return [...new Set(roots.flatMap(namesIn))].sort();
+  return foldersIn(root);
 }
 
 export function readGoCluster(name: string): GoFixture {
-  const fixture = JSON.parse(Deno.readTextFileSync(new URL(`${name}/expected.json`, rootOf(name)))) as GoFixture;
+  const fixture = JSON.parse(Deno.readTextFileSync(new URL(`${name}/expected.json`, root))) as GoFixture;
   const nodes = Object.entries(fixture.nodes).map(([node, told]) => {
     const usual = { store_dir: `${node}/store`, raft_dir: `${node}/log/${fixture.cluster_id}` };
     return [node, { ...usual, ...told }];
@@ -105,16 +87,15 @@ export function readGoCluster(name: string): GoFixture {
   return { ...fixture, nodes: Object.fromEntries(nodes) };
 }
 
-/** Yields every file of a fixture, decompressed, with its relative path. */
+/** Yields every file of a fixture with its relative path. */
 export function* filesOfGoCluster(name: string): Generator<readonly [string, Uint8Array]> {
-  yield* filesBelow(new URL(`${name}/`, rootOf(name)), "");
+  yield* filesBelow(new URL(`${name}/`, root), "");
 }
 
 function* filesBelow(folder: URL, prefix: string): Generator<readonly [string, Uint8Array]> {
   for (const { name, isDirectory } of Deno.readDirSync(folder)) {
     const at = new URL(encodeURIComponent(name) + (isDirectory ? "/" : ""), folder);
     if (isDirectory) yield* filesBelow(at, `${prefix}${name}/`);
-    else if (name.endsWith(".gz")) yield [prefix + name.slice(0, -3), gunzipSync(Deno.readFileSync(at))];
     else if (name !== "expected.json") yield [prefix + name, Deno.readFileSync(at)];
   }
 }

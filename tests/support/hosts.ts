@@ -4,6 +4,7 @@
  */
 import { type Scenario, scenario } from "./scenario.ts";
 import { singleTestArguments } from "./own_process.ts";
+import { reportSkip } from "./skips.ts";
 
 const INSIDE = "TEST_NETWORK";
 
@@ -33,8 +34,8 @@ function isPossible(): boolean {
   } catch (error) {
     reason = String(error);
   }
-  console.warn(
-    `SKIPPED: no networks of the test's own can be made here (Linux, root and iproute2 are needed): ${reason}`,
+  reportSkip(
+    `no networks of the test's own can be made here (Linux, root and iproute2 are needed): ${reason}`,
   );
   return false;
 }

@@ -1,6 +1,7 @@
 /** Starts servers in the test's own process on a copy of a golden nats-server store. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { fileURLToPath } from "node:url";
 import { connect, type NatsConnection, type NodeConnectionOptions } from "@nats-io/transport-node";
 import { inspect } from "../../src/commands/inspect.ts";
 import type { CommandIo } from "../../src/commands/command.ts";
@@ -51,7 +52,7 @@ export class OldDirectory {
 
   /** Returns a copy of a store that the Go server wrote, with its channel under each of these names. */
   goStore(channels: readonly string[]): string {
-    const original = new URL("../golden/store_tiny", import.meta.url).pathname;
+    const original = fileURLToPath(new URL("../golden/store_tiny", import.meta.url));
     const store = `${this.#fixture.folder}/stan`;
     const copy = (from: string, to: string) => {
       Deno.mkdirSync(to, { recursive: true });

@@ -1,4 +1,5 @@
 /** Locates third-party programs on this machine. */
+import { reportSkip } from "./skips.ts";
 
 const folders = [
   ...(Deno.env.get("PATH") ?? "").split(":"),
@@ -26,7 +27,7 @@ export function findProgram(
     }
   }
   const remedy = how.remedy ?? (variable === undefined ? undefined : `${variable} may say where it is`);
-  console.warn(`SKIPPED: no ${name} on this machine${remedy === undefined ? "" : `; ${remedy}`}`);
+  reportSkip(`no ${name} on this machine${remedy === undefined ? "" : `; ${remedy}`}`);
   return undefined;
 }
 

@@ -1,8 +1,12 @@
-/** Runs earlier releases from the repository's history. */
+/** Runs earlier releases from the repository's history, and unpacks the data that they stored. */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
+import { nameOf, type Release } from "../../scripts/releases.ts";
+import { unpack } from "./archives.ts";
 import type { Scenario } from "./scenario.ts";
+import { reportSkip } from "./skips.ts";
 
-const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("../..", import.meta.url));
 
 function succeeds(program: string, ...args: string[]): boolean {
   try {
@@ -13,16 +17,22 @@ function succeeds(program: string, ...args: string[]): boolean {
   }
 }
 
-/** A shallow clone or a source archive lacks the commit. */
-export function hasRelease(commit: string): boolean {
-  return succeeds("git", "cat-file", "-e", `${commit}^{commit}`);
+/** A shallow clone or a source archive lacks the commit, which is reported. */
+export function hasRelease(release: Release): boolean {
+  if (succeeds("git", "cat-file", "-e", `${release.commit}^{commit}`)) return true;
+  reportSkip(`this clone lacks the commit ${release.commit} of ${nameOf(release)}; run git fetch --unshallow`);
+  return false;
 }
 
 /** Returns the command that runs the release. */
-export function unpackRelease({ folder }: Scenario, commit: string): string[] {
+export function unpackRelease({ folder }: Scenario, { commit }: Release): string[] {
   const files = ["src", "cli.ts", "mod.ts", "deno.json", "deno.lock", "package.json"];
   assert.ok(succeeds("git", "archive", "--prefix=release/", "-o", `${folder}/release.tar`, commit, ...files));
   assert.ok(succeeds("tar", "-xf", `${folder}/release.tar`, "-C", folder));
   const release = `${folder}/release`;
   return [Deno.execPath(), "run", "-qA", "--no-check", "--config", `${release}/deno.json`, `${release}/cli.ts`];
+}
+
+export function unpackSample({ commit }: Release, folder: string, ...members: string[]): void {
+  unpack(`released/${commit}`, folder, ...members);
 }

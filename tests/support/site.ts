@@ -1,4 +1,5 @@
 /** Three hosts on a private test network, set up as in production, with a publisher on each. */
+import { fileURLToPath } from "node:url";
 import { ClusterNode } from "./cluster.ts";
 import { eventually } from "./deadline.ts";
 import { Hosts } from "./hosts.ts";
@@ -65,7 +66,7 @@ streaming {
   }
 
   #startLoner(name: string): void {
-    const script = new URL("lone_publisher.ts", import.meta.url).pathname;
+    const script = fileURLToPath(new URL("lone_publisher.ts", import.meta.url));
     const runScript = [...serverCommand().slice(0, -1), script, "nats://127.0.0.1:4222", `alone-${name}`, CHANNEL];
     this.loners.set(name, this.fixture.launch([], { command: this.hosts.command(name, runScript) }));
   }

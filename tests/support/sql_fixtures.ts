@@ -1,9 +1,9 @@
 /** Databases that the Go server wrote, and the state that it recovers from them. */
 import type { ConfiguredLimits, StoreLimits } from "../../src/store/mod.ts";
 import type { DatabaseKind } from "./database_servers.ts";
+import { foldersIn, unpacked } from "./archives.ts";
 
-/** The location of the fixtures, if they are present. */
-const root = new URL("../../../shared/fixtures/sql/", import.meta.url);
+const root = unpacked("sql");
 
 export interface SqlFixture {
   readonly fixture: string;
@@ -41,14 +41,8 @@ export interface SqlFixtureChannel {
   readonly subscriptions: readonly (Readonly<Record<string, unknown>> & { readonly id: number })[];
 }
 
-/** The names of a kind's fixtures; none when they are not on this machine. */
 export function sqlFixtureNames(kind: DatabaseKind): string[] {
-  try {
-    return [...Deno.readDirSync(new URL(`${kind}/`, root))].map(({ name }) => name).sort();
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return [];
-    throw error;
-  }
+  return foldersIn(new URL(`${kind}/`, root));
 }
 
 export function readSqlFixture(kind: DatabaseKind, name: string): SqlFixture {

@@ -2,9 +2,9 @@
 import { createHash } from "node:crypto";
 import type { ConfiguredLimits, StoreLimits } from "../../src/store/mod.ts";
 import { MemoryFiles } from "./memory_files.ts";
+import { foldersIn, unpacked } from "./archives.ts";
 
-/** The location of the fixtures, if they are present. */
-const root = new URL("../../../shared/fixtures/store/", import.meta.url);
+const root = unpacked("store");
 
 /** One way of opening a fixture. */
 export interface FixtureCase {
@@ -88,14 +88,8 @@ export interface Fixture {
   readonly files: Readonly<Record<string, FileImage>>;
 }
 
-/** The names of all fixtures; none when they are not on this machine. */
 export function fixtureNames(): string[] {
-  try {
-    return [...Deno.readDirSync(root)].filter((entry) => entry.isDirectory).map((entry) => entry.name).sort();
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return [];
-    throw error;
-  }
+  return foldersIn(root);
 }
 
 export function readFixture(name: string): Fixture {

@@ -1,6 +1,6 @@
 /** Corrupt files of a Go node are reported with file and position, or skipped; wrong keys are refused. */
 import assert from "node:assert/strict";
-import { goClusterInMemory, goClusterNames } from "../../../tests/support/go_cluster_fixtures.ts";
+import { goClusterInMemory } from "../../../tests/support/go_cluster_fixtures.ts";
 import { readFile, writeFile } from "../../../tests/support/store_fixtures.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { goLogOpener } from "../../store/mod.ts";
@@ -9,7 +9,6 @@ import { GoFileCorrupt, readNodePast, SealedWithAnotherKey } from "./mod.ts";
 
 const PATH = "/data/a/log/test-cluster";
 const LOG = `${PATH}/raft.log`;
-const isThere = (name: string) => goClusterNames().includes(name);
 
 Deno.test("the checksum of snapshots is CRC-64/XZ", () => {
   const sum = crc64(new TextEncoder().encode("123456789"));
@@ -61,7 +60,6 @@ Deno.test("whatever is in the file, reading ends with a state or with GoFileCorr
 
 Deno.test({
   name: "a corrupt snapshot: the one before it is used where the log goes that far back, else the node is refused",
-  ignore: !isThere("snapshots"),
   fn() {
     const files = goClusterInMemory("snapshots");
     const indexOf = (name: string) => Number(name.split("-")[1]);
@@ -80,7 +78,6 @@ Deno.test({
 
 Deno.test({
   name: "an encrypted log needs its key",
-  ignore: !isThere("encrypted"),
   fn() {
     const files = goClusterInMemory("encrypted");
     assert.throws(() => readNodePast(files, PATH), /raft\.log is encrypted: give -encrypt and the key/);

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { StoreFailed } from "../../ports/store.ts";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { contents, copyOfFixture, fixtureNames, writeFile } from "../../../tests/support/store_fixtures.ts";
+import { contents, copyOfFixture, writeFile } from "../../../tests/support/store_fixtures.ts";
 import { type messagesOf, put, start } from "../../../tests/support/store_messages.ts";
 import { Place } from "../../../tests/support/store_place.ts";
 import { inspectClients, inspectMessages, inspectSubscriptions } from "../../../tests/support/store_inspection.ts";
@@ -17,8 +17,7 @@ import { ownMemory } from "../../../tests/support/own_memory.ts";
 import { rounds } from "../../../tests/support/series.ts";
 
 const PLACES = rounds(300, 5_000);
-const here = fixtureNames().includes("basic");
-const original = here ? contents(copyOfFixture("basic"), "/data") : new Map<string, Uint8Array>();
+const original = contents(copyOfFixture("basic"), "/data");
 const paths = [...original.keys()].filter((path) => /\.(dat|idx)$/.test(path)).sort();
 
 type Spoil = (bytes: Uint8Array, at: number, random: SeededRandom) => Uint8Array;
@@ -102,7 +101,6 @@ function look(files: MemoryFiles): Corruption[] {
 for (const [way, spoil] of Object.entries(ways)) {
   Deno.test({
     name: `files that were ${way} at seeded places never crash a start, and are told apart`,
-    ignore: !here,
     async fn() {
       const random = new SeededRandom(way.length);
       let refused = 0;

@@ -54,8 +54,6 @@ const otherLog = new Set(["mini-idx-header-only-dat-torn/default"]);
 
 const names = fixtureNames();
 
-Deno.test({ name: "store fixtures are on this machine", ignore: names.length === 0, fn() {} });
-
 for (const name of names) {
   const fixture = readFixture(name);
   for (const one of fixture.cases) {
@@ -79,7 +77,6 @@ for (const name of names.filter((each) => each.startsWith("encrypted-"))) {
 
 Deno.test({
   name: "fixture mini-idx-header-only-dat-torn: truncate_bad_eof repairs the data file",
-  ignore: names.length === 0,
   async fn() {
     const fixture = readFixture("mini-idx-header-only-dat-torn");
     const files = copyOfFixture(fixture.fixture);
@@ -129,7 +126,6 @@ for (const [name, channel, withIndex, content, loss] of names.length === 0 ? [] 
 
 Deno.test({
   name: "fixture mini-strays: a foreign folder is no channel, and left as it is",
-  ignore: names.length === 0,
   async fn() {
     const fixture = readFixture("mini-strays");
     const files = copyOfFixture(fixture.fixture);

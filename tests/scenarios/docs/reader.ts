@@ -3,6 +3,7 @@
  * mapped to free ones, hosts to directories on this machine, and programs to those of this repository.
  */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { connect, type NatsConnection, type NodeConnectionOptions } from "@nats-io/transport-node";
 import { eventually } from "../../support/deadline.ts";
 import { natsServerPath } from "../../support/nats_server.ts";
@@ -13,7 +14,7 @@ import { type LaunchOptions, serverCommand, type ServerProcess } from "../../sup
 import type { ClientOptions, StanClient } from "../../support/stan_client.ts";
 import { type Block, commandsOf, EACH, wordsOf } from "./page.ts";
 
-const root = decodeURIComponent(new URL("../../..", import.meta.url).pathname);
+const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 /** A streaming server has started when it serves, is a standby, or has logged its cluster start report. */
 export const UP = /Streaming Server is ready$|Starting in standby mode$|cluster start report:$/;

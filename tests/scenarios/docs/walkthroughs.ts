@@ -1,5 +1,6 @@
 /** Which sections of the manual are executed together, what they assume, and what must hold afterwards. */
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
@@ -49,7 +50,7 @@ export const skippedCommands: Readonly<Record<string, string>> = {
 
 const THREE_HOSTS = ["host1", "host2", "host3"];
 
-const repository = decodeURIComponent(new URL("../../..", import.meta.url).pathname);
+const repository = fileURLToPath(new URL("../../..", import.meta.url));
 
 async function linkRepository(reader: Reader): Promise<void> {
   await Deno.symlink(repository, `${reader.fixture.folder}/nats-streaming-deno`);

@@ -3,7 +3,6 @@
  * nodes. All committed data must survive, and the Go files must remain until it is taken over.
  */
 import assert from "node:assert/strict";
-import { goClusterNames } from "../../support/go_cluster_fixtures.ts";
 import { MemoryFiles } from "../../support/memory_files.ts";
 import { rounds } from "../../support/series.ts";
 import { assertTakenOver, TakeoverSimulation } from "./takeover_simulation.ts";
@@ -126,9 +125,7 @@ Deno.test("a wiped node and one that comes late go on without the leader that to
 });
 
 for (
-  const name of ["behind", "conflict", "killed", "snapshot-behind", "fresh"].filter((each) =>
-    goClusterNames().includes(each)
-  )
+  const name of ["behind", "conflict", "killed", "snapshot-behind", "fresh"]
 ) {
   Deno.test(`${name}: a node that comes much later is brought up`, async () => {
     for (const late of ["a", "b", "c"]) {
