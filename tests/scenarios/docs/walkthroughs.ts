@@ -336,7 +336,7 @@ export const walkthroughs: readonly Walkthrough[] = [
     },
   },
   {
-    page: "CHANGELOG.md",
+    page: "docs/upgrading.md",
     sections: ["Check every mirror and source"],
     setUp: async (reader) => {
       requirePrograms("nats", "jq", "bash");
