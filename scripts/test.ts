@@ -18,6 +18,7 @@ const VIRTUAL_FOLDERS = ["tests/simulation", "tests/scenarios/jetstream_api", "t
  */
 export const LONG_FILES: readonly string[] = [
   "scripts/bundle_test.ts",
+  "tests/interop/mqtt_credentials_test.ts",
   "tests/interop/mqtt_import_test.ts",
   "tests/interop/mqtt_mosquitto_test.ts",
   "tests/interop/nats_splits_test.ts",
@@ -52,6 +53,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/jetstream_restart_test.ts",
   "tests/scenarios/leaf_streaming_test.ts",
   "tests/scenarios/local_cluster_test.ts",
+  "tests/scenarios/login_table_test.ts",
   "tests/scenarios/lost_log_test.ts",
   "tests/scenarios/lost_majority_test.ts",
   "tests/scenarios/mesh_test.ts",

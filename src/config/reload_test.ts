@@ -1,5 +1,6 @@
 /** What a reload changes, refuses and logs. */
 import assert from "node:assert/strict";
+import { fnv1a } from "../protocol/text.ts";
 import { parseCommandLine } from "./with_files.ts";
 import { defaultOptions } from "./defaults.ts";
 import { effectiveOptions } from "./effective_options.ts";
@@ -187,4 +188,14 @@ Deno.test("a reload removes no_auth_user only with its user, and keeps the defau
   assert.equal(reload(first, users("a", "b")).kind, "refused");
   assert.equal(reload("", 'default_js_domain { "$G": hub }\n').kind, "refused");
   assert.deepEqual(applied("", "server_metadata { rack: a }\n").lines, [...ALWAYS, "Reloaded: metadata"]);
+});
+
+Deno.test("a reload warns that a new key is not in use, although the store has erased the old one", () => {
+  const [args, text] = [["-c", "r.conf"], (keys: string) => `jetstream { store_dir: d, ${keys} }`];
+  const { options } = parseCommandLine(args, ioOf(text("key: one"))) as { options: Options };
+  Object.assign(options.streaming, { encryptionKey: null, erasedKeyChecksum: fnv1a("one") });
+  const warnings = (keys: string) => (reloadOptions(args, options, ioOf(text(keys))) as ReloadApplied).warnings.join();
+  assert.equal(warnings("key: one"), "");
+  assert.match(warnings("key: two"), /encryptionKey.* with the next start$/);
+  assert.match(warnings("key: one, prev_key: zero"), /prev_key.* with the next start$/);
 });

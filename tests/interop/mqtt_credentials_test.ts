@@ -21,7 +21,10 @@ const STEPS = 60;
 const passwordOf = (user: string) => `${user}: pä$$`;
 
 function filterOf(random: SeededRandom, more: readonly string[] = []): string {
-  const levels = Array.from({ length: random.between(0, 2) }, () => random.pick(["+", "+", ...more, random.pick(LEVELS)]));
+  const levels = Array.from(
+    { length: random.between(0, 2) },
+    () => random.pick(["+", "+", ...more, random.pick(LEVELS)]),
+  );
   return [...levels, ...levels.join("") === "" || random.below(2) === 0 ? ["#"] : []].join("/");
 }
 
@@ -48,7 +51,11 @@ async function history(fixture: Scenario, url: string, seed: number): Promise<st
   for (let i = 0; i < CLIENTS; i++) {
     const [clientId] = clientIds.splice(random.below(clientIds.length), 1);
     const username = random.pick([...USERS, undefined]);
-    const device = await connectDevice(fixture, url, { clientId, username, password: username && passwordOf(username) });
+    const device = await connectDevice(fixture, url, {
+      clientId,
+      username,
+      password: username && passwordOf(username),
+    });
     await device.client.subscribeAsync("#", { qos: 1 });
     devices.push({ device, filter: "#" });
     events.push(`client ${i}: ${username}, ${clientId}`);

@@ -207,9 +207,13 @@ for (const [name, row] of Object.entries(TABLE)) {
     for (const endpoint of ENDPOINTS) {
       const url = urls[endpoint];
       if (url === undefined) continue;
-      const methods = Object.entries(METHODS).filter(([, login]) => !login.hasCertificate || /^(tls|wss|mqtts)/.test(url));
+      const methods = Object.entries(METHODS).filter(([, login]) =>
+        !login.hasCertificate || /^(tls|wss|mqtts)/.test(url)
+      );
       const verdicts = await Promise.all(methods.map(([, login]) => logsIn(endpoint, new URL(url), login)));
-      actual![endpoint] = verdicts.every(Boolean) ? ALL : methods.flatMap(([name], i) => verdicts[i] ? name : []).join(" ");
+      actual![endpoint] = verdicts.every(Boolean)
+        ? ALL
+        : methods.flatMap(([name], i) => verdicts[i] ? name : []).join(" ");
       expected![endpoint] = row.admits[endpoint] ?? row.admits.others;
     }
     assert.deepEqual(actual, expected);

@@ -218,3 +218,26 @@ Deno.test("logins of accounts that are not pinned are counted", async () => {
     assert.match(server.monitoring("/varz", new URLSearchParams())?.body ?? "", /"pinned_account_fails": 1,/);
   });
 });
+
+Deno.test("a changed scope closes the connections of its signing key, and no others", async () => {
+  const [account, changed, kept] = [createAccount(), createAccount(), createAccount()];
+  const scope = (key: KeyPair, allow: string) => ({
+    kind: "user_scope",
+    key: key.getPublicKey(),
+    template: { pub: { allow: [allow] } },
+  });
+  const withScopes = (allow: string) =>
+    configOf([[account, { signing_keys: [scope(changed, allow), scope(kept, "a")] }]]);
+  await withConfigured(withScopes("a"), async (server) => {
+    const { host, port } = server.options;
+    const nats = { issuer_account: account.getPublicKey(), subs: 0, data: 0, payload: 0 };
+    const [gone, stays] = await Promise.all(
+      [changed, kept].map((key) => connectAs(server.address.port, key, { nats })),
+    );
+    assert.deepEqual([gone!.heard, stays!.heard], ["", ""]);
+    server.reload({ ...optionsFrom(withScopes("b")), host, port });
+    await gone!.untilClosed();
+    assert.equal(await stays!.ask("SUB a 1\r\nPUB a 0\r\n\r\n"), "MSG a 1 0\r\n\r\n");
+    await stays!.close();
+  });
+});

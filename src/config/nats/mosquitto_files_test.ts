@@ -29,7 +29,10 @@ const block = (settings: string) => `mqtt { port: 1883, ${settings} }\n`;
 
 Deno.test("a password file has comments, blank lines, both formats and any line ends", () => {
   const { nats } = optionsOf(block("password_file: f"), `# devices\r\n\r\na b:${PBKDF2_HASH}\r\nold:${SHA512_HASH}`);
-  assert.deepEqual(nats.mqtt?.passwords, [{ user: "a b", password: PBKDF2_HASH }, { user: "old", password: SHA512_HASH }]);
+  assert.deepEqual(nats.mqtt?.passwords, [{ user: "a b", password: PBKDF2_HASH }, {
+    user: "old",
+    password: SHA512_HASH,
+  }]);
 });
 
 Deno.test("unusable credentials are refused by their place, and no secret is shown", () => {

@@ -104,3 +104,14 @@ for (const [name, text] of [["a user", "authorization { user: a, password: p }"]
       assert.match(await client.untilClosed(), /Authorization Violation/);
     }));
 }
+
+Deno.test("monitoring names the proxy as the reason for a refusal", () =>
+  withConfigured(`${trusting(proxy)}authorization { user: a, password: p, proxy_required: true }`, async (server) => {
+    for (const via of [undefined, stranger]) await (await logIn(server.address.port, LOGIN, via)).untilClosed();
+    await (await logIn(server.address.port, { user: "a" }, proxy)).untilClosed();
+    const { connections } = JSON.parse(server.monitoring("/connz", new URLSearchParams("state=closed"))!.body);
+    assert.deepEqual(
+      connections.map(({ reason }: { reason: string }) => reason),
+      ["Proxy Required", "Proxy Not Trusted", "Authentication Failure"],
+    );
+  }));

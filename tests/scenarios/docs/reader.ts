@@ -378,7 +378,7 @@ export class Reader {
       .replaceAll("0.0.0.0", "127.0.0.1")
       .replaceAll(/\b4300\b/g, () => String(this.#localClusterPort ??= freeClusterPort()))
       .replaceAll(
-        /(?<![\w.])(?:[468]2[2-9]\d|1883|7422|8443|3128)(?![\w.])/g,
+        /(?<![\w.])(?:[468]2[2-9]\d|[18]883|7422|8443|3128)(?![\w.])/g,
         (port) => String(this.port(port, host || "localhost")),
       );
   }

@@ -222,8 +222,8 @@ export const walkthroughs: readonly Walkthrough[] = [
   { page: "docs/edge.md", sections: ["Leaf nodes"] },
   {
     page: "docs/mqtt.md",
-    sections: ["Start"],
-    setUp: async () => requirePrograms("mosquitto_pub", "mosquitto_sub"),
+    sections: ["Start", "TLS and permissions per device"],
+    setUp: async () => requirePrograms("mosquitto_pub", "mosquitto_sub", "mosquitto_passwd"),
   },
   {
     page: "docs/security.md",

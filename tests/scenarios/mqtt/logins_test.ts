@@ -1,0 +1,102 @@
+/** MQTT logins on real sockets: WebSocket's rules, Mosquitto's files, and what an auth callout is told. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createAccount, createUser } from "@nats-io/nkeys";
+import { jwtAuthenticator } from "@nats-io/transport-node";
+import { generate } from "mqtt-packet";
+import type { Fields } from "../../../src/protocol/unchecked_fields.ts";
+import { WebSocket } from "../../../src/system/web_socket_driver.ts";
+import * as callout from "../../support/callout_service.ts";
+import { authority, certificatePath, clientIdentity } from "../../support/certificates.ts";
+import { PBKDF2_HASH, SHA512_HASH } from "../../support/mosquitto_hashes.ts";
+import { connectDevice } from "../../support/mqtt_clients.ts";
+import { NO_LIMITS, token } from "../../support/nats_credentials.ts";
+import { Operator } from "../../support/operator.ts";
+import { scenario } from "../../support/scenario.ts";
+import { serverInProcess } from "../../support/server_in_process.ts";
+
+const LISTEN = 'listen: "127.0.0.1:-1"';
+
+scenario("the subprotocol selects MQTT at any path, and a text frame is not accepted", async (fixture) => {
+  const { server } = await serverInProcess(fixture, `mqtt { ${LISTEN} }\nwebsocket { ${LISTEN}, no_tls: true }`);
+  const witness = await connectDevice(fixture, `${server.webSocketUrl}/`);
+  await witness.client.subscribeAsync("a");
+  const cases = [["/mqtt", "mqtt"], ["/leafnode", "mqtt"], ["/ws", "mqttv3.1"]] as const;
+  for (const [path, protocol] of cases) {
+    const socket = new WebSocket(server.webSocketUrl + path, ["wamp", protocol]);
+    await once(socket, "open");
+    assert.equal(socket.protocol, protocol);
+    socket.send(generate({ cmd: "connect", clientId: "c" }));
+    assert.deepEqual([...(await once(socket, "message"))[0]], [0x20, 2, 0, 0]);
+    const publish = generate({ cmd: "publish", topic: "a", payload: "text", qos: 0, dup: false, retain: false });
+    socket.send(publish, { binary: false });
+    await once(socket, "close");
+  }
+  await witness.client.publishAsync("a", "binary");
+  assert.deepEqual(await witness.take(1), ["a binary"]);
+});
+
+scenario("a reload applies both of Mosquitto's files to the connected clients", async (fixture) => {
+  const write = (passwords: string, access: string) => {
+    Deno.writeTextFileSync(`${fixture.folder}/passwords`, passwords);
+    Deno.writeTextFileSync(`${fixture.folder}/access`, access);
+  };
+  const text = `accounts { A { jetstream: enabled }, B { jetstream: enabled } }
+    mqtt { ${LISTEN}, account: B, password_file: "${fixture.folder}/passwords", acl_file: "${fixture.folder}/access" }`;
+  write(`dev:${PBKDF2_HASH}\nold:${SHA512_HASH}`, "pattern a/%u");
+  const { server, reload } = await serverInProcess(fixture, text);
+  const dev = await connectDevice(fixture, server.mqttUrl, { username: "dev", password: "d" });
+  const old = await connectDevice(fixture, server.mqttUrl, { username: "old", password: "o" });
+  await dev.client.subscribeAsync("#", { qos: 1 });
+  await old.client.publishAsync("a/old", "unseen", { qos: 1 });
+  await dev.client.publishAsync("a/dev", "1", { qos: 1 });
+  assert.deepEqual(await dev.take(1), ["a/dev 1"]);
+  write(`dev:${PBKDF2_HASH}`, "pattern b/%u");
+  const closed = new Promise<void>((resolve) => old.client.on("close", resolve));
+  await reload(text);
+  await assert.rejects(dev.client.publishAsync("a/dev", "2", { qos: 1 }), /Not authorized/);
+  await dev.client.publishAsync("b/dev", "3", { qos: 1 });
+  assert.deepEqual(await dev.take(1), ["b/dev 3"]);
+  await closed;
+  const { connections } = JSON.parse((await server.page("/connz", new URLSearchParams("auth=1&acc=B")))!.body);
+  assert.deepEqual(connections.map((each: { authorized_user: string }) => each.authorized_user), ["dev"]);
+});
+
+scenario("the common name is the user of the access file, whatever name the client sends", async (fixture) => {
+  const write = (access: string) => Deno.writeTextFileSync(`${fixture.folder}/access`, access);
+  const text = `mqtt { ${LISTEN}, use_identity_as_username: true, acl_file: "${fixture.folder}/access"
+    tls { cert_file: "${certificatePath("server.pem")}", key_file: "${certificatePath("server.key")}"
+      ca_file: "${certificatePath("authority.pem")}", verify: true } }`;
+  write("pattern a/%u");
+  const { server, reload } = await serverInProcess(fixture, text);
+  const identity = { ca: authority, cert: clientIdentity.certificate, key: clientIdentity.key };
+  const url = server.mqttUrl.replace("127.0.0.1", "localhost");
+  const { client } = await connectDevice(fixture, url, { ...identity, username: "other", password: "old" });
+  await client.publishAsync("a/client", "", { qos: 1 });
+  await assert.rejects(client.publishAsync("a/other", "", { qos: 1 }), /Not authorized/);
+  write("pattern b/%u");
+  await reload(text);
+  await client.publishAsync("b/client", "", { qos: 1 });
+});
+
+scenario("with a sentinel, an auth callout gets the client's name and its identity token", async (fixture) => {
+  const [operator, key, shop] = [new Operator(), createUser(), createAccount()];
+  const authorization = { auth_users: [key.getPublicKey()], allowed_accounts: [shop.getPublicKey()] };
+  const limits = { ...NO_LIMITS, disk_storage: -1, mem_storage: -1, streams: -1, consumer: -1 };
+  const sentinel = token(callout.issuer, createUser(), "user", { bearer_token: true });
+  const { server } = await serverInProcess(
+    fixture,
+    `${operator.config([[callout.issuer, { authorization }], [shop, { limits }]])}default_sentinel: ${sentinel}
+    mqtt { ${LISTEN} }\nauthorization { timeout: 30 }`,
+  );
+  const requests: Fields[] = [];
+  const authenticator = jwtAuthenticator(token(callout.issuer, key, "user", { subs: -1, payload: -1 }), key.getSeed());
+  const decide = (request: Fields) => (requests.push(request), callout.responseTo(request, { userSigner: shop }));
+  const service = await callout.serve(server.url, decide, { authenticator });
+  fixture.finally(() => service.close());
+  const password = `${btoa('{"alg":"RS256"}')}.${btoa('{"sub":"ann"}')}.${"A".repeat(86)}`;
+  await connectDevice(fixture, server.mqttUrl, { clientId: "pump", username: "ann", password });
+  const [info, login] = ["client_info", "connect_opts"].map((name) => requests[0]!.fields(name));
+  assert.deepEqual(["user", "type", "mqtt_id"].map((name) => info!.text(name)), ["ann", "mqtt", "pump"]);
+  assert.deepEqual(["pass", "auth_token", "jwt"].map((name) => login!.text(name)), [password, password, sentinel]);
+});
