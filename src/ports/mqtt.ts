@@ -80,6 +80,8 @@ export interface AccountTap {
 export interface MqttHost {
   /** A reload can change them. */
   readonly limits: BrokerLimits;
+  /** The bytes that the sessions, subscriptions and wills of one account may take. */
+  readonly accountMemory: number;
   /** This node's MQTT connections. */
   readonly connections: number;
   /** The messages that this node has not sent to a client: too slow for QoS 0, or too large for it. */

@@ -81,6 +81,11 @@ export interface Connection {
   readonly isDeflated?: boolean;
   /** The bytes received so far, including those of an incomplete WebSocket message that `read` cannot return yet. */
   readonly receivedBytes?: number;
+  /**
+   * Reports at least the bytes that the connection holds before `read` can return them, whenever they grow. `undefined`
+   * ends that. Absent: it holds no more than a socket.
+   */
+  watchInput?(listener: ((bytes: number) => void) | undefined): void;
   /** Resolves with the count of bytes put at the start of `into`; 0 when the peer has closed. Rejects with NetworkFailed. */
   read(into: Uint8Array): Promise<number>;
   /** Resolves when all of `bytes` is handed to the operating system. Rejects with NetworkFailed. */
@@ -130,6 +135,8 @@ export interface WebSocketOptions {
   allowsCompression(request: WebSocketRequest): boolean;
   /** The size limit of a message after decompression, in bytes. */
   maxMessageOf(request: WebSocketRequest): number;
+  /** Called with the size of the incomplete request. */
+  onInput?(bytes: number): void;
   /** How long the handshake may take, milliseconds. */
   readonly timeout: number;
   /** Returns why the request is refused, if it is. */

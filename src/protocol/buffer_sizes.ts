@@ -19,6 +19,8 @@ export interface BufferSizes {
   readonly readCaches: number;
   /** Data in flight to another NATS server of the cluster. */
   readonly unconfirmed: number;
+  /** The input of all connections that have not logged in. */
+  readonly logins: number;
 }
 
 /** Backpressure thresholds for publishes, in bytes. */
@@ -46,6 +48,7 @@ export function bufferSizes(memory = 0): BufferSizes {
     deliveries: sized(4 * MB, MB / 2),
     readCaches: sized(128 * MB, 4 * MB),
     unconfirmed: sized(32 * MB, 2 * MB),
+    logins: sized(64 * MB, 4 * MB),
   };
 }
 

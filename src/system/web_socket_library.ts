@@ -14,9 +14,16 @@ export interface WebSocketEnd {
   readonly readyState: number;
   /** The names of the negotiated extensions. */
   readonly extensions: string;
+  /** Not public in the package, which has no other way to limit or observe inflation. A test depends on it. */
+  readonly _extensions: { readonly "permessage-deflate"?: Inflater };
   close(code: number): void;
   once(event: "close", listener: () => void): void;
   on(event: "message", listener: (data: unknown, isBinary: boolean) => void): void;
+}
+
+export interface Inflater {
+  _maxPayload: number;
+  decompress(data: Uint8Array, isLast: boolean, done: (error: Error | null, inflated?: Uint8Array) => void): void;
 }
 
 export interface UpgradeRequest {

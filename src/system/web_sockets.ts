@@ -30,6 +30,8 @@ import {
 /** Bytes. Browsers also send the cookies of single sign-on services, which can take tens of kilobytes. */
 const MAX_REQUEST = 65_536;
 const ACTION = "websocket handshake error";
+/** The most that one message inflates to while the input is watched, because it is reported only afterwards. */
+const MAX_WATCHED_MESSAGE = 1024 * 1024 + MAX_REQUEST;
 const CLOSED = 3;
 /** How long the peer may take to reply to a close frame. */
 const CLOSE_TIMEOUT: Millis = 500;
@@ -73,7 +75,7 @@ function readRequest(handshake: Handshake, done: (request: UpgradeRequest, rest:
       Math.max(0, received.length - chunk.length - 3),
     );
     const isGet = "GET ".startsWith(received.toString("latin1", 0, 4));
-    if (isGet && end < 0 && received.length < MAX_REQUEST) return;
+    if (isGet && end < 0 && received.length < MAX_REQUEST) return handshake.options.onInput?.(received.length);
     stream.off("data", onData).pause();
     if (isGet && end < 0) return refuse(handshake, 400, `the request is longer than ${MAX_REQUEST} bytes`);
     const head = isGet ? parseHttpHead(received.toString("latin1", 0, end)) : undefined;
@@ -144,6 +146,9 @@ class WebSocketConnection extends StreamConnection {
   receivedBytes = 0;
   readonly #plain: Connection;
   readonly #socket: WebSocketEnd;
+  readonly #maxInflated: number;
+  #inflatedBytes = 0;
+  #onInput: ((bytes: number) => void) | undefined;
   #closed: Promise<void> | undefined;
 
   constructor({ connection, stream }: Handshake, socket: WebSocketEnd, payloads: Duplex) {
@@ -151,7 +156,27 @@ class WebSocketConnection extends StreamConnection {
     this.#plain = connection;
     this.#socket = socket;
     this.isDeflated = socket.extensions !== "";
-    stream.on("data", (chunk: Uint8Array) => this.receivedBytes += chunk.length);
+    stream.on("data", (chunk: Uint8Array) => {
+      this.receivedBytes += chunk.length;
+      this.#onInput?.(this.receivedBytes + this.#inflatedBytes);
+    });
+    const inflater = socket._extensions["permessage-deflate"];
+    this.#maxInflated = inflater?._maxPayload ?? 0;
+    if (inflater === undefined) return;
+    const decompress = inflater.decompress.bind(inflater);
+    inflater.decompress = (data, isLast, done) =>
+      decompress(data, isLast, (error, inflated) => {
+        this.#inflatedBytes += inflated?.length ?? 0;
+        this.#onInput?.(this.receivedBytes + this.#inflatedBytes);
+        done(error, inflated);
+      });
+  }
+
+  watchInput(listener: ((bytes: number) => void) | undefined): void {
+    const inflater = this.#socket._extensions["permessage-deflate"];
+    this.#onInput = listener;
+    if (inflater === undefined) return;
+    inflater._maxPayload = Math.min(this.#maxInflated, listener === undefined ? Infinity : MAX_WATCHED_MESSAGE);
   }
 
   get local(): Address {

@@ -6,6 +6,7 @@ import type { Network } from "../../ports/network.ts";
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import type { Random } from "../../ports/random.ts";
 import { CORE_NATS_VERSION, JETSTREAM_NATS_VERSION } from "../../protocol/nats_version.ts";
+import { accountMemory, bufferSizes, type MemoryLimits } from "../../protocol/buffer_sizes.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type ClusterView, initialCluster } from "./cluster_view.ts";
@@ -14,7 +15,7 @@ import { type EmbeddedNatsOptions, type Limits, limitsOf } from "./embedded_nats
 import { newServerId } from "./identity.ts";
 import { Slabs, Turn } from "./output/mod.ts";
 import type { ServerKey } from "./security/mod.ts";
-import { CloseQueue } from "./sessions/mod.ts";
+import { CloseQueue, LoginBuffers } from "./sessions/mod.ts";
 import { Totals } from "./totals.ts";
 
 export interface NatsServerPorts {
@@ -55,6 +56,9 @@ export abstract class ServerComponent {
   readonly delivery: Delivery;
   readonly slabs: Slabs;
   readonly closes: CloseQueue;
+  readonly loginBuffers: LoginBuffers;
+  /** The bytes that the subscriptions of one account may take. */
+  readonly accountMemory: number;
   readonly totals: Totals;
   protected readonly shared: SharedState;
 
@@ -74,6 +78,9 @@ export abstract class ServerComponent {
     this.delivery = other?.delivery ?? new Delivery(random);
     this.slabs = other?.slabs ?? new Slabs();
     this.closes = other?.closes ?? new CloseQueue(clock);
+    const usage: (MemoryLimits & { readonly memory: number }) | undefined = options.usage?.();
+    this.loginBuffers = other?.loginBuffers ?? new LoginBuffers(bufferSizes(usage?.memoryLimit).logins);
+    this.accountMemory = accountMemory(usage);
     this.totals = other?.totals ?? new Totals();
     this.shared = other?.shared ?? {
       ...{ options, cluster: initialCluster(options.cluster), lameDuckMode: false },

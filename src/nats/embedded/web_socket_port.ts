@@ -1,8 +1,10 @@
 /** The WebSocket port: its handshake, and the options that differ from those of the client port. */
 import { type Connection, type Listener, NetworkFailed, type WebSocketHandshake } from "../../ports/network.ts";
+import { hostPort } from "../../protocol/addresses.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type AcceptingServer, ClientAcceptor } from "./client_acceptor.ts";
 import { demandsCertificates, type EmbeddedNatsOptions, limitsOf } from "./embedded_nats_options.ts";
+import type { LoginHolder } from "./sessions/mod.ts";
 import { secure } from "./tls_handshake.ts";
 import { type LeafTable, MAX_WEB_SOCKET_MESSAGE, WEB_SOCKET_PATH } from "./leaves/mod.ts";
 import { type Authenticator, cookieCredentials, type Credentials, originFault } from "./security/mod.ts";
@@ -84,7 +86,7 @@ export class WebSocketPort {
   }
 
   async #letIn(connection: Connection): Promise<Connection | undefined> {
-    const { options, network, limits } = this.#server;
+    const { options, network, limits, loginBuffers, violations } = this.#server;
     const { tls, compression = false, handshakeTimeout = HANDSHAKE_TIMEOUT, cookies, ...rules } = options.webSocket!;
     const secured = tls === undefined
       ? connection
@@ -92,7 +94,14 @@ export class WebSocketPort {
     let shown: Partial<Credentials> | undefined;
     let isLeaf = false;
     let isMqtt = false;
+    const holder: LoginHolder = {
+      evict: (why) => {
+        violations.error(() => `${hostPort(connection.remote.host, connection.remote.port)} - ${why}`);
+        void secured.close();
+      },
+    };
     const inside = await this.#deps.handshake(secured, {
+      onInput: (bytes) => loginBuffers.hold(holder, bytes),
       allowsCompression: () => compression || (isLeaf && options.leafNodes?.port?.compression?.mode !== "off"),
       timeout: handshakeTimeout,
       maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + FRAME_OVERHEAD,
@@ -106,7 +115,7 @@ export class WebSocketPort {
         if (cookies !== undefined) shown = cookieCredentials(request.cookies, cookies);
         return originFault(request, rules);
       },
-    });
+    }).finally(() => loginBuffers.release(holder));
     if (isLeaf) return void this.#deps.leaves().acceptWebSocket(inside);
     if (shown !== undefined) this.#shown.set(inside, shown);
     const mqtt = isMqtt ? this.#deps.mqtt() : undefined;

@@ -10,18 +10,31 @@ import { readStored } from "../jetstream/mod.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { Kind } from "./records.ts";
 
-/** Whether there is a stream to copy. Its creation time tells it from an earlier one. */
+/** Whether there is a stream to copy, and space for it. */
 export function isAdoptionDue(parts: AccountParts): boolean {
-  const stream = parts.machine.state.streams.get(NATS_RETAINED_STREAM)?.stream;
-  return stream !== undefined && !isLoading(stream) && parts.log.isWritable &&
-    parts.log.sequencesOf(markOf(stream.created)).length === 0;
+  const size = sizeToCopy(parts);
+  return size !== undefined && parts.log.refusalToGrow(size) === undefined;
+}
+
+/** Returns `undefined` if there is no stream to copy. Its creation time tells it from an earlier one. */
+function sizeToCopy({ machine, log }: AccountParts): number | undefined {
+  const stream = machine.state.streams.get(NATS_RETAINED_STREAM)?.stream;
+  const isNew = stream !== undefined && !isLoading(stream) && log.sequencesOf(markOf(stream.created)).length === 0;
+  return isNew ? stream.countedBytes : undefined;
 }
 
 /** A topic that has a retained message keeps it, so an interrupted copy can be repeated. Rejects with StoreFailed. */
 export async function adoptRetained(parts: AccountParts): Promise<void> {
   const { log, retained, machine, clock, notice, account } = parts;
   const channel = machine.state.streams.get(NATS_RETAINED_STREAM);
-  if (channel === undefined || !isAdoptionDue(parts)) return;
+  const size = sizeToCopy(parts);
+  if (channel === undefined || size === undefined) return;
+  const refusal = log.refusalToGrow(size);
+  if (refusal !== undefined) {
+    return parts.problems.error(() =>
+      `MQTT: account ${JSON.stringify(account)} needs ${size} bytes to copy "${NATS_RETAINED_STREAM}": ${refusal}`
+    );
+  }
   const pauses = new Pauses(clock);
   const copied = new Set<string>();
   let unreadable = 0;

@@ -5,19 +5,24 @@ import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import { type Counters, type MqttStatus, NODE_TIMEOUT, type NodeLink } from "../../ports/mqtt.ts";
+import { StoreFailed } from "../../ports/store.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { type NodeRequest, Reason } from "../../protocol/mqtt/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { AccountBroker } from "./account_broker.ts";
+import { StreamUnusable } from "./broker_stream.ts";
 import type { AccountDependencies } from "./dependencies.ts";
-import { STREAM_NAME } from "./records.ts";
+import { RecordInvalid, STREAM_NAME } from "./records.ts";
 import { Peer } from "./session.ts";
 import { StreamOutcomes } from "./stream_outcomes.ts";
 
 /** An account is recovered at most once in this time. */
 const RECOVERY_INTERVAL: Millis = 1_000;
+/** A bug counts as repeated if it occurs within this time after the recovery from another one. */
+const REPEAT_TIME: Millis = 5_000;
+const REPEATED_FAILURE = "the broker fails repeatedly after a request: see the server's log";
 
-type Provided = "account" | "problems" | "notice" | "counters" | "streamIn" | "outcomes";
+type Provided = "account" | "problems" | "notice" | "counters" | "streamIn" | "outcomes" | "held";
 
 export interface BrokerDependencies extends Omit<AccountDependencies, Provided> {
   readonly log: Log;
@@ -34,6 +39,8 @@ interface Served {
   readonly peers: Set<Peer>;
   /** The last failure of its predecessors, and the time since which none has been recovered. */
   outage?: { readonly since: Millis; readonly cause: string };
+  /** Set for a while after a bug: the connections with requests since, one of which may repeat the cause. */
+  suspects?: { readonly peers: Set<Peer>; until: Millis } | undefined;
 }
 
 export class Broker {
@@ -79,7 +86,11 @@ export class Broker {
   /** Called about once a second. */
   maintain(): void {
     if (this.#stopServing === undefined) return;
-    for (const [name, { broker, key }] of [...this.#accounts]) {
+    const now = this.#deps.clock.now();
+    for (const [name, served] of [...this.#accounts]) {
+      const { broker, key, suspects } = served;
+      if (suspects !== undefined && !broker.isRecovered) suspects.until = now + REPEAT_TIME;
+      else if (suspects !== undefined && suspects.until < now) served.suspects = undefined;
       if (this.#isEnabled(name) && this.#keyOf(name) === key) broker.maintain();
       else this.#drop(name);
     }
@@ -112,14 +123,14 @@ export class Broker {
     const streamIn = (name: string, stream: string) =>
       machine.state.accounts.get(this.#keyOf(name))?.streams.get(stream);
     const failed = (error: unknown) => this.#recoverFrom(error, account, served);
-    const deps = { ...this.#deps, ...own, notice, streamIn, outcomes: this.#outcomes };
+    const deps = { ...this.#deps, ...own, notice, streamIn, outcomes: this.#outcomes, held: { sessionBytes: 0 } };
     const broker = new AccountBroker(deps, { ready, delay, wasFull, failed });
     const served: Served = { broker, key, since: clock.now() + delay, peers: new Set() };
     this.#accounts.set(account, served);
     return served;
   }
 
-  #recoverFrom(error: unknown, account: string, { since, broker, outage }: Served): void {
+  #recoverFrom(error: unknown, account: string, { since, broker, outage, suspects, peers }: Served): void {
     const now = this.#deps.clock.now();
     const cause = error instanceof Error ? error.message : String(error);
     const isUncommitted = error instanceof NotCommitted;
@@ -127,9 +138,17 @@ export class Broker {
       this.#problems.error(() => `MQTT: recovering account ${JSON.stringify(account)} from "${STREAM_NAME}": ${cause}`);
     }
     const delay = Math.max(0, since + RECOVERY_INTERVAL - now);
+    const isBug = ![NotCommitted, StreamUnusable, RecordInvalid, StoreFailed].some((each) => error instanceof each);
+    // A node repeats its requests to the next broker until it has a reply.
+    for (const peer of isBug ? suspects?.peers ?? [] : []) {
+      if (!peers.delete(peer)) continue;
+      this.#links.get(peer.link)?.delete(peer.id);
+      peer.send({ kind: "evicted", connection: peer.id, reason: Reason.unavailable, text: REPEATED_FAILURE });
+    }
     this.#drop(account, () => {
       const successor = this.#open(account, delay, isUncommitted && !mayYetCommit(error));
       successor.outage = { since: broker.isRecovered ? now : outage?.since ?? now, cause };
+      if (isBug) successor.suspects = { peers: new Set(), until: now + delay + REPEAT_TIME };
     });
   }
 
@@ -156,6 +175,7 @@ export class Broker {
       return void known?.account.peers.delete(known.peer);
     }
     const known = connections?.get(request.connection);
+    if (request.kind !== "attach") known?.account.suspects?.peers.add(known.peer);
     known?.account.broker.receive(known.peer, request);
   }
 

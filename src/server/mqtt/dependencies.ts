@@ -26,6 +26,8 @@ export interface AccountDependencies {
   readonly problems: Pick<LimitedLog, "error">;
   readonly notice: (text: string) => void;
   readonly counters: Counters;
+  /** The estimated memory of the sessions with their wills. */
+  readonly held: { sessionBytes: number };
 }
 
 /** Runs a task after all earlier ones of the account. No other starts until it has finished. */

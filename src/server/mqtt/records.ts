@@ -54,6 +54,8 @@ export interface SessionRecord {
   isPresent: boolean;
   /** When the last connection ended, no entry after this one had been sent. */
   sent: Sequence;
+  /** Whether the last CONNECT was admitted above the storage limits. */
+  isAboveLimit?: boolean | undefined;
 }
 
 export interface SubscriptionRecord extends SubscriptionRequest {
@@ -124,6 +126,14 @@ const IDENTIFIER_MAX = 0xfff_ffff;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
+/** About what the stream counts for an entry, a completion, or a record's fields. */
+export const RECORD_BYTES = 100;
+
+/** Returns about what the stream counts for a record with this message. */
+export function recordSizeOf({ subject, properties, payload }: MqttMessage): number {
+  return RECORD_BYTES + subject.length + properties.length + payload.length;
+}
+
 export function encodeRecord(fields: object, message?: MqttMessage): Uint8Array {
   const described = message &&
     [message.subject, message.qos, message.retain, message.lifetime, message.properties.length];
@@ -170,6 +180,7 @@ const SHAPES = new Map(Object.entries<Record<string, Check>>({
     closedAt: Number.isFinite,
     isPresent: isFlag,
     sent: isSequence,
+    isAboveLimit: optional(isFlag),
   } satisfies Shape<SessionRecord>,
   [Kind.subscription]: {
     filter: isText,

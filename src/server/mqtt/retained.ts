@@ -26,6 +26,13 @@ export class Retained {
     return this.#sequenceOf(subject) > 0;
   }
 
+  /** Returns what the stream counts for the subject's message; 0 before that is committed. */
+  sizeOf(subject: string): number {
+    const { index } = this.#log;
+    const sequence = this.#sequenceOf(subject);
+    return index.has(sequence) ? index.sizeAt(sequence) : 0;
+  }
+
   /** Replaces the subject's message, or deletes it if the payload is empty. */
   set(message: MqttMessage): void {
     const log = this.#log;

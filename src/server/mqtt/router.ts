@@ -3,14 +3,14 @@ import type { AccountTap } from "../../ports/mqtt.ts";
 import { type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { AccountDependencies } from "./dependencies.ts";
-import { type BodyRecord, encodeRecord, type Entry, Kind } from "./records.ts";
+import { type BodyRecord, encodeRecord, type Entry, Kind, RECORD_BYTES, recordSizeOf } from "./records.ts";
 import type { Retained } from "./retained.ts";
 import type { Record, SessionLog } from "./session_log.ts";
 import type { Recipient } from "./subscriptions.ts";
 
 const EMPTY = new Uint8Array(0);
-/** About what the stream counts for an entry, a completion, or a record's fields. */
-const RECORD_BYTES = 100;
+/** The most that a subscription identifier adds to an entry. */
+const IDENTIFIER_BYTES = 10;
 
 export class Router {
   readonly #deps: AccountDependencies;
@@ -27,19 +27,15 @@ export class Router {
 
   /** Returns why the limits do not admit what the message would store. */
   refusalOf(message: MqttMessage, recipients: readonly Recipient[]): string | undefined {
-    const { subject, properties, payload, qos } = message;
-    const isRetained = message.retain && payload.length > 0;
+    const size = storageOf(message, recipients) + (message.qos === 2 ? RECORD_BYTES : 0);
+    return this.refusalToRetain(message) ?? (size === 0 ? undefined : this.#log.refusalToGrow(size));
+  }
+
+  /** Returns why the number of retained messages does not admit this one. */
+  refusalToRetain(message: MqttMessage): string | undefined {
     const { maxRetained } = this.#deps.host.limits;
-    if (isRetained && this.#retained.count >= maxRetained && !this.#retained.has(subject)) {
-      return `the account has ${maxRetained} retained messages: delete some, or raise max_retained_messages`;
-    }
-    let records = Number(qos === 2);
-    let copies = Number(isRetained);
-    for (const recipient of recipients) records += recipient.qos;
-    if (records > Number(qos === 2)) copies++;
-    if (records + copies === 0) return undefined;
-    const size = subject.length + properties.length + payload.length + RECORD_BYTES;
-    return this.#log.refusalToGrow(copies * size + records * RECORD_BYTES);
+    if (!isRetained(message) || this.#retained.count < maxRetained || this.#retained.has(message.subject)) return;
+    return `the account has ${maxRetained} retained messages: delete some, or raise max_retained_messages`;
   }
 
   /** Publishes to the NATS clients and streams of the account. */
@@ -119,6 +115,20 @@ export class Router {
     );
     return false;
   }
+}
+
+/** Returns about what the stream counts for the retained copy, the body and the entries of a message. */
+export function storageOf(message: MqttMessage, recipients: readonly Recipient[]): number {
+  let entries = 0;
+  for (const { qos, identifiers, shared } of recipients) {
+    if (qos > 0) entries += qos * RECORD_BYTES + identifiers.length * IDENTIFIER_BYTES + shared.length;
+  }
+  const size = recordSizeOf(message);
+  return (isRetained(message) ? size + message.subject.length : 0) + (entries > 0 ? size + entries : 0);
+}
+
+function isRetained({ retain, payload }: MqttMessage): boolean {
+  return retain && payload.length > 0;
 }
 
 /** Most entries are one of these, by QoS. */

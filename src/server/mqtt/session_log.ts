@@ -33,6 +33,9 @@ const BATCH_BYTES = 1024 * 1024;
 const DISCARD_DELAY: Millis = 25;
 /** The clock is read after this many tasks or callbacks. One may deliver a message to every session. */
 export const STEPS_PER_CHECK = 16;
+/** See {@link SessionLog.reserveBytes}. */
+const RESERVE_MIN = 32 * 1024;
+const RESERVE_SHARE = 1 / 8;
 const BUSY_DELAY: Millis = 20;
 /** What the stream counts for a body besides its data. */
 const BODY_OVERHEAD = 30 + Kind.body.length;
@@ -108,6 +111,11 @@ export class SessionLog {
     if (!this.isWritable) return "the store has no space left";
     return this.#deps.publisher.writes.rules?.refusalToGrow(this.#channel.stream, this.#unstoredBytes + size)
       ?.description;
+  }
+
+  /** By how much connections and their wills may exceed the storage limits. */
+  get reserveBytes(): number {
+    return Math.max(RESERVE_MIN, Math.floor(this.#channel.stream.countedBytes * RESERVE_SHARE));
   }
 
   refuseUntil(time: Millis): void {
@@ -195,7 +203,7 @@ export class SessionLog {
     const stored = await readStored(this.#deps, this.#channel, sequence);
     if (stored === undefined) return undefined;
     const { fields, message } = decodeRecord<Fields>(sequence, stored.subject, stored.data);
-    return { fields, message: message && aged(message, millisFromNanos(this.#deps.clock.wall() - stored.time)) };
+    return { fields, message: message && aged(message, millisFromNanos(this.#deps.clock.ageOf(stored.time))) };
   }
 
   /** Returns the sequences of a subject's records in the index. */

@@ -6,6 +6,7 @@ import type { AccountParts } from "./account_parts.ts";
 import { Queue } from "./queue.ts";
 import { encodeRecord, Kind } from "./records.ts";
 import { newSession, type Peer, type Session } from "./session.ts";
+import { type Admitted, SessionAdmission } from "./session_admission.ts";
 import { handOver } from "./subscribing.ts";
 import { publishWill, storeWill } from "./wills.ts";
 
@@ -14,21 +15,22 @@ const TAKEOVER_TIMEOUT: Millis = 1_000;
 const RETRY_DELAY: Millis = 1_000;
 /** A timer follows a change of the wall clock within this time. */
 const TIMER_MAX: Millis = 3_600_000;
-/** A connect whose records are smaller is accepted above the storage limits, so that a client can drain its queue. */
-const SMALL_CONNECT = 1_024;
 
 export class Sessions {
   /** By client id. */
   readonly all = new Map<string, Session>();
   readonly #parts: AccountParts;
+  readonly #admission: SessionAdmission;
 
   constructor(parts: AccountParts) {
     this.#parts = parts;
+    this.#admission = new SessionAdmission(parts);
   }
 
   /** Adds a session from the stream. If it had a connection, its node has some time to attach that. */
   recovered(session: Session): void {
     this.all.set(session.record.clientId, session);
+    this.#admission.count(session);
     if (session.record.closedAt === 0) this.#awaitAttach(session);
     else this.#setTimer(session, 0, () => this.#doWhatIsDue(session));
   }
@@ -43,17 +45,17 @@ export class Sessions {
     if (request.isRepeated === true && request.message !== undefined) {
       return peer.reply(request.number, [Reason.busy], "the broker has changed during CONNECT: connect again");
     }
-    if (present === undefined) return this.#open(peer, request, undefined);
-    if (present.record.closedAt === 0) {
+    if (present?.record.closedAt === 0) {
       return this.#takeOver(present, () => this.#parts.schedule(() => this.connect(peer, request)));
     }
-    const refusal = this.#refusalOf(request);
-    if (refusal !== undefined) return this.#refuse(peer, request, refusal);
-    const now = this.#nowOf(present);
-    const ends = request.cleanStart || endOf(present) <= now;
+    const now = present === undefined ? 0 : this.#nowOf(present);
+    const ends = present === undefined || request.cleanStart || endOf(present) <= now;
+    const admitted = this.#admission.decide(request, ends ? undefined : present, present);
+    if (typeof admitted === "string") return peer.reply(request.number, [Reason.quotaExceeded], admitted);
+    if (present === undefined) return this.#open(peer, request, undefined, admitted);
     if (ends || willTimeOf(present) <= now) this.#publishWill(present);
-    if (!ends) return this.#open(peer, request, present);
-    return Promise.resolve(this.#end(present)).then(() => this.#open(peer, request, undefined));
+    if (!ends) return this.#open(peer, request, present, admitted);
+    return Promise.resolve(this.#end(present)).then(() => this.#open(peer, request, undefined, admitted));
   }
 
   attach(peer: Peer, { clientId }: Claim): void {
@@ -81,6 +83,7 @@ export class Sessions {
   revokeWill(session: Session): void {
     if (session.will !== undefined) this.#parts.log.remove(session.will.sequence);
     session.will = undefined;
+    this.#admission.count(session);
   }
 
   /** The link to the peer's node has been replaced. */
@@ -128,30 +131,21 @@ export class Sessions {
     this.#parts.log.after(() => peer.send({ kind: "evicted", connection: peer.id, reason }));
   }
 
-  #refusalOf({ clientId, message }: ConnectRequest): string | undefined {
-    const { log, host: { limits: { maxSessions } } } = this.#parts;
-    if (this.all.size >= maxSessions && !this.all.has(clientId)) {
-      return `the account has ${maxSessions} sessions: let some expire, or raise max_sessions`;
-    }
-    const size = clientId.length + (message === undefined ? 0 : message.properties.length + message.payload.length);
-    return size < SMALL_CONNECT && log.isWritable ? undefined : log.refusalToGrow(size);
-  }
-
-  #refuse(peer: Peer, { number }: { readonly number: number }, text: string): void {
-    peer.reply(number, [Reason.quotaExceeded], text);
-  }
-
-  #open(peer: Peer, request: ConnectRequest & { readonly number: number }, present: Session | undefined): void {
+  #open(
+    peer: Peer,
+    request: ConnectRequest & { readonly number: number },
+    present: Session | undefined,
+    { isAboveLimit }: Admitted,
+  ): void {
     const { log } = this.#parts;
     const { clientId, token, expiry, message, willDelay: delay } = request;
-    const refusal = this.#refusalOf(request);
-    if (refusal !== undefined) return this.#refuse(peer, request, refusal);
     const record = { clientId, node: peer.link.node, token, expiry, closedAt: 0, isPresent: present !== undefined };
     const session = present ?? newSession(log.next, { ...record, sent: 0 }, new Queue(this.#parts, log.next));
-    Object.assign(session.record, record);
+    Object.assign(session.record, record, { isAboveLimit: isAboveLimit || undefined });
     this.all.set(clientId, session);
     if (session.will !== undefined) log.discard(session.will.sequence);
     session.will = message && storeWill(this.#parts, { clientId, token, delay }, message);
+    this.#admission.count(session);
     this.#save(session);
     this.#accept(peer, session, request.number);
   }
@@ -204,6 +198,7 @@ export class Sessions {
   #publishWill(session: Session): void {
     if (session.will !== undefined) publishWill(this.#parts, session.will);
     session.will = undefined;
+    this.#admission.count(session);
   }
 
   #save(session: Session): void {
@@ -219,6 +214,7 @@ export class Sessions {
     const records = [session, ...session.subscriptions.values(), ...session.receipts.values()];
     session.cancelTimer?.();
     session.hasEnded = true;
+    this.#admission.count(session);
     this.all.delete(session.record.clientId);
     for (const subscription of [...session.subscriptions.values()]) subscriptions.remove(subscription);
     const remove = () => {

@@ -1,12 +1,19 @@
 /** SUBSCRIBE and UNSUBSCRIBE, and the messages that a session gets or gives up because of them. */
 import { StoreFailed } from "../../ports/store.ts";
 import { Pauses } from "../../ports/time_slices.ts";
-import { type MqttMessage, parseFilter, Reason, type SubscriptionRequest } from "../../protocol/mqtt/mod.ts";
+import {
+  type MqttMessage,
+  parseFilter,
+  Reason,
+  type SubscriptionRequest,
+  type TopicFilter,
+} from "../../protocol/mqtt/mod.ts";
+import { refusalOfMemory } from "./account_memory.ts";
 import type { AccountParts } from "./account_parts.ts";
-import { encodeRecord, Kind, type SubscriptionRecord } from "./records.ts";
+import { encodeRecord, Kind, RECORD_BYTES, type SubscriptionRecord } from "./records.ts";
 import type { Peer, Session, Subscription } from "./session.ts";
 import { SessionLog } from "./session_log.ts";
-import { recipientOf } from "./subscriptions.ts";
+import { memoryOf, recipientOf } from "./subscriptions.ts";
 
 /** Retained messages are read in chunks of this size. A subscription is committed together with its last chunk. */
 const CHUNK_BYTES = 256 * 1024;
@@ -34,9 +41,7 @@ export async function* subscribe(
   for (const options of subscriptions) {
     if (peer.session !== session) return;
     const filter = parseFilter(options.filter);
-    const refusal = !session.subscriptions.has(options.filter) && session.subscriptions.size >= limit
-      ? `the session has ${limit} subscriptions: unsubscribe, or raise max_subscriptions`
-      : log.refusalToGrow(options.filter.length);
+    const refusal = filter && refusalToSubscribe(parts, session, { ...options, ...filter }, limit);
     const place = reasons.length;
     let finish: (() => void) | undefined;
     text ??= refusal;
@@ -61,6 +66,21 @@ export async function* subscribe(
     yield;
   }
   if (subscriptions.length === 0) log.afterQuorum(() => peer.reply(number, reasons));
+}
+
+/** A subscription that replaces another takes no further space. Clients repeat theirs when they connect. */
+function refusalToSubscribe(
+  parts: AccountParts,
+  { subscriptions }: Session,
+  wanted: SubscriptionRequest & TopicFilter,
+  limit: number,
+): string | undefined {
+  const { log } = parts;
+  if (subscriptions.has(wanted.filter)) return log.isWritable ? undefined : log.refusalToGrow(0);
+  if (subscriptions.size >= limit) {
+    return `the session has ${limit} subscriptions: unsubscribe, or raise max_subscriptions`;
+  }
+  return refusalOfMemory(parts, memoryOf(wanted)) ?? log.refusalToGrow(2 * RECORD_BYTES + wanted.filter.length);
 }
 
 /**

@@ -3,17 +3,24 @@ import type { Cancel } from "../../ports/clock.ts";
 import type { AccountTap } from "../../ports/mqtt.ts";
 import { isHiddenFrom, type MqttMessage, natsPatternsOf, type Qos } from "../../protocol/mqtt/mod.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
-import { matches } from "../../protocol/subjects.ts";
+import { matches, tokenCount } from "../../protocol/subjects.ts";
 import type { Entry } from "./records.ts";
 import type { Session, Subscription } from "./session.ts";
 
-/** The number of subjects whose matches are cached. */
-const CACHED_MAX = 4_096;
-const NO_IDENTIFIERS: readonly number[] = [];
+/** The memory for cached matches, and what one takes besides its subject and its nodes. */
+const CACHE_BYTES = 1024 * 1024;
+const CACHED_BYTES = 200;
+/** What a subscription and a pattern take in memory, and each level of a pattern in the tries here and in NATS. */
+const SUBSCRIPTION_MEMORY = 768;
+const PATTERN_MEMORY = 1_024;
+const LEVEL_MEMORY = 256;
+/** It is never written to. */
+const NO_IDENTIFIERS: number[] = [];
 
 export interface Recipient extends Entry {
   readonly session: Session;
   readonly group: string;
+  readonly identifiers: number[];
 }
 
 /** The subscriptions with one pattern. */
@@ -29,10 +36,13 @@ interface Node {
 
 export class Subscriptions {
   count = 0;
+  /** Their estimated memory. */
+  bytes = 0;
   readonly #tap: Pick<AccountTap, "listen">;
   readonly #nodes = new Map<string, Node>();
   readonly #trie = new SubjectMap<Node>();
   readonly #cache = new Map<string, readonly Node[]>();
+  #cachedBytes = 0;
 
   constructor(tap: Pick<AccountTap, "listen">) {
     this.#tap = tap;
@@ -47,6 +57,7 @@ export class Subscriptions {
     (node.groups?.get(group) ?? node.plain).add(subscription);
     if (session.peer !== undefined) this.#countOnline(node, 1);
     this.count++;
+    this.bytes += ownMemoryOf(filter);
     if (replaced !== undefined) this.remove(replaced);
     session.subscriptions.set(filter, subscription);
     return replaced;
@@ -61,10 +72,12 @@ export class Subscriptions {
     if (session.peer !== undefined) this.#countOnline(node, -1);
     session.subscriptions.delete(filter);
     this.count--;
+    this.bytes -= ownMemoryOf(filter);
     if (node.plain.size + (node.groups?.size ?? 0) > 0) return;
     this.#nodes.delete(pattern);
     this.#trie.delete(pattern);
-    this.#cache.clear();
+    this.bytes -= patternMemoryOf(pattern);
+    this.#clearCache();
   }
 
   /** Called when a session gains (1) or loses (-1) its peer. */
@@ -115,8 +128,14 @@ export class Subscriptions {
     const node = { pattern, plain: new Set<Subscription>(), groups: undefined, online: 0, stopListening: [] };
     this.#nodes.set(pattern, node);
     this.#trie.set(pattern, node);
-    this.#cache.clear();
+    this.bytes += patternMemoryOf(pattern);
+    this.#clearCache();
     return node;
+  }
+
+  #clearCache(): void {
+    if (this.#cachedBytes > 0) this.#cache.clear();
+    this.#cachedBytes = 0;
   }
 
   #countOnline(node: Node, by: 1 | -1): void {
@@ -135,11 +154,25 @@ export class Subscriptions {
     for (const wanted of [subject, `${subject}.>`]) {
       this.#trie.findCovering(wanted, ({ pattern, value }) => !isHiddenFrom(pattern, subject) && !nodes.add(value));
     }
-    if (this.#cache.size >= CACHED_MAX) this.#cache.clear();
+    if (this.#cachedBytes >= CACHE_BYTES) this.#clearCache();
     const list = [...nodes];
+    this.#cachedBytes += CACHED_BYTES + subject.length + 8 * list.length;
     this.#cache.set(subject, list);
     return list;
   }
+}
+
+/** Returns the most that a new subscription takes in memory. */
+export function memoryOf({ filter, pattern }: Pick<Subscription, "filter" | "pattern">): number {
+  return ownMemoryOf(filter) + patternMemoryOf(pattern);
+}
+
+function ownMemoryOf(filter: string): number {
+  return SUBSCRIPTION_MEMORY + 6 * filter.length;
+}
+
+function patternMemoryOf(pattern: string): number {
+  return PATTERN_MEMORY + LEVEL_MEMORY * tokenCount(pattern);
 }
 
 export function recipientOf(subscription: Subscription, message: MqttMessage): Recipient {
@@ -158,9 +191,12 @@ function isReachable({ qos, session }: Recipient): boolean {
   return qos > 0 || session.peer !== undefined;
 }
 
+/** The result takes over the identifiers of `a`, because a copy for each of many filters would take quadratic time. */
 function merged(a: Recipient, b: Recipient): Recipient {
   const qos = Math.max(a.qos, b.qos) as Qos;
-  return { ...a, qos, retain: a.retain || b.retain, identifiers: [...a.identifiers, ...b.identifiers] };
+  const identifiers = a.identifiers.length === 0 ? b.identifiers : a.identifiers;
+  if (identifiers !== b.identifiers) identifiers.push(...b.identifiers);
+  return { session: a.session, group: a.group, qos, retain: a.retain || b.retain, identifiers, shared: a.shared };
 }
 
 /** Takes turns among the connected members that keep up. Without one, the member with the shortest queue is chosen. */

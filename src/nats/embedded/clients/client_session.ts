@@ -14,7 +14,15 @@ import { withoutRequestInfo } from "../imports/mod.ts";
 import { Message } from "../message.ts";
 import { mapped } from "../readdressed.ts";
 import type { Admission } from "../security/mod.ts";
-import { JETSTREAM_API, NatsSubscription, sidKey, USER_INFO, validLiteral, validSubject } from "../subjects/mod.ts";
+import {
+  JETSTREAM_API,
+  NatsSubscription,
+  NO_MEMORY_TO_SUBSCRIBE,
+  sidKey,
+  USER_INFO,
+  validLiteral,
+  validSubject,
+} from "../subjects/mod.ts";
 import { textMessage } from "../text_message.ts";
 import { mayBeTraced } from "../trace_loader.ts";
 import { Client, type ClientHost } from "./client.ts";
@@ -153,6 +161,10 @@ export class ClientSession extends Client {
     // A second SUB with a live sid changes nothing.
     if (!this.subscriptions.has(sidKey(sid))) {
       if (!validSubject(subject)) return this.sendError("Invalid Subject");
+      if (!this.account.tree.hasSpaceFor(subject, this.server.accountMemory)) {
+        this.server.violations.error(() => `${this} - ${NO_MEMORY_TO_SUBSCRIBE}`);
+        return this.sendError("maximum subscriptions exceeded");
+      }
       const subscription = new NatsSubscription(this, subject, queue, sid);
       this.subscriptions.set(sidKey(sid), subscription);
       this.account.add(subscription);

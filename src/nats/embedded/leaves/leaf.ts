@@ -14,7 +14,7 @@ import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from 
 import { mapped } from "../readdressed.ts";
 import type { Admission } from "../security/mod.ts";
 import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
-import { type Interest, USER_INFO, validSubject } from "../subjects/mod.ts";
+import { type Interest, NO_MEMORY_TO_SUBSCRIBE, USER_INFO, validSubject } from "../subjects/mod.ts";
 import { textMessage } from "../text_message.ts";
 import { hasTraceHeaders, untraced } from "../trace_headers.ts";
 import type { Tracer } from "../trace_loader.ts";
@@ -366,12 +366,22 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
       if (subject === this.board.markOf(account)) return this.foundLoop(account);
       if (!validSubject(subject)) return this.sendError("Invalid Subscription");
       const weight = queue === undefined ? 1 : Number.parseInt(token(parser, 2), 10) || 0;
+      if (!this.#hasMemoryFor(account, subject, queue)) return;
       this.#wanted.add(account, subject, queue, Math.max(weight, 0));
       if (this.#wanted.size > (this.#settings!.userLimits?.maxSubscriptions ?? Infinity)) {
         this.#wanted.remove(account, subject, queue);
         this.sendError("maximum subscriptions exceeded");
       }
     }
+  }
+
+  /** A hub is trusted: its own limit has admitted the interest. */
+  #hasMemoryFor(account: Account, subject: ByteText, queue: ByteText | undefined): boolean {
+    if (this.relation === "hub" || account.tree.hasSpaceFor(subject, this.server.accountMemory)) return true;
+    if (this.#wanted.has(account, subject, queue)) return true;
+    this.server.violations.error(() => `${this} - ${NO_MEMORY_TO_SUBSCRIBE}`);
+    this.sendError("maximum subscriptions exceeded");
+    return false;
   }
 
   /** This server's own interest has come back, so messages would circulate for ever. */

@@ -26,6 +26,7 @@ export class LeafLink implements Connection {
   maxWrite = Infinity;
   readonly #inner: Connection;
   #received = 0;
+  #onInput: ((bytes: number) => void) | undefined;
   #hasIdentified = false;
   /** The encoded bytes that are not decoded yet are `#input[#start, #end)`. */
   #input = new Uint8Array(0);
@@ -46,6 +47,12 @@ export class LeafLink implements Connection {
   /** Includes the bytes of incomplete blocks and WebSocket messages. */
   get receivedBytes(): number {
     return this.#inner.receivedBytes ?? this.#received;
+  }
+
+  /** A WebSocket connection has no S2 stream. */
+  watchInput(listener: ((bytes: number) => void) | undefined): void {
+    this.#onInput = listener;
+    this.#inner.watchInput?.(listener);
   }
 
   /** Begins the S2 stream. No read may be in flight, and the peer must not have sent plain bytes that are unread. */
@@ -108,6 +115,7 @@ export class LeafLink implements Connection {
         if (end > this.#end) break;
         this.#decoded = decodeChunk(this.#input.subarray(this.#start, end));
         this.#start = end;
+        this.#onInput?.(this.#end + this.#decoded.length);
       }
       const count = Math.min(this.#decoded.length, into.length - filled);
       into.set(this.#decoded.subarray(0, count), filled);
@@ -134,6 +142,7 @@ export class LeafLink implements Connection {
     }
     const count = this.#counted(await this.#inner.read(this.#input.subarray(this.#end)));
     this.#end += count;
+    this.#onInput?.(this.#end);
     return count > 0;
   }
 }

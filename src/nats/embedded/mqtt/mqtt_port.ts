@@ -78,6 +78,10 @@ export class MqttPort implements MqttHost, ClientPort {
     return this.options;
   }
 
+  get accountMemory(): number {
+    return this.#deps.server.accountMemory;
+  }
+
   get address(): Address {
     return this.acceptor.address;
   }

@@ -51,6 +51,10 @@ export class PeerInterests {
     account.addRemote(interest);
   }
 
+  has(account: Account, subject: ByteText, queue: ByteText | undefined): boolean {
+    return this.#interests.get(account)?.has(keyOf(subject, queue, "")) === true;
+  }
+
   remove(account: Account, subject: ByteText, queue: ByteText | undefined, kind = ""): void {
     const key = keyOf(subject, queue, kind);
     const own = this.#interests.get(account);

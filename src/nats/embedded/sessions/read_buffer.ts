@@ -17,7 +17,7 @@ export interface BufferSizes {
 /** For client connections, which are many and often idle. */
 export const CLIENT_BUFFERS: BufferSizes = { smallest: SMALL, kept: LARGE };
 /** For connections between servers. */
-export const PEER_BUFFERS: BufferSizes = { smallest: LARGE, kept: 16 * LARGE };
+export const PEER_BUFFERS: BufferSizes = { first: SMALL, smallest: LARGE, kept: 16 * LARGE };
 
 /** The memory of the last large frame, until it is collected. Clearing new memory for each costs as much as a copy. */
 let spare: WeakRef<ArrayBufferLike> | undefined;

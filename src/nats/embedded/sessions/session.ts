@@ -42,9 +42,6 @@ export abstract class Session<Host extends SessionHost = SessionHost> extends Tr
   /** Handles one frame completely. Returns `false` if the session must wait or has closed. */
   abstract frame(parser: FrameParser): boolean;
 
-  /** Whether the peer has yet to authenticate. */
-  protected abstract get isUnauthenticated(): boolean;
-
   /** Closes a session whose credentials are refused. */
   abstract refuse(): void;
 

@@ -3,12 +3,14 @@
  * lagging consumers, counts its traffic, and closes it.
  */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
+import type { LimitedLog } from "../../../ports/limited_log.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
 import type { Limits } from "../embedded_nats_options.ts";
 import { caughtUp, type Consumer, drain, Outbox, readyInTime, type Slabs, type Turn } from "../output/mod.ts";
 import type { CloseQueue } from "./close_queue.ts";
+import type { LoginBuffers, LoginHolder } from "./login_buffers.ts";
 import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
 import { ReadBudget, yieldToInput } from "../../../ports/time_slices.ts";
 
@@ -30,14 +32,18 @@ export interface SessionHost {
   readonly limits: Limits;
   readonly clock: Clock;
   readonly log: Log;
+  readonly violations: LimitedLog;
   readonly turn: Turn;
   readonly slabs: Slabs;
   readonly closes: CloseQueue;
+  readonly loginBuffers: LoginBuffers;
+  /** The bytes that the subscriptions of one account may take. */
+  readonly accountMemory: number;
   /** Returns a random delay of at most `upTo`, for the first ping. */
   spread(upTo: Millis): Millis;
 }
 
-export abstract class Transport<Host extends SessionHost = SessionHost> implements Consumer {
+export abstract class Transport<Host extends SessionHost = SessionHost> implements Consumer, LoginHolder {
   readonly id: number;
   readonly server: Host;
   readonly connection: Connection;
@@ -68,6 +74,8 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   #spoke = false;
   /** The changes of interest in the current read. */
   #changes = 0;
+  /** Until the login: the bytes that the read buffer, and the connection below it, hold. */
+  #beforeLogin: { own: number; below: number } | undefined;
 
   constructor(id: number, connection: Connection, server: Host, buffers: BufferSizes) {
     const { clock, slabs } = server;
@@ -91,6 +99,9 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
 
   /** The length of the incomplete frame at which {@link parse} has stopped, as far as it is known. */
   protected abstract get frameLength(): number;
+
+  /** Whether the peer has yet to authenticate. */
+  protected abstract get isUnauthenticated(): boolean;
 
   /** Whether the peer may still be sending, such as a message that is too large. */
   protected abstract get isOverrun(): boolean;
@@ -145,6 +156,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     const { clock } = this.server;
     const buffer = new ReadBuffer(this.#buffers);
     const budget = new ReadBudget(clock);
+    if (this.isUnauthenticated) this.#countUntilLogin();
     try {
       while (!this.#closed) {
         const count = await this.connection.read(buffer.free);
@@ -164,6 +176,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         this.#spoke = false;
         this.#changes = 0;
         buffer.consume(used, count, this.frameLength);
+        if (this.#beforeLogin !== undefined) this.#countInput(buffer);
         if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
         if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
         if (budget.spend(count, begun)) await budget.pause();
@@ -173,6 +186,29 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
       if (error.code === "EPROTO") return this.closeForViolation(error.message);
       this.#inputEnded(error.code === "ECONNRESET" || error.code === "EPIPE" ? "Client Closed" : "Read Error");
     }
+  }
+
+  #countUntilLogin(): void {
+    const held = this.#beforeLogin = { own: 0, below: 0 };
+    this.connection.watchInput?.((bytes) => this.server.loginBuffers.hold(this, held.own + (held.below = bytes)));
+  }
+
+  #countInput({ bytes }: ReadBuffer): void {
+    const held = this.#beforeLogin;
+    if (held === undefined || !this.isUnauthenticated) this.#stopCounting();
+    else this.server.loginBuffers.hold(this, (held.own = bytes.length) + held.below);
+  }
+
+  #stopCounting(): void {
+    if (this.#beforeLogin === undefined) return;
+    this.#beforeLogin = undefined;
+    this.connection.watchInput?.(undefined);
+    this.server.loginBuffers.release(this);
+  }
+
+  evict(why: string): void {
+    this.server.violations.error(() => `${this} - ${why}`);
+    this.close("Authentication Timeout");
   }
 
   #inputEnded(reason: string): void {
@@ -239,6 +275,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     if (this.#closed) return;
     this.#closed = true;
     this.#cancelLastInput?.();
+    this.#stopCounting();
     this.stopTimers();
     this.left(reason);
     if (flush && this.outbox.pending > 0) this.#part();

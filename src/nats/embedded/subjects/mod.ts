@@ -23,6 +23,7 @@ export {
   hasWhitespace,
   type Match,
   type MatchedGroup,
+  NO_MEMORY_TO_SUBSCRIBE,
   type Place,
   SubjectTree,
   validLiteral,

@@ -100,6 +100,10 @@ const MAX_IDLE_LENGTH = 128;
 const NODE_BYTES = 112;
 const INTEREST_BYTES = 320;
 
+/** For the log, if {@link SubjectTree.hasSpaceFor} denies a subscription. */
+export const NO_MEMORY_TO_SUBSCRIBE =
+  "the account's subscriptions have reached their memory limit: remove some, or give the server more memory";
+
 export class SubjectTree<Local extends Interest, Route> {
   readonly #root = new Node(undefined, "");
   readonly #versions = new Int32Array(VERSION_SLOTS);

@@ -202,3 +202,14 @@ Deno.test("SubjectTree: the cost of a publish does not grow with unrelated subsc
   const [few, many] = costs as [number, number];
   assert.ok(many < 5 * few + 100, `100,000 matches took ${few} ms beside few subscriptions, ${many} ms beside many`);
 });
+
+Deno.test("SubjectTree matches at any depth, and frees the memory of what it removes", () => {
+  const tree = new SubjectTree<Options, string>();
+  const [literal, wild] = ["a.", "*."].map((level) => level.repeat(50_000));
+  const interests = [new Options(`${literal}x`), new Options(`${wild}x`)];
+  for (const each of interests) tree.insert(each);
+  assert.equal(tree.match(utf8(`${literal}x`)).locals.length, 2);
+  assert.equal(tree.hasSpaceFor(utf8("a"), 10_000_000), false);
+  for (const each of interests) tree.remove(each);
+  assert.equal(tree.hasSpaceFor(utf8("a"), 500), true);
+});

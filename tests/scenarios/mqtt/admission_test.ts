@@ -1,0 +1,146 @@
+import assert from "node:assert/strict";
+import { Router } from "../../../src/server/mqtt/router.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
+import { type MqttWire, PERSISTENT } from "../../support/mqtt_wire.ts";
+
+const LIMIT = 100 * 1024;
+/** The reserve for connections, and that for published wills. */
+const RESERVES = 2 * 32 * 1024;
+const LIMITED = {
+  config: `accounts { A { jetstream { max_file: ${LIMIT} }, users: [{ user: a, password: a }] } }\nno_auth_user: a`,
+};
+const SMALL_SERVER = { memory: 64 * 1024 * 1024 };
+
+const will = (topic: string, more: object = {}) => ({ will: { topic, payload: "x".repeat(900), qos: 1, ...more } });
+const attempt = (site: MqttSite, id: string, more: object = {}) => site.leader!.tryConnect(id, more);
+
+async function assertNearLimit(site: MqttSite): Promise<void> {
+  await site.sleep(100);
+  const { storage } = await (await site.leader!.nats()).api("INFO");
+  assert.ok(storage > LIMIT * 0.9 && storage <= LIMIT + RESERVES, `${storage} bytes`);
+}
+
+async function fill(publisher: MqttWire, topic: string): Promise<number> {
+  let accepted = 0;
+  for (const size of [10_000, 1]) while (await publisher.publish(topic, "x".repeat(size)) === 0) accepted++;
+  return accepted;
+}
+
+const WAYS: Record<string, (site: MqttSite, i: number) => Promise<unknown>> = {
+  "retained wills": async (site, i) => (await attempt(site, `${i}`, will(`status/${i}`, { retain: true }))).drop(),
+  "queued wills": async (site, i) => (await attempt(site, `${i}`, will("queued"))).drop(),
+  "armed wills": (site, i) => attempt(site, `${i}`, will("other")),
+  "delayed wills": async (site, i) => {
+    const delayed = will("other", { properties: { willDelayInterval: 9_999 } });
+    (await attempt(site, `${i}`, { ...PERSISTENT, ...delayed })).drop();
+  },
+  "sessions": async (site, i) => (await attempt(site, `${i}`.padEnd(800), PERSISTENT)).drop(),
+  "connections": (site, i) => attempt(site, `${i}`.padEnd(800)),
+};
+
+for (const [what, store] of Object.entries(WAYS)) {
+  siteTest(`${what} stay near the storage limit, also after a restart`, LIMITED, async (site) => {
+    const reader = await site.connect("reader", PERSISTENT);
+    await reader.subscribe("queued");
+    await reader.disconnect();
+    for (let i = 0; i < 400; i++) {
+      if (i === 200) await site.leader!.restart();
+      await store(site, i);
+    }
+    await assertNearLimit(site);
+    assert.equal((await site.connect("reader", PERSISTENT)).connack.sessionPresent, true);
+  });
+}
+
+siteTest("sessions that resume with wills stay near the storage limit", LIMITED, async (site) => {
+  for (let i = 0; i < 200; i++) await (await site.connect(`${i}`, PERSISTENT)).disconnect();
+  for (let i = 0; i < 200; i++) await attempt(site, `${i}`, { ...PERSISTENT, ...will("w") });
+  await assertNearLimit(site);
+});
+
+siteTest(
+  "at the storage limit a client resumes with a large will, subscribes again and drains",
+  LIMITED,
+  async (site) => {
+    const first = await site.connect("sub", PERSISTENT);
+    await first.subscribe("a");
+    await first.disconnect();
+    const accepted = await fill(await site.connect("pub"), "a");
+    assert.equal((await attempt(site, "new".repeat(99), PERSISTENT)).connack.reasonCode, 0x97);
+    for (let i = 0; i < 50; i++) await attempt(site, `${i}`, will("w"));
+    const second = await site.connect("sub", { ...PERSISTENT, ...will("w", { payload: "x".repeat(60_000) }) });
+    assert.deepEqual([await second.subscribe("a"), await second.subscribe("b")], [[1], [0x97]]);
+    assert.equal((await second.drain()).length, accepted);
+  },
+);
+
+siteTest(
+  "at the storage limit a will is queued and retained, and far above it sent with QoS 0",
+  LIMITED,
+  async (site) => {
+    const [absent, live] = [await site.connect("absent", PERSISTENT), await site.connect("live")];
+    await absent.subscribe("#");
+    await absent.disconnect();
+    await live.subscribe("status");
+    const device = () => site.connect("device", will("status", { retain: true }));
+    const first = await device();
+    await fill(live, "a");
+    first.drop();
+    assert.equal((await live.receive()).qos, 1);
+    let last;
+    do (await device()).drop(); while ((last = await live.receive()).qos === 1);
+    assert.equal(last.topic, "status");
+    assert.equal(site.leader!.log.count(/the will on "status" is sent with QoS 0: resource limits/), 1);
+    assert.equal(site.leader!.log.count(/is not retained/), 0);
+  },
+);
+
+siteTest(
+  "filters have a memory limit, which a restart does not apply to stored ones",
+  { memory: 2 ** 27 },
+  async (site) => {
+    const filter = (i: number) => `${i}/${"a/".repeat(1_400)}#`;
+    const client = await site.connect("a", PERSISTENT);
+    let count = 0;
+    while ((await client.subscribe(filter(count)))[0] === 1) count++;
+    assert.ok(count > 40 && count < 80, `${count} filters`);
+    assert.equal(site.leader!.log.count(/have reached 21 MB of memory/), 1);
+    client.send({ cmd: "unsubscribe", messageId: client.newId(), unsubscriptions: [filter(0)] });
+    assert.deepEqual(await client.subscribe(filter(count)), [1]);
+    await client.disconnect();
+    site.options = SMALL_SERVER;
+    await site.leader!.restart();
+    const resumed = await site.connect("a", PERSISTENT);
+    assert.equal(await site.leader!.metric("nss_mqtt_subscriptions"), count);
+    assert.equal(await resumed.publish(filter(count).replace("#", "x"), "1"), 0);
+    assert.equal((await resumed.drain()).length, 1);
+  },
+);
+
+siteTest("the wills of absent clients have a memory limit", SMALL_SERVER, async (site) => {
+  const large = { ...PERSISTENT, ...will("w", { payload: "x".repeat(65_000), properties: { willDelayInterval: 60 } }) };
+  let count = 0;
+  for (let client; (client = await attempt(site, `${count}`, large)).connack.reasonCode === 0; count++) client.drop();
+  assert.ok(count > 100 && count < 130, `${count} wills`);
+  await site.connect("0", large);
+  await site.sleep(61_000);
+  await site.connect("new", large);
+});
+
+siteTest("a request that makes the broker fail does not do so in a loop", {}, async (site) => {
+  const { route } = Router.prototype;
+  let failures = 0;
+  Router.prototype.route = function (message, ...rest) {
+    if (message.subject === "planted.bug") assert.fail(`failure ${++failures}`);
+    return route.call(this, message, ...rest);
+  };
+  try {
+    const [cause, other] = [await site.connect("cause"), await site.connect("other")];
+    await assert.rejects(cause.publish("planted/bug", "x"), /has ended before puback/);
+    assert.equal(await other.publish("a", "x"), 0);
+    await site.sleep(10_000);
+    assert.equal(failures, 2);
+  } finally {
+    Router.prototype.route = route;
+  }
+});
