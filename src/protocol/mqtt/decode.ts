@@ -1,6 +1,6 @@
 /** Decodes the packets that a client sends. */
 import type { Offset } from "../units.ts";
-import { BadPacket, FieldReader, malformed, NOTHING, textOf, violation } from "./fields.ts";
+import { BadPacket, FieldReader, malformed, NOTHING, textOf, tooMany, violation } from "./fields.ts";
 import {
   type AckPacket,
   type ConnectPacket,
@@ -19,6 +19,9 @@ import { FORWARDED, NO_PROPERTIES, numberIn, type Properties, Property, readProp
 
 /** A Mosquitto bridge sets this bit of the protocol level. */
 const BRIDGE_BIT = 0x80;
+
+/** Per packet. */
+const FILTERS_MAX = 10_000;
 
 const OF_CONNECT = [
   Property.sessionExpiry,
@@ -115,7 +118,7 @@ function qosOf(bits: number): Qos {
 function readList<T>(reader: FieldReader, read: () => T): T[] {
   if (reader.isDone) violation("the packet has no topic filter");
   const list: T[] = [];
-  while (!reader.isDone) list.push(read());
+  while (!reader.isDone) if (list.push(read()) > FILTERS_MAX) tooMany(FILTERS_MAX, "topic filters");
   return list;
 }
 

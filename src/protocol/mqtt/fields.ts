@@ -19,6 +19,10 @@ export function violation(message: string): never {
   throw new BadPacket(Reason.protocolError, message);
 }
 
+export function tooMany(limit: number, what: string): never {
+  throw new BadPacket(Reason.quotaExceeded, `a packet has more than ${limit} ${what}: send fewer`);
+}
+
 export const NOTHING: Uint8Array = new Uint8Array(0);
 
 /** A byte order mark is part of an MQTT string. */

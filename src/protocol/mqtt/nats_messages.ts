@@ -3,7 +3,8 @@
  * subject, and three other properties have a header each.
  */
 import { Buffer } from "node:buffer";
-import { base64Of } from "../bytes.ts";
+import { base64Of, copyBytes, joined, sameBytes } from "../bytes.ts";
+import type { Offset } from "../units.ts";
 import { isText, NOTHING, textOf } from "./fields.ts";
 import {
   encodeProperties,
@@ -26,8 +27,17 @@ const VOUCHED = /^\s*Nats-Request-Info\s*$/i;
 const FIELD_MAX = 0xffff;
 /** A longer reply subject would not fit into a default control line. */
 export const REPLY_MAX = 1_024;
+const LF = 10;
+const COLON = 58;
 
 const encoder = new TextEncoder();
+
+/** The headers that stand for a property other than a user property. */
+const OWN_HEADERS = [
+  { name: encoder.encode(CONTENT_TYPE), id: Property.contentType },
+  { name: encoder.encode(CORRELATION_DATA), id: Property.correlationData },
+  { name: encoder.encode(PAYLOAD_FORMAT), id: Property.payloadFormat },
+];
 
 /** What a NATS message has besides its subject and payload. Both may be empty. */
 export interface NatsParts {
@@ -71,32 +81,54 @@ export function responseSubjectOf(properties: Uint8Array): string | undefined {
   }
 }
 
-/** Returns the encoded properties of a NATS message. Headers that are no MQTT strings are left out. */
+/**
+ * Returns the encoded properties of a NATS message. Headers that are no MQTT strings are left out. A message can have
+ * hundreds of thousands, so they are copied as bytes.
+ */
 export function fromNats({ reply, headers }: NatsParts): Uint8Array {
   if (reply === "" && headers.length === 0) return NOTHING;
   const single = new Map<PropertyId, PropertyValue | undefined>();
-  const pairs: (readonly [PropertyId, PropertyValue])[] = [];
   if (reply !== "" && !isReservedSubject(reply)) single.set(Property.responseTopic, topicOfSubject(reply));
-  for (const line of linesOf(headers)) {
-    const colon = line.indexOf(":");
-    if (colon <= 0) continue;
-    const [name, value] = [line.slice(0, colon), line.slice(colon + 1).trim()];
-    if (name === CONTENT_TYPE) single.set(Property.contentType, value);
-    else if (name === CORRELATION_DATA) single.set(Property.correlationData, Buffer.from(value, "base64"));
-    else if (name === PAYLOAD_FORMAT) single.set(Property.payloadFormat, Number(value === "1"));
-    else pairs.push([Property.userProperty, [name, value]]);
-  }
-  return encodeProperties([...single, ...pairs]);
-}
-
-/** Yields the lines after the status line. */
-function* linesOf(headers: Uint8Array): Iterable<string> {
+  const isAllText = isText(headers);
+  const values = new Map<PropertyId, readonly [start: Offset, end: Offset]>();
+  // The shortest line has three bytes, and its property six.
+  const pairs = new Uint8Array(2 * headers.length);
+  let length = 0;
   for (
-    let start = headers.indexOf(10) + 1, end;
-    start > 0 && (end = headers.indexOf(10, start)) >= 0;
+    let start = headers.indexOf(LF) + 1, end;
+    start > 0 && (end = headers.indexOf(LF, start)) >= 0;
     start = end + 1
   ) {
-    const line = headers.subarray(start, end);
-    if (line.length <= FIELD_MAX && isText(line)) yield textOf(line);
+    let colon = start;
+    while (colon < end && headers[colon] !== COLON) colon++;
+    if (colon === start || colon === end || end - start > FIELD_MAX) continue;
+    if (!isAllText && !isText(headers.subarray(start, end))) continue;
+    let [from, to] = [colon + 1, end];
+    while (from < to && isBlank(headers[from])) from++;
+    while (from < to && isBlank(headers[to - 1])) to--;
+    const own = OWN_HEADERS.find(({ name }) => sameBytes(name, 0, name.length, headers, start, colon));
+    if (own !== undefined) values.set(own.id, [from, to]);
+    else {
+      pairs[length] = Property.userProperty;
+      length = putField(headers, from, to, pairs, putField(headers, start, colon, pairs, length + 1));
+    }
   }
+  for (const [id, [from, to]] of values) single.set(id, valueOf(id, textOf(headers.subarray(from, to))));
+  return joined([encodeProperties([...single]), pairs.subarray(0, length)]);
+}
+
+function valueOf(id: PropertyId, text: string): PropertyValue {
+  if (id === Property.correlationData) return Buffer.from(text, "base64");
+  return id === Property.payloadFormat ? Number(text === "1") : text;
+}
+
+function isBlank(byte = 0): boolean {
+  return byte === 32 || (byte >= 9 && byte <= 13);
+}
+
+/** Writes `from[start, end)` with its length, and returns the offset after it. */
+function putField(from: Uint8Array, start: Offset, end: Offset, into: Uint8Array, at: Offset): Offset {
+  into[at] = (end - start) >> 8;
+  into[at + 1] = end - start;
+  return copyBytes(from, start, end, into, at + 2);
 }

@@ -1,6 +1,6 @@
 /** The properties of MQTT 5. */
 import { joined } from "../bytes.ts";
-import { FieldReader, malformed, NOTHING, prefixed, varintBytes, violation } from "./fields.ts";
+import { FieldReader, malformed, NOTHING, prefixed, tooMany, varintBytes, violation } from "./fields.ts";
 
 export const Property = {
   payloadFormat: 0x01,
@@ -66,6 +66,9 @@ export const FORWARDED: readonly number[] = [
   Property.userProperty,
 ];
 
+/** Per packet. It does not apply to stored messages, nor to the headers of NATS messages. */
+const PROPERTIES_MAX = 10_000;
+
 /** The properties of one packet. */
 export interface Properties {
   /** Without the user properties. */
@@ -83,7 +86,8 @@ export function readProperties(packet: FieldReader, allowed: readonly number[]):
   const values = new Map<number, PropertyValue>();
   const forwarded = new Uint8Array(reader.end);
   let length = 0;
-  while (!reader.isDone) {
+  for (let count = 1; !reader.isDone; count++) {
+    if (count > PROPERTIES_MAX) tooMany(PROPERTIES_MAX, "properties");
     const start = reader.at;
     const id = reader.byte();
     if (id !== Property.userProperty && !allowed.includes(id)) malformed(`property ${id} is invalid in this packet`);
@@ -121,7 +125,7 @@ export function withoutUserProperties(bytes: Uint8Array, names: RegExp): Uint8Ar
 
 /** Throws BadPacket unless the bytes are encoded properties. */
 export function checkProperties(bytes: Uint8Array): void {
-  if (bytes.length > 0) Array.from(propertiesIn(bytes));
+  for (const reader = new FieldReader(bytes); !reader.isDone;) readValue(reader, reader.byte());
 }
 
 function readValue(reader: FieldReader, id: number): PropertyValue {

@@ -6,11 +6,15 @@
 
 const UNSAFE = /^[*>]$|[^!-~\u0080-\uffff]|\./g;
 const ESCAPED = /\/(\/|[0-9A-F]{2})/g;
+/** Topics and filters without any of this differ from their subjects only in the separator and the wildcards. */
+const IRREGULAR = /^\/|\/\/|\/$|[*>.]|[^!-~\u0080-\uffff]/;
+const MISPLACED_WILDCARD = /[^/][+#]|\+[^/]|#[^]/;
 const SHARE = "$share/";
 const RESERVED = /^(\$(SYS|JS|JSC|NRG|MQTT\w*)|_STAN|_GR_)(\.|$)/;
 
 function tokenOf(level: string): string {
   if (level === "") return "/";
+  if (level.search(UNSAFE) < 0) return level;
   return level.replace(
     UNSAFE,
     (char) => char === "." ? "//" : `/${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`,
@@ -19,17 +23,19 @@ function tokenOf(level: string): string {
 
 function levelOf(token: string): string {
   if (token === "/") return "";
+  if (!token.includes("/")) return token;
   return token.replace(ESCAPED, (_, code: string) => code === "/" ? "." : String.fromCharCode(parseInt(code, 16)));
 }
 
 /** Returns `undefined` for a text that is no topic name. */
 export function subjectOfTopic(topic: string): string | undefined {
-  return /^$|[+#\0]/.test(topic) ? undefined : topic.split("/").map(tokenOf).join(".");
+  if (/^$|[+#\0]/.test(topic)) return undefined;
+  return IRREGULAR.test(topic) ? topic.split("/").map(tokenOf).join(".") : topic.replaceAll("/", ".");
 }
 
 /** Returns `undefined` for a subject that no topic maps to, such as `a+b` or `a/b`. */
 export function topicOfSubject(subject: string): string | undefined {
-  const topic = subject.split(".").map(levelOf).join("/");
+  const topic = subject.includes("/") ? subject.split(".").map(levelOf).join("/") : subject.replaceAll(".", "/");
   return subjectOfTopic(topic) === subject ? topic : undefined;
 }
 
@@ -47,16 +53,11 @@ export interface TopicFilter {
 
 /** Returns `undefined` for an invalid filter. */
 export function parseFilter(filter: string): TopicFilter | undefined {
-  const levels = filter.split("/");
-  const isShared = filter.startsWith(SHARE);
-  const [, group = ""] = isShared ? levels.splice(0, 2) : [];
-  if (levels.join("/") === "" || (isShared && /^$|[+#]/.test(group))) return undefined;
-  const isValid = levels.every((level, i) =>
-    level === "+" || (level === "#" && i === levels.length - 1) || !/[+#]/.test(level)
-  );
-  if (!isValid) return undefined;
-  const pattern = levels.map((level) => level === "+" ? "*" : level === "#" ? ">" : tokenOf(level)).join(".");
-  return { pattern, group: isShared ? tokenOf(group) : "" };
+  const [prefix = "", group] = filter.startsWith(SHARE) ? /^\$share\/([^/+#]+)\//.exec(filter) ?? [filter] : [];
+  const levels = filter.slice(prefix.length);
+  if (levels === "" || MISPLACED_WILDCARD.test(levels)) return undefined;
+  const tokens = IRREGULAR.test(levels) ? levels.split("/").map(tokenOf).join(".") : levels.replaceAll("/", ".");
+  return { pattern: tokens.replaceAll("+", "*").replace("#", ">"), group: group === undefined ? "" : tokenOf(group) };
 }
 
 /** Returns the NATS patterns that together match what a filter's pattern does. */

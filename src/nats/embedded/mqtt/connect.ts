@@ -5,6 +5,11 @@ import { RECEIVE_MAXIMUM, TOPIC_ALIAS_MAXIMUM } from "./established.ts";
 import { NO_QOS_2 } from "./publishes.ts";
 import type { Refusal } from "./rights.ts";
 
+/** The most that the remaining length of a packet can say. Some clients reject a larger limit. */
+const PACKET_MAX = 268_435_455;
+/** What the headers of a message may take beyond its properties: their names, a message id, and some Base64. */
+const HEADER_ALLOWANCE = 256;
+
 /** Returns why the CONNECT is refused whoever has sent it. */
 export function connectRefusal(packet: ConnectPacket, options: MqttOptions): Refusal | undefined {
   const { version, clientId, cleanStart, will } = packet;
@@ -27,6 +32,11 @@ export function sessionExpiryOf(wanted: number, { maxSessionExpiry }: MqttOption
   return Math.min(wanted, maxSessionExpiry || Infinity);
 }
 
+/** `max_payload` applies to a message with its headers. */
+function packetSizeOf(maxPayload: number): number {
+  return Math.min(PACKET_MAX, Math.max(1, maxPayload - HEADER_ALLOWANCE, Math.floor(maxPayload / 2)));
+}
+
 /** What CONNACK tells an MQTT 5 client. Retained messages, wildcards, identifiers and sharing are available by default. */
 export function connackProperties(
   packet: ConnectPacket,
@@ -40,7 +50,7 @@ export function connackProperties(
     [Property.sessionExpiry, unless(sessionExpiryOf(packet.sessionExpiry, options), packet.sessionExpiry)],
     [Property.receiveMaximum, RECEIVE_MAXIMUM],
     [Property.topicAliasMaximum, TOPIC_ALIAS_MAXIMUM],
-    [Property.maximumPacketSize, Math.max(1, maxPayload)],
+    [Property.maximumPacketSize, packetSizeOf(maxPayload)],
     [Property.maximumQos, options.rejectsQos2 ? 1 : undefined],
   ];
 }

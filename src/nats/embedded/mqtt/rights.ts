@@ -47,8 +47,11 @@ export function admitMessage(user: User, names: Names, name: Name, content: Cont
   const { qos, retain, lifetime } = content;
   const properties = withoutVouched(content.properties);
   const message = { subject: mapped.subject, payload: content.payload.slice(), properties, qos, retain, lifetime };
+  // A packet within the announced size must not end the connection, even if its properties grow as headers.
   return fits(message, user.limits.maxPayload) ? message : refusal(
-    Reason.tooLarge,
+    properties.length + message.payload.length > user.limits.maxPayload
+      ? Reason.tooLarge
+      : Reason.implementationSpecific,
     name,
     `has a message of more than ${user.limits.maxPayload} bytes with its headers: raise max_payload`,
   );
