@@ -1,0 +1,129 @@
+/** Extreme input for the parsers of clients, WebSocket, routes and leaf connections. */
+import { deflateRawSync } from "node:zlib";
+import { Buffer } from "node:buffer";
+import { peerConnect, peerInfo } from "../raw_route_peer.ts";
+import type { Shape, Target, Wire } from "./target.ts";
+import { deep, headerBlocks, MAX_PAYLOAD, near, overlapping, times, withHeaders } from "./texts.ts";
+
+const LOGIN = { user: "a", pass: "a" };
+const UPGRADE =
+  "GET / HTTP/1.1\r\nHost: h\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n" +
+  "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
+const DEFLATE = "Sec-WebSocket-Extensions: permessage-deflate\r\n";
+
+/** The head of a WebSocket frame whose mask changes nothing. */
+function frameHead(first: number, length: number): Buffer {
+  const head = Buffer.from([first, 0x80 | 127, ...times(12, () => 0)]);
+  head.writeUint32BE(length, 6);
+  return head;
+}
+
+function webSocket(target: Target, fields = ""): Promise<Wire> {
+  return target.dial("webSocket").ask("\r\n\r\n", `${UPGRADE}${fields}\r\n`);
+}
+
+function leaf(target: Target): Promise<Wire> {
+  return target.dial("leaf").flush(`CONNECT ${JSON.stringify({ ...LOGIN, name: "leaf", headers: true })}\r\n`);
+}
+
+function route(target: Target): Promise<Wire> {
+  return target.dial("route").flush(peerConnect(LOGIN), peerInfo());
+}
+
+export const NATS_SHAPES: Record<string, Shape> = {
+  "NATS: deep subscriptions": async (target, random) => {
+    const length = near(target.maxControlLine - 16, random);
+    const level = random.pick(["a.", "*."]);
+    const wire = await target.nats();
+    await wire.flush(...times(8e6 / length, (i) => `SUB ${deep(i, length, level)} ${i}\r\n`));
+    await wire.flush(...times(8e6 / length, (i) => `PUB ${deep(i >> 1, length)} 0\r\n\r\n`));
+  },
+  "NATS: many subscriptions": async (target, random) => {
+    const queue = random.pick([() => "", (i: number) => `q${i}`]);
+    await (await target.nats()).flush(times(300_000, (i) => `SUB s.${i} ${queue(i)} ${i}\r\n`).join(""));
+  },
+  "NATS: long subscription ids": async (target) => {
+    await (await target.nats()).flush(...times(20_000, (i) => `SUB s ${`${i}`.padEnd(4_000, "x")}\r\n`));
+  },
+  "NATS: overlapping queue groups": async (target) => {
+    const wire = await target.nats();
+    await wire.flush(...overlapping(13, "*", ".").map((each, i) => `SUB ${each} q${i} ${i}\r\n`));
+    await wire.flush(`PUB ${times(13, () => "a").join(".")} 0\r\n\r\n`);
+  },
+  "NATS: many headers, traced and across accounts": async (target, random) => {
+    const [wire, service] = [await target.nats(), await target.nats("b")];
+    await service.flush("SUB ask 1\r\n");
+    const first = random.pick(["Uber-Trace-Id: 1:2:3:1\r\n", "Nats-Trace-Dest: t\r\n", "traceparent: 00-1-2-01\r\n"]);
+    for (const block of headerBlocks(MAX_PAYLOAD, first)) await wire.flush(withHeaders("HPUB ask reply", block));
+  },
+  "NATS: lines and messages at their limits": async (target, random) => {
+    for (const past of [0, 1]) {
+      const length = target.maxControlLine + past;
+      for (const filler of [" ", "[", "a "]) {
+        await target.dial("nats").flush(`CONNECT ${filler.repeat(length).slice(0, length)}\r\n`);
+      }
+      const size = near(MAX_PAYLOAD, random);
+      await (await target.nats()).flush(`PUB a ${size}\r\n`, new Uint8Array(size), "\r\n");
+      await (await target.nats()).flush(`PUB ${"a ".repeat(length / 2)}\r\n`);
+    }
+  },
+  "WebSocket: incomplete requests": async (target) => {
+    const request = Buffer.from(UPGRADE + "a:b\r\n".repeat(13_000));
+    for (let i = 0; i < 20; i++) await Promise.all(times(50, () => target.dial("webSocket").send(request)));
+  },
+  "WebSocket: many fields": async (target, random) => {
+    const fields = random.pick([
+      "a:b\r\n".repeat(13_000),
+      `Cookie: ${"a=b;".repeat(16_000)}\r\n`,
+      DEFLATE.repeat(1_300),
+    ]);
+    for (let i = 0; i < 20; i++) await webSocket(target, fields);
+  },
+  "WebSocket: incomplete frames before the login": (target) => {
+    const bytes = new Uint8Array(8 * MAX_PAYLOAD);
+    return Promise.all(times(30, async () => (await webSocket(target)).send(frameHead(0x82, bytes.length + 1), bytes)));
+  },
+  "WebSocket: compressed fragments before the login": async (target) => {
+    for (const size of [MAX_PAYLOAD, 16 * MAX_PAYLOAD]) {
+      const block = deflateRawSync(new Uint8Array(size), { finishFlush: 2 });
+      // The reply to a ping frame shows that the fragment has been inflated.
+      const frames = [frameHead(0x42, block.length), block, Buffer.from([0x89, 0x80, 0, 0, 0, 0])];
+      await Promise.all(times(150, async () => (await webSocket(target, DEFLATE)).ask("\x8a", ...frames)));
+    }
+  },
+  "WebSocket: tiny fragments": async (target) => {
+    const connect = `CONNECT ${JSON.stringify(LOGIN)}\r\nPING\r\n`;
+    const wire = await (await webSocket(target)).ask("PONG", frameHead(0x82, connect.length), connect);
+    await wire.ask("PONG", frameHead(2, 0), "\0\x81\0\0\0\0\n".repeat(1_000_000), frameHead(0x80, 6), "PING\r\n");
+  },
+  "routes and leaf nodes: long lines before the login": async (target) => {
+    const line = Buffer.from(`CONNECT ${"[".repeat(250_000)}`);
+    for (const port of ["route", "leaf"] as const) {
+      for (let i = 0; i < 8; i++) await Promise.all(times(50, () => target.dial(port).send(line)));
+    }
+  },
+  "leaf nodes: large compressed blocks before the login": async (target) => {
+    const block = new Uint8Array(4_000_000);
+    const info = `INFO ${JSON.stringify({ server_id: "leaf", compression: "s2_fast" })}\r\n`;
+    await Promise.all(times(40, async () => {
+      const wire = await target.dial("leaf").ask("\r\n");
+      await (await wire.ask("S2sTwO", info)).send("\x01\0\0\x40", block);
+    }));
+  },
+  "leaf nodes: deep interest and many queue names": async (target, random) => {
+    const wire = await leaf(target);
+    const length = random.pick([4_000, 100_000, MAX_PAYLOAD - 16]);
+    await wire.flush(...times(8e6 / length, (i) => `LS+ ${deep(i, length)}\r\n`));
+    await wire.flush(`LMSG ${deep(0, length)} 0\r\n\r\n`, `LMSG a | ${"q ".repeat(500_000)}0\r\n\r\n`);
+    for (const block of headerBlocks(MAX_PAYLOAD, "Nats-Trace-Dest: t\r\n")) {
+      await wire.flush(withHeaders("HMSG a", block));
+    }
+  },
+  "routes: deep interest, many queue names and many headers": async (target) => {
+    const wire = await route(target);
+    await wire.flush(`RS+ A ${deep(0, 100_000)}\r\n`, `RMSG A ${deep(0, 100_000)} 0\r\n\r\n`);
+    await wire.flush(`RMSG A a | ${"q ".repeat(500_000)}0\r\n\r\n`);
+    for (const block of headerBlocks(MAX_PAYLOAD)) await wire.flush(withHeaders("HMSG A a", block));
+    await wire.flush(peerInfo({ connect_urls: times(50_000, (i) => `127.0.0.1:${i}`) }));
+  },
+};

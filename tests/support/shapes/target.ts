@@ -1,0 +1,158 @@
+/** A server process with every port and 128 MB of memory, and the connections that send it extreme input. */
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import net from "node:net";
+import { canLimitMemory, limited, removeGroupOf } from "../control_group.ts";
+import { deadline } from "../deadline.ts";
+import type { SeededRandom } from "../seeded_random.ts";
+import { serverCommand, ServerProcess } from "../server_process.ts";
+
+const MEMORY_MB = 128;
+const LISTENING = {
+  nats: /Listening for client connections on .*:(\d+)$/,
+  mqtt: /Listening for MQTT clients on .*:(\d+)$/,
+  webSocket: /Listening for websocket clients on .*:(\d+)$/,
+  route: /Listening for route connections on .*:(\d+)$/,
+  leaf: /Listening for leafnode connections on .*:(\d+)$/,
+};
+
+export type Port = keyof typeof LISTENING;
+export type Bytes = string | Uint8Array;
+/** Sends one kind of input, and resolves when the server has handled or refused it. */
+export type Shape = (target: Target, random: SeededRandom) => Promise<unknown>;
+
+/** Logins may take long, so that no timeout frees their memory. */
+function configOf(maxControlLine: number): string {
+  const login = "authorization { user: a, password: a, timeout: 60";
+  return `
+    listen: "127.0.0.1:-1", server_name: s, max_control_line: ${maxControlLine}, authorization { timeout: 60 }
+    jetstream { store_dir: data }
+    mqtt { listen: "127.0.0.1:-1" }
+    websocket { listen: "127.0.0.1:-1", no_tls: true, compression: true, handshake_timeout: "60s" }
+    cluster { name: c1, listen: "127.0.0.1:-1", ${login} } }
+    leafnodes { listen: "127.0.0.1:-1", ${login}, account: A } }
+    accounts {
+      A { jetstream: enabled, users: [{ user: a, password: a }], imports: [{ service: { account: B, subject: ask } }] }
+      B {
+        jetstream: enabled, users: [{ user: b, password: b }]
+        exports: [{ service: ask, latency: { sampling: headers, subject: latency } }]
+      }
+      SYS {}
+    }
+    system_account: SYS`;
+}
+
+/** A connection that keeps only the end of what it receives, as one character per byte. */
+export class Wire {
+  text = "";
+  isClosed = false;
+  readonly #socket: net.Socket;
+  #wake = () => {};
+
+  constructor(port: number) {
+    this.#socket = net.connect({ port, host: "127.0.0.1", noDelay: true })
+      .on("data", (bytes: Buffer) => {
+        this.text = this.text.slice(-4_096) + bytes.toString("latin1");
+        this.#wake();
+      })
+      // The server may close any connection, which `isClosed` tells.
+      .on("error", () => {})
+      .on("close", () => {
+        this.isClosed = true;
+        this.#wake();
+      });
+  }
+
+  send(...parts: Bytes[]): Promise<void> {
+    const bytes = Buffer.concat(parts.map((part) => typeof part === "string" ? Buffer.from(part, "latin1") : part));
+    return deadline(
+      new Promise((resolve) => this.#socket.write(bytes, () => resolve())),
+      () => new Error("a write hangs"),
+    );
+  }
+
+  /** Resolves when the reply has arrived, or the connection has ended. */
+  async ask(reply: string, ...parts: Bytes[]): Promise<this> {
+    this.text = "";
+    const replied = new Promise<void>((resolve) => {
+      this.#wake = () => (this.isClosed || this.text.includes(reply)) && resolve();
+      this.#wake();
+    });
+    await this.send(...parts);
+    await deadline(
+      replied,
+      () => new Error(`no ${JSON.stringify(reply)} after ${JSON.stringify(this.text.slice(-200))}`),
+    );
+    return this;
+  }
+
+  flush(...parts: Bytes[]): Promise<this> {
+    return this.ask("PONG\r\n", ...parts, "PING\r\n");
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
+}
+
+export class Target {
+  readonly #ports = new Map<Port, number>();
+  readonly #directory = Deno.makeTempDirSync();
+  readonly #wires: Wire[] = [];
+  readonly server: ServerProcess;
+
+  /** Without the right to make a cgroup, only the JavaScript heap is limited. */
+  constructor(readonly maxControlLine: number) {
+    Deno.writeTextFileSync(`${this.#directory}/s.conf`, configOf(maxControlLine));
+    this.server = new ServerProcess(["-c", "s.conf"], {
+      cwd: this.#directory,
+      command: canLimitMemory ? limited(serverCommand(), MEMORY_MB * 2 ** 20) : serverCommand(),
+      env: canLimitMemory ? { DENO_USE_CGROUPS: "1" } : { DENO_V8_FLAGS: `--max-old-space-size=${MEMORY_MB}` },
+    });
+  }
+
+  async ready(): Promise<this> {
+    await this.server.ready();
+    for (const [name, line] of Object.entries(LISTENING)) {
+      this.#ports.set(name as Port, Number((await this.server.line(line))[1]));
+    }
+    return this;
+  }
+
+  dial(port: Port): Wire {
+    const wire = new Wire(this.#ports.get(port)!);
+    this.#wires.push(wire);
+    return wire;
+  }
+
+  nats(user = "a"): Promise<Wire> {
+    return this.dial("nats").flush(`CONNECT {"user":"${user}","pass":"${user}","headers":true,"verbose":false}\r\n`);
+  }
+
+  /** Returns the longest time in milliseconds that a client of another account has waited meanwhile. */
+  async withstand(shape: Shape, random: SeededRandom): Promise<number> {
+    const other = await this.nats("b");
+    let [isDone, longest] = [false, 0];
+    const sent = shape(this, random).finally(() => isDone = true);
+    const watched = (async () => {
+      for (let isLast = false; !isLast && !other.isClosed; await new Promise((resolve) => setTimeout(resolve, 10))) {
+        const begun = performance.now();
+        isLast = isDone;
+        await other.flush();
+        longest = Math.max(longest, performance.now() - begun);
+      }
+    })();
+    await Promise.all([sent, watched]);
+    assert.ok(!other.isClosed, `the server has ended:\n${this.server.tail(8).slice(-2_000)}`);
+    assert.deepEqual(this.server.lines.filter((line) => /recovering account|RangeError|TypeError/.test(line)), []);
+    for (const wire of this.#wires.splice(0)) wire.close();
+    return longest;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const wire of this.#wires) wire.close();
+    await this.server.kill();
+    removeGroupOf(this.server.pid);
+    Deno.removeSync(this.#directory, { recursive: true });
+  }
+}
