@@ -113,11 +113,11 @@ export function fromNats({ reply, headers }: NatsParts): Uint8Array {
       length = putField(headers, from, to, pairs, putField(headers, start, colon, pairs, length + 1));
     }
   }
-  for (const [id, [from, to]] of values) single.set(id, valueOf(id, textOf(headers.subarray(from, to))));
+  for (const [id, [from, to]] of values) single.set(id, ownValue(id, textOf(headers.subarray(from, to))));
   return joined([encodeProperties([...single]), pairs.subarray(0, length)]);
 }
 
-function valueOf(id: PropertyId, text: string): PropertyValue {
+function ownValue(id: PropertyId, text: string): PropertyValue {
   if (id === Property.correlationData) return Buffer.from(text, "base64");
   return id === Property.payloadFormat ? Number(text === "1") : text;
 }
