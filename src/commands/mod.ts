@@ -23,6 +23,7 @@ const commands: ReadonlyMap<string, () => Promise<Command>> = new Map<string, ()
   ["read", async () => (await import("./operator/mod.ts")).read],
   ["cluster", async () => (await import("./operator/mod.ts")).cluster],
   ["client", async () => (await import("./operator/mod.ts")).client],
+  ["source", async () => (await import("./operator/mod.ts")).source],
   ["bench", async () => (await import("./operator/mod.ts")).bench],
   ["jetstream", async () => (await import("./operator/mod.ts")).jetstream],
   ["completion", async () => (await import("./completion.ts")).completionOf(loadAll)],

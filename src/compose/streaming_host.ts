@@ -296,6 +296,7 @@ export class StreamingHost {
         failover: streaming.cluster.clustered ? await loadFailover() : undefined,
         ...(streaming.administration ? { administration: () => import("../server/admin/mod.ts") } : {}),
         leafRemotes: () => nats.leaves?.remotes() ?? [],
+        restoreEnded: () => void this.#jetstream.applyDeclarations(),
         diagnose: (scope) => this.monitoring.diagnose(scope),
         ...await this.#jetstream.load(nats),
         claimStore: async (recovered) => {

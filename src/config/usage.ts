@@ -18,7 +18,7 @@ const PLACEHOLDERS: Readonly<Record<ValueKind, string>> = {
 };
 
 const INTRODUCTION = `
-A NATS server with durable streams that serves JetStream and NATS Streaming (STAN) on the same data.
+A NATS server with durable streams that serves JetStream, MQTT and NATS Streaming (STAN).
 
 Usage: nats-streaming-server [options]
        nats-streaming-server <command> [arguments]
@@ -26,7 +26,7 @@ Usage: nats-streaming-server [options]
 Commands (each has its own -h):
     local-cluster                  Run a three-node cluster on this machine
     doctor                         Explain stuck consumers and check a cluster's health
-    backup, restore                Back up streams and channels to a file; restore them
+    backup, restore, source        Back up to a file; restore it; reset a stream's source
     cluster, channel, sub, client  Manage nodes; manage STAN channels, subscriptions and clients
     pub, read, bench               Publish to a channel; print its messages; measure a server
     jetstream, inspect, export-go  Copy to nats-server; check stored data; convert it for Go

@@ -26,6 +26,7 @@ export const ADMIN_COMMANDS = [
   "cluster.remove",
   "cluster.transfer",
   "doctor.info",
+  "source.reset",
   "backup.state",
   "backup.read",
   "backup.ids",

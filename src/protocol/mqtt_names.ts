@@ -6,3 +6,9 @@ export const MQTT_ACCOUNT = "$MQTT";
 /** The streams in which nats-server keeps its retained messages and its sessions. */
 export const NATS_RETAINED_STREAM = "$MQTT_rmsgs";
 export const NATS_SESSION_STREAM = "$MQTT_sess";
+
+/** The stream that holds an account's MQTT state. */
+export const BROKER_STREAM = "$MQTT_broker";
+
+/** Holds that stream from a backup until the broker has merged it. No client can create a name with a dot. */
+export const RESTORED_BROKER_STREAM = "$MQTT_broker.restored";

@@ -127,6 +127,9 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     {
       ...commands,
       diagnose: deps.diagnose,
+      resetSource: jetstream?.resetSource.bind(jetstream),
+      servesMqtt: mqtt !== undefined,
+      restoreEnded: deps.restoreEnded,
       loaders: async () =>
         jetstream?.loaderOf.bind(jetstream) ??
           await (detached ??= import("./jetstream/mod.ts").then(({ detachedLoaders }) => detachedLoaders(commands))),

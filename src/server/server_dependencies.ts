@@ -43,6 +43,8 @@ export interface ServerDependencies {
   /** Loads the code that executes admin commands; absent if they are disabled. */
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
   readonly leafRemotes?: () => readonly LeafRemoteState[];
+  /** Called when a restore of streams has succeeded or failed. It may have deleted declared streams. */
+  readonly restoreEnded?: () => void;
   /** Examines this server for the `doctor` command. */
   readonly diagnose?: (scope: DiagnosisScope) => Promise<Diagnosis | Refusal>;
   /** The NATS account in which admin commands reach the streams of all accounts. */

@@ -14,3 +14,4 @@ export { pub } from "./pub.ts";
 export { read } from "./read.ts";
 export { restore } from "./restore.ts";
 export { sub } from "./sub.ts";
+export { source } from "./source.ts";

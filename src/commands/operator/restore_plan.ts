@@ -2,6 +2,7 @@
 import { type ChannelView, COPIED_HEAD, type RestoreTarget } from "../../protocol/administration.ts";
 import { STREAM_CHANNEL_PREFIX, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { isLoading } from "../../protocol/load_operations.ts";
+import { BROKER_STREAM } from "../../protocol/mqtt_names.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import { CommandFailed } from "../command.ts";
 import type { BackedUpChannel } from "./backup_contents.ts";
@@ -74,6 +75,13 @@ export function isLoaded({ method }: Planned): boolean {
   return method === "load";
 }
 
+/** Whether the server may replace the stream, or merge the backup into it. The server checks again. */
+function givesWay({ stream: config, last_seq: last }: ChannelView, { stream }: Planned): boolean {
+  if (config === undefined || isLoading({ config })) return config !== undefined;
+  const first = (stream as StreamConfig).first_seq || 1;
+  return config.name === stream?.name && (config.name === BROKER_STREAM || last < first);
+}
+
 /** Throws CommandFailed if a channel already exists or a message exceeds `max_payload`. */
 async function checkRestorable(
   { admin }: Invocation,
@@ -85,13 +93,16 @@ async function checkRestorable(
   const present = new Map(responses.flatMap(({ channels }) => channels.map((channel) => [channel.name, channel])));
   // The server deletes what an interrupted restore has left.
   const isTaken = (planned: Planned) => {
-    const { name, stream: config } = present.get(planned.target) ?? {};
-    return name !== undefined && !(isLoaded(planned) ? isLoading(config && { config }) : unfinished.has(name));
+    const channel = present.get(planned.target);
+    return channel !== undefined && !(isLoaded(planned) ? givesWay(channel, planned) : unfinished.has(channel.name));
   };
   const taken = [...plan.values()].filter(isTaken).map(({ target }) => shown(target));
   if (taken.length > 0) {
     const those = taken.length > 5 ? `${taken.slice(0, 5).join(", ")} and ${taken.length - 5} more` : taken.join(", ");
-    throw new CommandFailed(`there already: ${those}; give others with --as, or choose with --channels`);
+    const remedy = [...plan.values()].filter(isTaken).some(isLoaded)
+      ? "a stream is replaced only if it has never had a message. Choose others with --channels, or see docs/backup.md"
+      : "give others with --as, or choose with --channels";
+    throw new CommandFailed(`there already: ${those}; ${remedy}`);
   }
   for (const { name, largest, last, target } of plan.values().filter((planned) => !isLoaded(planned))) {
     const lack = largest -

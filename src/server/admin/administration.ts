@@ -21,13 +21,15 @@ import { deadLetterCommands } from "./letters.ts";
 import { moveCommands } from "./moves.ts";
 import { restoreCommands } from "./restorations.ts";
 import { type RestoreDependencies, StreamRestores } from "./stream_restores.ts";
+import { sourceCommands, type SourceDependencies } from "./sources.ts";
 import { subscriptionCommands } from "./subscriptions.ts";
 import { UnfinishedChannels } from "./unfinished_channels.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 
-export interface AdministrationDependencies extends AdminDependencies, DoctorDependencies, RestoreDependencies {
+export interface AdministrationDependencies
+  extends AdminDependencies, DoctorDependencies, RestoreDependencies, SourceDependencies {
   readonly log: Log;
   readonly serverId: string;
   /** Whether another server can take over when this one cannot commit. */
@@ -69,6 +71,7 @@ export class Administration {
       ...clientCommands(deps),
       ...clusterCommands(deps),
       ...doctorCommands(deps),
+      ...sourceCommands(deps),
       ...backupCommands(deps, this.#snapshots),
       "restore.job": (request) => this.#job(request),
       "restore.stream": unfinished.tracking((request) => this.#restores.take(request)),

@@ -34,6 +34,8 @@ export interface Load {
 /** The part of `jetstream/load/stream_loader.ts` that a restore uses. */
 export interface Loader {
   open(config: StreamConfig, options: { isTrusted: true; indexed: boolean | undefined }): Promise<Load>;
+  creationTimeOf(stream: string): Nanos | undefined;
+  deleteIfNeverUsed(stream: string): Promise<void>;
   publish(load: Load): Promise<void>;
   close(load: Load): Promise<void>;
 }

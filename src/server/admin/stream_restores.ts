@@ -7,27 +7,33 @@
  * The requests of a restore are numbered, and a repeated one gets the same reply. A record that exceeds `max_payload`
  * takes several requests. A restore ends with its leader; the client then gets `lost` and begins again.
  */
-import type { Cancel, Clock } from "../../ports/clock.ts";
+import { type Cancel, type Clock, sleep } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { RESTORE_RECORDS, type RestoreRecord, type RestoreReply } from "../../protocol/administration.ts";
 import { joined } from "../../protocol/bytes.ts";
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import { BadStreamState, LoadRefused } from "../../protocol/jetstream/mod.ts";
+import { BROKER_STREAM, RESTORED_BROKER_STREAM } from "../../protocol/mqtt_names.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import type { Result } from "./handlers.ts";
-import { type Loader, readHead, RestoredStream } from "./restored_stream.ts";
+import { type Loader, readHead, RestoredStream, type StreamHead } from "./restored_stream.ts";
 
 export interface RestoreDependencies {
   readonly clock: Clock;
   /** Resolves to a function that returns the loader of an account. */
   readonly loaders: () => Promise<(account: string) => Loader>;
+  readonly servesMqtt?: boolean;
+  readonly restoreEnded?: (() => void) | undefined;
 }
 
 const RESTORES_MAX = 8;
 const IDLE_TIMEOUT: Millis = 30_000;
 /** A request that takes longer gets the reply `busy`, before its client gives up. */
 const REPLY_WITHIN: Millis = 2_000;
+/** The broker begins to merge a restored stream within a second, unless the disk is full. */
+const MERGE_TIMEOUT: Millis = 20_000;
+const MERGE_POLL: Millis = 50;
 /** The limit of a record in a backup file. */
 const RECORD_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -46,13 +52,15 @@ class Restore {
   isOver = false;
   cancelTimer: Cancel | undefined;
 
-  constructor(readonly isSystem: boolean) {}
+  constructor(readonly isSystem: boolean, readonly onEnd: (() => void) | undefined) {}
 
   /** Deletes the streams that have not become visible. */
   async close(): Promise<void> {
     this.isOver = true;
     this.pieces = [];
-    for (const { loader, load } of this.streams.splice(0)) await loader.close(load);
+    const streams = this.streams.splice(0);
+    for (const { loader, load } of streams) await loader.close(load);
+    if (streams.length > 0) this.onEnd?.();
   }
 
   /** Resolves when the request in progress has ended and the streams are deleted. */
@@ -97,7 +105,7 @@ export class StreamRestores {
       if (ended === undefined) throw new BadAdminRequest(`${RESTORES_MAX} restores are in progress: try again later`);
       this.#forget(ended);
     }
-    const restore = new Restore(isSystem);
+    const restore = new Restore(isSystem, this.#deps.restoreEnded);
     this.#restores.set(id, restore);
     return restore;
   }
@@ -156,7 +164,12 @@ export class StreamRestores {
     const open = restore.streams.at(-1)?.isPrepared === false ? restore.streams.at(-1) : undefined;
     if (kind === "head" && open === undefined) await this.#open(restore, request.text("channel"), bytes);
     else if (kind === "finish" && open === undefined) {
-      for (const { loader, load } of originsFirst(restore.streams)) await loader.publish(load);
+      for (const { loader, load } of originsFirst(restore.streams)) {
+        // An application may have created its stream again during the load.
+        await loader.deleteIfNeverUsed(load.config.name);
+        await loader.publish(load);
+      }
+      await this.#whenMerged(restore.streams);
       await restore.close();
     } else if (kind === "head" || kind === "finish" || open === undefined) {
       throw new BadAdminRequest(`a record "${kind}" is out of place`);
@@ -178,8 +191,25 @@ export class StreamRestores {
       if (other === restore || !other.streams.some(isSame)) continue;
       await other.fail({ kind: "refused", text: `a later restore has taken over stream "${head.config.name}"` });
     }
-    const load = await loader.open(head.config, { isTrusted: true, indexed: head.indexed });
+    const config = this.#needsMerge(loader, head)
+      ? { ...head.config, name: RESTORED_BROKER_STREAM, subjects: [] }
+      : head.config;
+    await loader.deleteIfNeverUsed(config.name);
+    const load = await loader.open(config, { isTrusted: true, indexed: head.indexed });
     restore.streams.push(new RestoredStream(loader, load, head));
+  }
+
+  /** Whether MQTT clients have connected to a server that has lost the stream of the backup. */
+  #needsMerge(loader: Loader, { config, state }: StreamHead): boolean {
+    const created = config.name === BROKER_STREAM ? loader.creationTimeOf(BROKER_STREAM) : undefined;
+    return this.#deps.servesMqtt === true && created !== undefined && String(created) !== state?.created;
+  }
+
+  async #whenMerged(streams: readonly RestoredStream[]): Promise<void> {
+    const { clock } = this.#deps;
+    const isPending = ({ loader }: RestoredStream) => loader.creationTimeOf(RESTORED_BROKER_STREAM) !== undefined;
+    const end = clock.now() + MERGE_TIMEOUT;
+    while (streams.some(isPending) && clock.now() < end) await sleep(clock, MERGE_POLL);
   }
 }
 

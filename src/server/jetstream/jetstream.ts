@@ -296,6 +296,10 @@ export class AccountJetStream {
     return { ...this.#common, useOf };
   }
 
+  get mirrors(): Pick<Mirrors, "startOver"> {
+    return this.#mirrors;
+  }
+
   /** For the status page. */
   get inspector(): StreamInspector {
     return streamInspector(this.#common);

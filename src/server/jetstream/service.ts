@@ -20,6 +20,7 @@ import { usageOf } from "./limits/account_quota.ts";
 import { apiPrefixes } from "./api/api_subjects.ts";
 import { type AccountDependencies, AccountJetStream } from "./jetstream.ts";
 import { jetStreamPage, type PageQuery, type ShownAccount } from "./page.ts";
+import type { StreamSource } from "../../protocol/jetstream/mod.ts";
 import type { ServerInspector } from "./page_inspector.ts";
 import type { StreamLoader } from "./load/stream_loader.ts";
 
@@ -175,6 +176,11 @@ export class JetStream {
     const tenancy = this.#tenancies.get(this.#keyOf(name));
     if (tenancy !== undefined) tenancy.usedAt = Infinity;
     return loader;
+  }
+
+  /** Makes a source copy its origin from the beginning. Returns why that is not possible now. */
+  resetSource(channel: string, source: StreamSource, id: string): Promise<string | undefined> {
+    return this.#serviceOf(accountOfChannel(channel)).mirrors.startOver(channel, source, id);
   }
 
   /** Whether the account of this name has JetStream. */

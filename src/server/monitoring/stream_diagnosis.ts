@@ -20,11 +20,12 @@ const CORRECT_ERROR = "Correct what the error names. The copy is retried every 1
 /** By the text of the error, which may be a nats-server's. */
 const SOURCE_REMEDIES: readonly (readonly [RegExp, string])[] = [
   [/^(timeout|no responders)/, REACH_ORIGIN],
+  [/recreated or restored/, 'If the origin was replaced, run "source reset". A mirror must be created again.'],
   [/^stream not found/, "Create or restore the origin stream, or remove the source."],
   [
     /workqueue stream/,
-    'Another consumer takes these subjects from the work queue. Find it with "nats consumer ls" on the origin, and ' +
-    'remove it with "nats consumer rm".',
+    "Another consumer takes these subjects from the work queue. That of an earlier stream of this name is replaced " +
+    'within 30 s. Remove any other with "nats consumer rm" in the domain of the origin.',
   ],
   [/^maximum (messages|bytes)|resources|resource limits/, "Purge messages from this stream, or raise its limits."],
 ];

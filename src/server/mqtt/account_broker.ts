@@ -15,6 +15,7 @@ import type { AccountDependencies } from "./dependencies.ts";
 import { fullQueuesOf } from "./full_queues.ts";
 import { Publications } from "./publications.ts";
 import { recover } from "./recovery.ts";
+import { isMergeDue, mergeRestored } from "./restored_state.ts";
 import { Retained } from "./retained.ts";
 import { Router } from "./router.ts";
 import type { Peer, Session, Will } from "./session.ts";
@@ -99,6 +100,7 @@ export class AccountBroker {
     parts?.log.check();
     if (this.#isRecovered) parts?.accepted.maintain();
     if (parts !== undefined && isAdoptionDue(parts)) this.#schedule(() => adoptRetained(parts));
+    if (parts !== undefined && isMergeDue(parts)) this.#schedule(() => mergeRestored(parts, this.#ready.sessions));
     if (this.#dueWills.length > 0) this.#schedule(() => this.#resumeWills());
   }
 

@@ -2,7 +2,7 @@
 import { assert } from "../../protocol/assert.ts";
 import { versionOf } from "../../protocol/features.ts";
 import { readStreamConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
-import { isLoading } from "../../protocol/load_operations.ts";
+import { isLoading, loadingName } from "../../protocol/load_operations.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { hasIndex, type IndexedChannel } from "../../streaming/mod.ts";
@@ -26,6 +26,9 @@ export async function openStream(deps: AccountDependencies): Promise<IndexedChan
   const earlier = state.streams.get(STREAM_NAME);
   if (earlier !== undefined && journal.confirm !== undefined) await commitBarrier(deps, earlier);
   const present = state.streams.get(STREAM_NAME);
+  if (present === undefined && state.streams.has(loadingName(STREAM_NAME))) {
+    throw new StreamUnusable("unreadable", "it is being restored");
+  }
   const config = configOf(deps);
   // A restore gives the stream a subject, and an update may have given it limits that would remove records.
   if (present === undefined || !isSuitable(present.stream.config)) {

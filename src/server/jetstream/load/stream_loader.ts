@@ -16,6 +16,7 @@ import {
 } from "../../../protocol/jetstream/mod.ts";
 import { isLoading, loadingName } from "../../../protocol/load_operations.ts";
 import { runAtOnce } from "../../../protocol/steps.ts";
+import type { Nanos } from "../../../protocol/units.ts";
 import { type Channel, refusalToCapture } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
 import { errorOf, refusalByAge, refusalByVersion } from "../errors.ts";
@@ -131,6 +132,18 @@ export class StreamLoader {
       throw error;
     }
     return new StreamLoad(this.#deps, config, options);
+  }
+
+  creationTimeOf(stream: string): Nanos | undefined {
+    return this.#deps.machine.state.streams.get(stream)?.stream.created;
+  }
+
+  /** Deletes a stream that has never had a message. A publish that commits first keeps it. Rejects with NotCommitted. */
+  async deleteIfNeverUsed(stream: string): Promise<void> {
+    const channel = this.#deps.machine.state.streams.get(stream);
+    if (channel !== undefined && channel.last < Math.max(1, channel.stream.config.first_seq ?? 1)) {
+      await this.#delete(channel);
+    }
   }
 
   /** Makes a prepared stream visible. Rejects with LoadRefused or NotCommitted. */

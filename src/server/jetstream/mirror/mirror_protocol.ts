@@ -42,6 +42,8 @@ export interface OriginConsumer {
   readonly pending: number;
   /** Absent unless the origin's reply has it. */
   readonly history: OriginHistory | undefined;
+  /** The origin stream's last sequence; absent unless the reply has it. */
+  readonly originLast: Sequence | undefined;
 }
 
 /** The numbers in the reply subject of a delivery. */
@@ -128,6 +130,7 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
   const config = objectIn(reply.config);
   const delivered = objectIn(reply.delivered);
   const isDurable = config.ack_policy === "flow_control";
+  const { last_seq: last } = objectIn(reply.stream_history);
   return {
     name,
     isDurable,
@@ -137,6 +140,7 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
     number: countIn(delivered.consumer_seq),
     pending: countIn(reply.num_pending),
     history: historyIn(objectIn(reply.stream_history)),
+    originLast: last === undefined ? undefined : countIn(last),
   };
 }
 

@@ -13,7 +13,7 @@ import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts"
 import { externalProblem } from "../../../protocol/jetstream/sources.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
-import type { Micros } from "../../../streaming/mod.ts";
+import { type Micros, microsFromNanos } from "../../../streaming/mod.ts";
 import { type ConsumerIdentity, failure, OriginApi } from "./mirror_origin.ts";
 import {
   ackHeaders,
@@ -61,6 +61,8 @@ export interface MessageSink {
   readonly wasRestarted: boolean;
   /** Tries to set the position of a source to 0, durably. No message may be waiting. */
   restart(): Promise<void>;
+  /** The consumer of an earlier stream of this name was deleted on the origin. */
+  replaced(consumer: string): void;
   push(message: OriginMessage): void;
   /** Calls back once all messages pushed so far are stored. */
   whenStored(callback: () => void): void;
@@ -116,6 +118,8 @@ export class MirrorReader {
   #lastPosition: Sequence = 0;
   /** The consecutive sessions that have missed a delivery, with no new message since. */
   #misses = 0;
+  /** After the position was reset for a restored origin: its earlier messages were copied before. */
+  #firstNew: Sequence = 0;
   /** The time of the last contact with the origin; `undefined` before the first. */
   heardAt: Millis | undefined;
   /** The matching messages that the origin had not delivered yet at the last contact. */
@@ -128,7 +132,11 @@ export class MirrorReader {
     this.#origin = origin;
     const { bus, clock, nuid } = deps;
     const overdue = (error: ApiError) => void (this.error = error);
-    this.#api = new OriginApi({ bus, clock, nuid, throttle, overdue }, origin, identity);
+    this.#api = new OriginApi(
+      { bus, clock, nuid, throttle, overdue, replaced: (name) => sink.replaced(name) },
+      origin,
+      identity,
+    );
     this.#throttle = throttle;
     this.#sink = sink;
   }
@@ -186,8 +194,35 @@ export class MirrorReader {
     if (isKept) {
       return this.reconnect(failure(`${problem}: let this stream delete its consumer ${consumer.name} there`));
     }
+    await this.#restartAt(0, problem, epoch);
+  }
+
+  /** The origin was restored, and has given `sequence` to a new message. A durable consumer still waits for its ack. */
+  #followRestoredStream(sequence: Sequence): void {
+    const problem = `the origin stream was restored, and has reused sequence ${sequence}`;
+    if (this.#sink.isMirror) return this.reconnect(failure(`${problem}: recreate the mirror`));
+    this.stop();
+    void this.#restartAt(sequence, problem, this.#epoch);
+  }
+
+  async #restartAt(firstNew: Sequence, problem: string, epoch: number): Promise<void> {
     await this.#sink.restart();
-    if (epoch === this.#epoch) this.reconnect(this.#sink.position === 0 ? undefined : failure(problem));
+    if (epoch !== this.#epoch) return;
+    if (this.#sink.position === 0) this.#firstNew = firstNew;
+    this.reconnect(this.#sink.position === 0 ? undefined : failure(problem));
+  }
+
+  /** Copies the origin from its beginning. Returns why that is not possible now. */
+  async startOver(): Promise<string | undefined> {
+    this.stop();
+    const epoch = this.#epoch;
+    // A durable consumer would keep its start sequence.
+    const isReached = this.#origin.consumer !== undefined || await this.#api.deleteConsumer();
+    if (epoch !== this.#epoch) return "the stream has changed meanwhile: try again";
+    const problem = isReached ? "the position was not reset: try again" : "the origin does not reply: connect it first";
+    if (isReached) await this.#restartAt(0, problem, epoch);
+    else this.reconnect(this.error);
+    return isReached && this.#sink.position === 0 ? undefined : problem;
   }
 
   #startAfter(delay: Millis): void {
@@ -307,6 +342,10 @@ export class MirrorReader {
       const problem = `the origin delivers sequence ${message.sequence}, but ${position} is already stored here`;
       return this.reconnect(failure(`${problem}: the origin stream was recreated or restored`));
     }
+    const { originTime } = message.sequence <= position ? this.#sink : { originTime: 0 };
+    if (originTime > 0 && microsFromNanos(message.time) > originTime) {
+      return this.#followRestoredStream(message.sequence);
+    }
     const expected = Math.max(last.sequence, position || consumer.sequence) + 1;
     if (!consumer.mayReorder || message.sequence <= expected) return this.#accept(session, message);
     // Such an origin reorders once flow control has stalled it, and a new consumer starts with an open window.
@@ -342,6 +381,8 @@ export class MirrorReader {
     this.pending = pending;
     // An origin that has not reached the start sequence yet delivers from its end.
     if (sequence <= session.position || sequence < session.consumer.start) return;
+    if (sequence < this.#firstNew) return;
+    this.#firstNew = 0;
     this.#missesNothing();
     this.#sink.push(message);
   }

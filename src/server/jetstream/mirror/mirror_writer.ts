@@ -77,6 +77,8 @@ export class MirrorWriter implements MessageSink {
   #refusal: ApiError | undefined;
   #isWriting = false;
   #isStopped = false;
+  /** The last request to start over. A command repeats its request until it has a reply. */
+  #reset: { readonly id: string; readonly result: Promise<string | undefined> } | undefined;
 
   constructor(deps: WriterDependencies, copy: ReadOrigin & { readonly channel: string }) {
     const { channel, origin, identity } = copy;
@@ -149,6 +151,20 @@ export class MirrorWriter implements MessageSink {
       `Stream "${stream.config.name}": its source "${this.#origin.name}" was recreated after message ${position}, ` +
         "and is copied from its beginning",
     );
+  }
+
+  replaced(consumer: string): void {
+    this.#deps.log.warn(
+      `Stream "${this.#stream?.config.name}": deleted consumer ${consumer} of "${this.#origin.name}", ` +
+        "which an earlier stream of this name had left",
+    );
+  }
+
+  /** Makes a source copy its origin from the beginning. Returns why that is not possible now. */
+  startOver(id: string): Promise<string | undefined> {
+    if (this.#reset?.id === id) return this.#reset.result;
+    if (this.#isWriting) return Promise.resolve("it is storing messages: try again when it is idle");
+    return (this.#reset = { id, result: this.#reader.startOver() }).result;
   }
 
   /** The lag and the error that stream info reports. The lag includes messages that are received but not stored. */

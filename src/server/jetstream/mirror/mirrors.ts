@@ -96,6 +96,12 @@ export class Mirrors {
     if (writers.size === 0) this.#copies.delete(channel);
   }
 
+  /** See {@link MirrorWriter.startOver}. */
+  async startOver(channel: string, source: StreamSource, id: string): Promise<string | undefined> {
+    const writer = this.#copies.get(channel)?.writers.get(sourceKey(source));
+    return writer === undefined ? "it is not being copied" : await writer.startOver(id);
+  }
+
   /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
   shown(channel: string): object {
     const { mirror, sources } = this.#streamOf(channel)?.config ?? {};

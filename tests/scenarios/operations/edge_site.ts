@@ -1,0 +1,62 @@
+/** A hub that collects the work queue of an edge host, in virtual time. */
+import type { Millis } from "../../../src/protocol/units.ts";
+// Virtual time does not wait for a module that the server loads on demand.
+import "../../../src/server/admin/mod.ts";
+import { MemoryFiles } from "../../support/memory_files.ts";
+import type { MqttSite, SiteNode } from "../../support/mqtt_site.ts";
+
+export const HUB = `leafnodes { port: 7422, authorization { user: shop, password: right } }`;
+export const ALL = { name: "ALL", sources: [{ name: "OUTBOX", external: { api: "$JS.shop.API" } }] };
+
+export function edgeConfig(password = "right"): string {
+  return `jetstream { store_dir: "/data", domain: shop }
+    leafnodes { remotes: [{ url: "nats-leaf://shop:${password}@10.1.0.1:7422" }] }`;
+}
+
+// deno-lint-ignore no-explicit-any
+export async function ask(node: SiteNode, subject: string, request: object | string = {}): Promise<any> {
+  const nats = await node.nats();
+  const reply = `_INBOX.${node.name}.${nats.connection.local.port}`;
+  await nats.subscribe(reply);
+  await nats.publish(subject, typeof request === "string" ? request : JSON.stringify(request), { reply });
+  const { payload } = await nats.next(reply);
+  await nats.connection.close();
+  return JSON.parse(payload);
+}
+
+export const admin = (node: SiteNode, command: string, request = {}) =>
+  ask(node, `_STAN.admin.${node.ownConfig === undefined ? "test-cluster" : node.name}.${command}`, request);
+
+export async function startEdge(site: MqttSite, password?: string): Promise<SiteNode> {
+  const edge = await site.startOther("shop", `${edgeConfig(password)}\nstreaming { id: shop }`);
+  await createOutbox(edge);
+  return edge;
+}
+
+export function createOutbox(edge: SiteNode): Promise<unknown> {
+  return ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"], retention: "workqueue" });
+}
+
+export async function order(edge: SiteNode, payloads: string): Promise<void> {
+  for (const payload of payloads) await ask(edge, "orders.new", payload);
+}
+
+/** Returns the payloads of a stream, joined. */
+export async function payloadsOf(node: SiteNode, stream: string): Promise<string> {
+  let payloads = "";
+  for (let seq = 1;;) {
+    const { message } = await ask(node, `$JS.API.STREAM.MSG.GET.${stream}`, { seq, next_by_subj: ">" });
+    if (message === undefined) return payloads;
+    payloads += atob(message.data);
+    seq = message.seq + 1;
+  }
+}
+
+/** Kills the server, and starts it with another disk after `outage`. */
+export async function replaceDisk(node: SiteNode, files = new MemoryFiles(), outage: Millis = 1_000): Promise<void> {
+  node.kill();
+  node.files = files;
+  await node.site.sleep(outage);
+  node.start();
+  await node.site.until(() => node.leads && node.server !== undefined);
+}
