@@ -30,6 +30,7 @@ const CI_SEEDS: Readonly<Record<string, number>> = {
   streams: 300,
   storage: 300,
   mqtt: 40,
+  edge: 40,
   reads: 100,
 };
 const CI_MINUTES = 4;

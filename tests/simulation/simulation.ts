@@ -47,6 +47,8 @@ export const INVARIANTS = [
   "delivered as promised",
   "one connection",
   "wills are exact",
+  "lifetimes are exact",
+  "backups are whole",
 ] as const;
 
 export type InvariantName = typeof INVARIANTS[number];

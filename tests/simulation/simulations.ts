@@ -1,4 +1,5 @@
 /** All simulations that `deno task sim` can run. */
+import { edgeSimulation } from "./edge/edge_simulation.ts";
 import { hostSimulation } from "./hosts/host_simulation.ts";
 import { jetStreamSimulation } from "./servers/jetstream_simulation.ts";
 import { raftSimulation } from "./raft_simulation.ts";
@@ -17,5 +18,6 @@ export const SIMULATIONS: readonly Simulation[] = [
   streamSimulation,
   storageSimulation,
   mqttSimulation,
+  edgeSimulation,
   readSimulation,
 ];

@@ -48,6 +48,8 @@ export class MqttSite {
   options: SiteOptions;
   /** Ends the script. */
   failure: unknown;
+  /** Set it to let the imports that are in flight finish before time passes. */
+  awaitsImports = false;
 
   constructor(options: SiteOptions = {}) {
     this.options = options;
@@ -76,8 +78,9 @@ export class MqttSite {
         // An import needs the real event loop, even if its module is loaded.
         for (let i = 0; i < IMPORT_TURNS; i++) await new Promise((resolve) => setImmediate(resolve));
         await inMacrotask(() => {
+          this.awaitsImports = false;
           this.clock.settleNow();
-          while (!isOver() && !this.#all.some(({ isImporting }) => isImporting)) {
+          while (!isOver() && !this.awaitsImports && !this.#all.some(({ isImporting }) => isImporting)) {
             assert.ok(this.clock.now() < SCRIPT_TIMEOUT, "the script hangs");
             this.clock.step(SCRIPT_TIMEOUT);
           }

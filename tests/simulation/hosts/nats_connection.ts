@@ -52,13 +52,18 @@ export class NatsConnection implements ClientBus {
     return this.publishRequest(subject, new Uint8Array(0), payload);
   }
 
-  publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array): boolean {
-    const head = encoder.encode(`PUB ${decoder.decode(subject)} ${decoder.decode(reply)} ${payload.length}\r\n`);
-    this.#send(head, payload, encoder.encode("\r\n"));
+  /** `headers` are whole lines in ASCII. */
+  publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array, headers = ""): boolean {
+    const address = `${decoder.decode(subject)} ${decoder.decode(reply)}`;
+    const block = `NATS/1.0\r\n${headers}\r\n`;
+    const head = headers === ""
+      ? `PUB ${address} ${payload.length}\r\n`
+      : `HPUB ${address} ${block.length} ${block.length + payload.length}\r\n${block}`;
+    this.#send(encoder.encode(head), payload, encoder.encode("\r\n"));
     return true;
   }
 
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
+  request(subject: string, payload: Uint8Array, timeout: Millis, headers = ""): Promise<BusReply> {
     return new Promise((resolve) => {
       const inbox = `_INBOX.${this.#name}.${++this.#requests}`;
       const settle = (response: BusReply) => {
@@ -71,7 +76,7 @@ export class NatsConnection implements ClientBus {
         if (noResponders) settle({ kind: "no responders" });
         else settle({ kind: "reply", payload: buffer.slice(payloadStart, payloadEnd) });
       });
-      this.publishRequest(encoder.encode(subject), encoder.encode(inbox), payload);
+      this.publishRequest(encoder.encode(subject), encoder.encode(inbox), payload, headers);
     });
   }
 
@@ -90,7 +95,9 @@ export class NatsConnection implements ClientBus {
   }
 
   async #connect(network: Network, server: { readonly host: string; readonly port: number }): Promise<void> {
-    const connection = await network.dial(server, { timeout: 2_000 });
+    const connection = await network.dial(server, { timeout: 2_000 }).catch(() => undefined);
+    // Requests time out, as they do when the server dies later.
+    if (connection === undefined) return;
     this.#connection = connection;
     if (this.#isClosed) return void connection.close();
     void this.#write();

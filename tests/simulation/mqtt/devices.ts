@@ -2,12 +2,12 @@
 import type { IPublishPacket } from "mqtt-packet";
 import { MqttWire, type Packet, PERSISTENT, type Qos } from "../../support/mqtt_wire.ts";
 import { Violation } from "../simulation.ts";
-import type { MqttSimulation } from "./mqtt_simulation.ts";
+import type { SiteSimulation } from "./site_simulation.ts";
 
 const KEEP_ALIVE_SECONDS = 4;
 
 /** Opens a connection to a random node, and keeps it alive. Returns `undefined` unless it is accepted. */
-export async function connectSomewhere(sim: MqttSimulation, id: string, fields: object, version: 4 | 5 = 5) {
+export async function connectSomewhere(sim: SiteSimulation, id: string, fields: object, version: 4 | 5 = 5) {
   const node = sim.random.pick(sim.nodes);
   const connection = await node.dial(1883, id).catch(() => undefined);
   if (connection === undefined) return undefined;
@@ -26,7 +26,7 @@ abstract class Device {
   wire: MqttWire | undefined;
   #hasSession = false;
 
-  constructor(readonly sim: MqttSimulation, readonly id: string, readonly version: 4 | 5) {}
+  constructor(readonly sim: SiteSimulation, readonly id: string, readonly version: 4 | 5) {}
 
   protected abstract resumed(wire: MqttWire): void;
   protected abstract received(wire: MqttWire, packet: Packet): void;
@@ -59,7 +59,14 @@ export class Publisher extends Device {
   readonly inFlight = new Map<number, { readonly number: number; isReceived: boolean }>();
   #last = 0;
 
-  constructor(sim: MqttSimulation, id: string, version: 4 | 5, readonly qos: Qos, readonly retain: boolean) {
+  constructor(
+    sim: SiteSimulation,
+    id: string,
+    version: 4 | 5,
+    readonly qos: Qos,
+    readonly retain: boolean,
+    readonly largest = 300_000,
+  ) {
     super(sim, id, version);
   }
 
@@ -93,7 +100,7 @@ export class Publisher extends Device {
   #send(wire: MqttWire, messageId: number, dup: boolean): void {
     const { number, isReceived } = this.inFlight.get(messageId)!;
     const { qos, retain } = this;
-    const payload = String(number).padEnd(number % 41 === 0 ? 300_000 : 0);
+    const payload = String(number).padEnd(number % 41 === 0 ? this.largest : 0);
     const topic = `p/${this.id}`;
     wire.send(
       isReceived ? { cmd: "pubrel", messageId } : { cmd: "publish", messageId, topic, payload, qos, retain, dup },
@@ -107,7 +114,7 @@ export class Subscriber extends Device {
   isSubscribed = false;
   readonly #unreleased = new Set<number>();
 
-  constructor(sim: MqttSimulation, id: string, version: 4 | 5, readonly filter: string, readonly qos: Qos) {
+  constructor(sim: SiteSimulation, id: string, version: 4 | 5, readonly filters: readonly string[], readonly qos: Qos) {
     super(sim, id, version);
   }
 
@@ -116,7 +123,7 @@ export class Subscriber extends Device {
   }
 
   protected resumed(wire: MqttWire): void {
-    const subscriptions = [{ topic: this.filter, qos: this.qos }];
+    const subscriptions = this.filters.map((topic) => ({ topic, qos: this.qos }));
     if (!this.isSubscribed) wire.send({ cmd: "subscribe", messageId: 1, subscriptions });
   }
 

@@ -1,10 +1,12 @@
 /** The faults of the MQTT simulation. Each heals by itself. */
 import type { SiteNode } from "../../support/mqtt_site.ts";
 import type { MqttSimulation } from "./mqtt_simulation.ts";
+import type { SiteSimulation } from "./site_simulation.ts";
 
-type Fault = (sim: MqttSimulation, node: SiteNode, duration: number) => Promise<void> | void;
+type Site = SiteSimulation & Pick<MqttSimulation, "publishers" | "subscribers">;
+type Fault = (sim: Site, node: SiteNode, duration: number) => Promise<void> | void;
 
-async function crash(sim: MqttSimulation, nodes: readonly SiteNode[], isPowerLoss: boolean, duration: number) {
+async function crash(sim: Site, nodes: readonly SiteNode[], isPowerLoss: boolean, duration: number) {
   sim.resets++;
   for (const node of nodes) node.kill(isPowerLoss);
   await sim.sleep(duration);

@@ -1,9 +1,9 @@
 /** MQTT clients on a standalone server or a cluster, both built from configuration files. */
-import { MqttSite } from "../../support/mqtt_site.ts";
-import { type Simulation, type SimulationResult, Violation } from "../simulation.ts";
+import { type Simulation, Violation } from "../simulation.ts";
 import { Publisher, Subscriber } from "./devices.ts";
 import { FAULTS } from "./faults.ts";
 import { checkOutcome } from "./outcome.ts";
+import { SiteSimulation } from "./site_simulation.ts";
 import { Visitors } from "./visitors.ts";
 
 const FAULT_COUNT = 5;
@@ -20,19 +20,13 @@ accounts {
   }
 }`;
 
-export class MqttSimulation extends MqttSite {
+export class MqttSimulation extends SiteSimulation {
   readonly publishers: readonly Publisher[];
   readonly subscribers: readonly Subscriber[];
   readonly visitors = new Visitors(this);
-  readonly trace: string[] = [];
-  injectsFaults = true;
-  /** Counts the faults that close client connections. */
-  resets = 0;
-  events = 0;
-  digest = 0;
 
-  constructor(seed: number, readonly traces: boolean) {
-    super({ seed, nodes: seed % 3 === 0 ? 1 : 3, config: ACCOUNTS });
+  constructor(seed: number, traces: boolean) {
+    super({ seed, nodes: seed % 3 === 0 ? 1 : 3, config: ACCOUNTS }, traces);
     const { random } = this;
     const version = () => random.pick([4, 5] as const);
     this.publishers = [
@@ -41,9 +35,9 @@ export class MqttSimulation extends MqttSite {
       new Publisher(this, "captured", version(), random.pick([1, 2, 2] as const), false),
     ];
     this.subscribers = [
-      new Subscriber(this, "watcher", version(), "#", 2),
-      new Subscriber(this, "reader1", version(), "p/+", 1),
-      ...["member1", "member2"].map((id) => new Subscriber(this, id, version(), "$share/g/p/#", 2)),
+      new Subscriber(this, "watcher", version(), ["#"], 2),
+      new Subscriber(this, "reader1", version(), ["p/+"], 1),
+      ...["member1", "member2"].map((id) => new Subscriber(this, id, version(), ["$share/g/p/#"], 2)),
     ];
     const [latency, syncTime] = [random.pick([1, 10, 100]), random.pick([1, 10, 50])];
     this.net.delay = () => 0.1 + random.below(latency) / 10;
@@ -59,21 +53,6 @@ export class MqttSimulation extends MqttSite {
 
   get retaining(): Publisher[] {
     return this.publishers.filter(({ retain, acknowledged }) => retain && acknowledged.length > 0);
-  }
-
-  note(text: string): void {
-    this.events++;
-    const line = `${this.clock.now().toFixed(1).padStart(9)}  ${text}`;
-    for (let i = 0; i < line.length; i++) this.digest = Math.imul(this.digest ^ line.charCodeAt(i), 0x01000193) >>> 0;
-    if (this.traces) this.trace.push(line);
-  }
-
-  spawn(task: () => Promise<void>): void {
-    task().catch((error) => this.failure ??= error);
-  }
-
-  guard(run: () => void): void {
-    this.spawn(async () => run());
   }
 
   async script(): Promise<void> {
@@ -147,14 +126,5 @@ export class MqttSimulation extends MqttSite {
 
 export const mqttSimulation: Simulation = {
   name: "mqtt",
-  async run(seed, { trace: traces }): Promise<SimulationResult> {
-    const sim = new MqttSimulation(seed, traces);
-    if (traces) {
-      for (const node of sim.nodes) {
-        node.onLine = (line) => sim.trace.push(`${sim.clock.now().toFixed(1).padStart(9)}  ${node.name}: ${line}`);
-      }
-    }
-    const failure = await sim.run(() => sim.script()).then(() => undefined, (error: Error) => error);
-    return { seed, events: sim.events, digest: sim.digest, failure, trace: sim.trace };
-  },
+  run: (seed, { trace }) => new MqttSimulation(seed, trace).result(),
 };

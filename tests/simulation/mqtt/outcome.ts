@@ -5,7 +5,7 @@ import type { Publisher } from "./devices.ts";
 import type { MqttSimulation } from "./mqtt_simulation.ts";
 
 /** `isOrdered` is false for the members of a shared subscription taken together. */
-function checkNumbers(
+export function checkNumbers(
   who: string,
   numbers: readonly number[],
   publisher: Publisher,
@@ -39,7 +39,7 @@ export async function checkOutcome(sim: MqttSimulation): Promise<void> {
   const nats = await sim.leader!.nats();
   const importer = await sim.leader!.nats({ user: "b", pass: "b" });
   const streams = { "the stream": await messagesOf(nats, "S"), "the importer": await messagesOf(importer, "S") };
-  const shared = sim.subscribers.filter(({ filter }) => filter.startsWith("$share"));
+  const shared = sim.subscribers.filter(({ filters }) => filters[0]!.startsWith("$share"));
   for (const publisher of sim.publishers) {
     for (const subscriber of sim.subscribers.filter((each) => !shared.includes(each))) {
       checkNumbers(subscriber.id, subscriber.numbersOf(publisher), publisher, Math.min(publisher.qos, subscriber.qos));
@@ -62,7 +62,10 @@ export async function checkOutcome(sim: MqttSimulation): Promise<void> {
   if (left !== expected) throw new Violation("bounds", `the broker's stream has the records ${left}, not ${expected}`);
 }
 
-function checkWills({ visitors, subscribers: [watcher] }: MqttSimulation, captured: readonly string[]): void {
+export function checkWills(
+  { visitors, subscribers: [watcher] }: Pick<MqttSimulation, "visitors" | "subscribers">,
+  captured: readonly string[],
+): void {
   const got = [...watcher!.got.values()].flat();
   for (const [will, expected] of visitors.wills) {
     const [count, stored] = [got, captured].map((texts) => texts.filter((text) => text === will).length) as [

@@ -1,7 +1,7 @@
 /** Short connections with wills, two of which compete for each client id. */
 import { Violation } from "../simulation.ts";
 import { connectSomewhere } from "./devices.ts";
-import type { MqttSimulation } from "./mqtt_simulation.ts";
+import type { SiteSimulation } from "./site_simulation.ts";
 
 /** A server that closes the connection this soon after DISCONNECT has done so because of it. */
 const CLOSE_MS = 500;
@@ -14,7 +14,7 @@ export class Visitors {
   /** By client id: the visit with the latest CONNECT among the accepted ones, as far as that order is certain. */
   readonly #accepted = new Map<string, { readonly sentAt: number; readonly will: string }>();
 
-  constructor(readonly sim: MqttSimulation) {}
+  constructor(readonly sim: SiteSimulation) {}
 
   async run(id: string): Promise<void> {
     const { sim } = this;
