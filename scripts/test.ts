@@ -83,6 +83,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/three_hosts_test.ts",
   "tests/scenarios/whole_backup_test.ts",
   "tests/scenarios/whole_numbers_test.ts",
+  "tests/scenarios/wrong_clocks_test.ts",
   "tests/simulation/hosts/cut_off_test.ts",
   "tests/simulation/hosts/hosts_test.ts",
   "tests/simulation/hosts/hung_disk_test.ts",

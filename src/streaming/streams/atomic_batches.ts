@@ -23,7 +23,7 @@ export function stageAtomicBatch(staging: Staging, messages: PackedMessages, fir
     message.conditions.requiredLevel === undefined ? message : rewritten(staging, message, [LEVEL_HEADER])
   );
   if (hasMarker) members.push(rewritten(staging, members.pop()!, [COMMIT_HEADER], `${COMMIT_HEADER} 1\r\n`));
-  const checked = new BatchCheck(staging).all(members);
+  const checked = new BatchCheck(staging, staging.idCutoff).all(members);
   // The leader has replied to the other messages as they arrived.
   for (const { place } of received) if (place !== final.place) staging.describe(place, NO_ACK);
   if ("err_code" in checked) {

@@ -42,7 +42,7 @@ export function firstRefusalOfBatch(
   const position = { channel, stream: channel.stream, last: channel.last, time };
   const members = Array.from({ length: messages.count }, (_, i) => messageAt(position, messages, i));
   const refused = members.pop()!;
-  const check = new BatchCheck(position);
+  const check = new BatchCheck(position, time - channel.stream.config.duplicate_window / MILLISECOND);
   const earlier = check.all(members);
   if ("err_code" in earlier) return earlier;
   if (refused.conditions.expectedLastId === undefined && EARLY_ERRORS.has(error.err_code)) return error;
@@ -51,6 +51,7 @@ export function firstRefusalOfBatch(
 
 export class BatchCheck {
   readonly #position: AppendPosition;
+  readonly #idCutoff: Millis;
   readonly #ids = new Set<string>();
   /** The number of messages so far on each subject. */
   readonly #subjects = new Map<string, number>();
@@ -58,8 +59,9 @@ export class BatchCheck {
   #count = 0;
   #bytes = 0;
 
-  constructor(position: AppendPosition) {
+  constructor(position: AppendPosition, idCutoff: Millis) {
     this.#position = position;
+    this.#idCutoff = idCutoff;
   }
 
   /** Returns the messages to store, or the first reason to refuse one. */
@@ -95,13 +97,12 @@ export class BatchCheck {
 
   /** The checks that precede those of the expected sequences. */
   headerProblem(message: StagedMessage): ApiError | undefined {
-    const { stream: { config, ids }, time } = this.#position;
+    const { stream: { config, ids } } = this.#position;
     const { id, ttl, increment, expectedLastId } = message.conditions;
     if (expectedLastId !== undefined) return PublishErrors.atomicWithLastId;
     const refusal = ttl === undefined ? undefined : refusalOfOptions({ ttl }, endFor(this.#position, message));
     if (refusal !== undefined) return refusal;
-    const oldest = time - config.duplicate_window / MILLISECOND;
-    if (id !== undefined && (this.#ids.has(id) || ids.find(id, oldest) !== undefined)) {
+    if (id !== undefined && (this.#ids.has(id) || ids.find(id, this.#idCutoff) !== undefined)) {
       return PublishErrors.atomicDuplicate;
     }
     return config.allow_msg_counter === true && increment === undefined ? PublishErrors.incrementMissing : undefined;

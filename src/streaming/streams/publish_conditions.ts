@@ -21,12 +21,11 @@ export function stage(context: Context, publish: Publish, last: Sequence): Store
   const { stream } = channel;
   const { messages, time, idCutoff } = publish;
   if (stream.staged === 0) beginStaging(stream);
-  const staging = new Staging(channel, messages, last, Number(time / BigInt(MILLISECOND)));
-  stream.ids.forgetBefore(
-    idCutoff === undefined
-      ? staging.time - stream.config.duplicate_window / MILLISECOND
-      : Number(idCutoff / BigInt(MILLISECOND)),
-  );
+  const now = Number(time / BigInt(MILLISECOND));
+  const cutoff = idCutoff === undefined
+    ? now - stream.config.duplicate_window / MILLISECOND
+    : Number(idCutoff / BigInt(MILLISECOND));
+  const staging = new Staging(channel, messages, last, now, cutoff);
   const stageAll = () => {
     for (let i = 0; i < messages.count;) i += stageNext(staging, messages, i);
   };

@@ -25,6 +25,8 @@ export class Staging {
   readonly channel: StreamChannel;
   readonly stream: Stream;
   readonly time: Millis;
+  /** Older message ids are outside the duplicate window. */
+  readonly idCutoff: Millis;
   readonly #messages: PackedMessages;
   readonly #newestBefore: MessageIds["newest"];
   readonly #kept: StagedMessage[] = [];
@@ -48,18 +50,26 @@ export class Staging {
   #last: Sequence;
   #skipped = 0;
 
-  constructor(channel: StreamChannel, messages: PackedMessages, last: Sequence, time: Millis) {
+  constructor(channel: StreamChannel, messages: PackedMessages, last: Sequence, time: Millis, idCutoff: Millis) {
     const stream = this.stream = channel.stream;
     this.channel = channel;
     this.#messages = messages;
     this.#last = last;
     this.time = time;
+    this.idCutoff = idCutoff;
     const { discard, allow_msg_counter: hasCounters } = stream.config;
     this.#checksEach = discard === "new" || hasCounters === true || stream.schedules !== undefined;
     this.#retainsAll = retainsAll(stream);
     this.#newestBefore = stream.ids.newest;
     this.#removalsBefore = stream.contents.removals?.length ?? 0;
     if (stream.schedules !== undefined) stream.schedules.changes = this.#scheduleChanges;
+    stream.ids.forgetBefore(idCutoff);
+  }
+
+  /** An id from a clock that was ahead stops the eviction of all later ones, so being known is not enough. */
+  #duplicateOf(id: string | undefined): Sequence | undefined {
+    if (id === undefined) return undefined;
+    return this.stream.ids.find(id, supports(this.stream, Feature.idCutoffs) ? this.idCutoff : -Infinity);
   }
 
   /** The stream's last sequence, with the messages that were stored so far. */
@@ -72,7 +82,7 @@ export class Staging {
     const { conditions, arrival } = message;
     if (conditions === UNCONDITIONAL && !this.#checksEach) return void this.store(message);
     const refusal = refusalToSchedule(this.stream, arrival);
-    const duplicateOf = conditions.id === undefined ? undefined : this.stream.ids.find(conditions.id);
+    const duplicateOf = this.#duplicateOf(conditions.id);
     if (duplicateOf !== undefined) return { duplicateOf };
     const unmet = conditions === UNCONDITIONAL ? undefined : refusalToStore(conditions, endFor(this, message));
     return refusal ?? unmet ?? this.#exceededLimit(arrival) ??
@@ -110,7 +120,7 @@ export class Staging {
 
   #source(message: StagedMessage, copied: Copied): Unstored["why"] | undefined {
     const id = deduplicatesSources(this.stream.config) ? message.conditions.id : undefined;
-    const duplicateOf = id === undefined ? undefined : this.stream.ids.find(id);
+    const duplicateOf = this.#duplicateOf(id);
     if (duplicateOf !== undefined) return { duplicateOf };
     const refusal = this.#storeCopy(message, copied);
     if (refusal === undefined && id !== undefined) this.#addId(id);
