@@ -2,6 +2,7 @@
 import { type Address, NetworkFailed } from "../ports/network.ts";
 import { listeningHosts } from "./any_address.ts";
 import { isFailureOfOnePeer, networkFailure } from "./network_failures.ts";
+import { listenWithNoDelay } from "./no_delay.ts";
 import type { Millis } from "../protocol/units.ts";
 
 export interface HttpRequest {
@@ -84,17 +85,20 @@ function listen(options: HttpOptions, handler: HttpHandler, stop: AbortSignal): 
     stop.removeEventListener("abort", end);
     own.abort();
   };
-  const server = Deno.serve({
-    hostname: options.host,
-    port: options.port,
-    signal: own.signal,
-    onListen() {},
-    onError: (error) => {
-      options.onError?.(error);
-      return new Response("500 internal server error\n", { status: 500 });
-    },
-    ...(options.tls === undefined ? {} : { cert: options.tls.certificate, key: options.tls.key }),
-  }, async (request) => toResponse(request.method, await handler(requestOf(request))));
+  const serve = () =>
+    Deno.serve({
+      hostname: options.host,
+      port: options.port,
+      signal: own.signal,
+      onListen() {},
+      onError: (error) => {
+        options.onError?.(error);
+        return new Response("500 internal server error\n", { status: 500 });
+      },
+      ...(options.tls === undefined ? {} : { cert: options.tls.certificate, key: options.tls.key }),
+    }, async (request) => toResponse(request.method, await handler(requestOf(request))));
+  // The runtime turns Nagle's algorithm off only without TLS.
+  const server = options.tls === undefined ? serve() : listenWithNoDelay(serve).listener;
   stop.addEventListener("abort", end);
   return { port: server.addr.port, finished: server.finished.finally(end) };
 }

@@ -2,6 +2,7 @@
 import type { Connection, TlsOptions } from "../ports/network.ts";
 import { secureNatively } from "./native_tls.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
+import { canSetNoDelay } from "./no_delay.ts";
 import { isCurrentRuntime, needsCurrentRuntime } from "./runtime_version.ts";
 import { secureBySplicing } from "./spliced_tls.ts";
 import { secureAsClient, secureAsServer, usualTimeout } from "./tls.ts";
@@ -17,11 +18,12 @@ export async function secureServer(connection: Connection, options: TlsOptions):
 }
 
 /**
- * Uses the runtime's native TLS where possible, which takes a third of the CPU time. Client certificates need
+ * Uses the runtime's native TLS where possible, which takes less CPU time for bulk data. Client certificates need
  * `node:tls`.
  */
 async function secureWithOneCertificate(connection: Connection, options: TlsOptions): Promise<Connection> {
-  if (options.verify !== true && !(connection instanceof SocketConnection)) {
+  const canSplice = canSetNoDelay() || !isCurrentRuntime;
+  if (canSplice && options.verify !== true && !(connection instanceof SocketConnection)) {
     const timeout = options.timeout ?? usualTimeout;
     const opening = openTlsPair(options.certificate ?? "", options.key ?? "");
     let pair: TlsPair | undefined;

@@ -1,6 +1,6 @@
 /**
  * The server side of the runtime's native TLS on an established connection, whose encrypted bytes go through a {@link
- * TlsPair}. They pass the kernel twice, and still take a third of the CPU time of `node:tls`. Client certificates are
+ * TlsPair}. They pass the kernel twice, and bulk data still costs less than with `node:tls`. Client certificates are
  * not available here and need `tls.ts`.
  */
 import type { Address, Connection, TlsInfo } from "../ports/network.ts";
