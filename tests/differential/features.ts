@@ -4,6 +4,7 @@ import { generateHistory } from "./generator.ts";
 import type { History } from "./history.ts";
 import { generatePublishHistory } from "./publish_generator.ts";
 import { generateScheduleHistory } from "./schedule_generator.ts";
+import { spelledHistory } from "./spellings.ts";
 
 export const FEATURES: ReadonlyMap<string, (seed: number, length: number) => History> = new Map([
   ["core", generateHistory],
@@ -11,4 +12,5 @@ export const FEATURES: ReadonlyMap<string, (seed: number, length: number) => His
   ["late-acks", lateAckHistory],
   ["publish", generatePublishHistory],
   ["schedules", generateScheduleHistory],
+  ["spellings", spelledHistory],
 ]);

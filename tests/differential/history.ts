@@ -11,7 +11,15 @@ export type Fields = { [name: string]: Json };
  * - `@time-2`: the timestamp of the message at `@last-2`
  * - `@subject`: the sequence of the latest message published to the message's subject
  */
-export type Step =
+export type Step = Action & { readonly spelling?: Spelling };
+
+export interface Spelling {
+  readonly seed: number;
+  /** Adds unknown fields, which both servers ignore with `strict: false`. */
+  readonly isLenient?: boolean;
+}
+
+type Action =
   | { readonly kind: StreamRequest; readonly fields: Fields }
   | { readonly kind: ConsumerRequest; readonly consumer: string; readonly fields: Fields }
   /** The messages are sent without waiting for replies in between. */

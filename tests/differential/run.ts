@@ -9,6 +9,7 @@ import { withoutEmptyMessages } from "./leaf_topology.ts";
 import { compare, type Comparison, type Mismatch, type Outcome, signature } from "./lockstep.ts";
 import { findOracle, startHubAndLeaf, startOracle, startOurs } from "./servers.ts";
 import { shrink } from "./shrink.ts";
+import { summaryOf, type Tally } from "./tally.ts";
 
 const USAGE = `usage: deno task test:differential [options]
   --feature F,F the generators: ${[...FEATURES.keys()].join(", ")}; or all (core)
@@ -18,6 +19,7 @@ const USAGE = `usage: deno task test:differential [options]
   --steps N     the steps of a history (50)
   --nodes 1|3   run this server standalone or as a cluster (1)
   --leaf        run both servers as a hub and a leaf node with two accounts
+  --lenient     run both servers with strict: false, and add unknown fields to the feature spellings
   --grace MS    how long a difference must last (1000; 3000 with --leaf)
   --shrink N    shrink at most N distinct mismatches (5)
   --streams     leave out the steps of consumers
@@ -30,6 +32,7 @@ interface Options {
   readonly steps: number;
   readonly nodes: 1 | 3;
   readonly leaf: boolean;
+  readonly lenient: boolean;
   readonly grace: number;
   readonly shrink: number;
   readonly streams: boolean;
@@ -40,7 +43,7 @@ interface Options {
 function parseOptions(args: string[]): Options {
   const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
   const numbers = { from: text, count: text, steps: text, nodes: text, grace: text, shrink: text };
-  const flags = { leaf: flag, streams: flag, strict: flag, self: flag };
+  const flags = { leaf: flag, lenient: flag, streams: flag, strict: flag, self: flag };
   const { values } = parseArgs({
     args,
     options: { ...numbers, ...flags, seed: text, feature: text },
@@ -53,6 +56,7 @@ function parseOptions(args: string[]): Options {
   const nodes = number("nodes", 1);
   if (nodes !== 1 && nodes !== 3) throw new Error(`--nodes ${nodes} is neither 1 nor 3`);
   if (nodes === 3 && values.leaf) throw new Error("--leaf needs --nodes 1");
+  if (values.lenient && (nodes === 3 || values.leaf)) throw new Error("--lenient needs standalone servers");
   if (!/^\d+(,\d+)*$/.test(values.seed ?? "1")) throw new Error(`--seed ${values.seed} is not a list of integers`);
   // nats-server does not reply to a reset through an import.
   const usable = [...FEATURES.keys()].filter((name) => !values.leaf || name !== "reset");
@@ -65,6 +69,7 @@ function parseOptions(args: string[]): Options {
     steps: number("steps", 50),
     nodes,
     leaf: values.leaf ?? false,
+    lenient: values.lenient ?? false,
     // With leaf nodes, nats-server keeps an abandoned pull request for two seconds.
     grace: number("grace", values.leaf ? 3000 : 1000),
     shrink: number("shrink", 5, 0),
@@ -78,11 +83,13 @@ function parseOptions(args: string[]): Options {
 function startServers(
   scenario: Scenario,
   oracle: string,
-  { leaf, self, nodes }: Options,
+  { leaf, lenient, self, nodes }: Options,
 ): Promise<[string[], string[]]> {
+  if (lenient) Deno.writeTextFileSync(`${scenario.folder}/lenient.conf`, "jetstream { strict: false }");
+  const args = lenient ? ["-c", "lenient.conf"] : [];
   const theirs = async (name: string): Promise<string[]> =>
-    leaf ? await startHubAndLeaf(scenario, name, oracle) : [await startOracle(scenario, oracle, name)];
-  const ours = () => leaf ? startHubAndLeaf(scenario, "ours") : startOurs(scenario, nodes);
+    leaf ? await startHubAndLeaf(scenario, name, oracle) : [await startOracle(scenario, oracle, name, args)];
+  const ours = () => leaf ? startHubAndLeaf(scenario, "ours") : startOurs(scenario, nodes, args);
   return Promise.all([theirs("oracle"), self ? theirs("twin") : ours()]);
 }
 
@@ -92,13 +99,12 @@ function pick(urls: readonly string[], seed: number): string {
   return url;
 }
 
-/** Returns the number of histories that failed. */
-async function runSeeds(scenario: Scenario, oracle: string, options: Options): Promise<number> {
+async function runSeeds(scenario: Scenario, oracle: string, options: Options): Promise<Tally> {
   const [expectedUrls, urls] = await startServers(scenario, oracle, options);
   const known = options.strict || options.self ? [] : KNOWN_DIFFERENCES;
   const sightings = new Map(known.map((entry) => [entry, 0]));
   const failures = new Map<string, number[]>();
-  let [steps, failed] = [0, 0];
+  let [steps, failed, unsteady] = [0, 0, 0];
   for (const [feature, seed] of options.features.flatMap((name) => options.seeds.map((n) => [name, n] as const))) {
     const comparison = {
       expectedUrl: pick(expectedUrls, seed),
@@ -108,8 +114,13 @@ async function runSeeds(scenario: Scenario, oracle: string, options: Options): P
     };
     const history = FEATURES.get(feature)!(seed, options.steps)
       .filter((step) => !(options.streams && "consumer" in step))
-      .map((step) => options.leaf ? withoutEmptyMessages(step) : step);
-    const outcome = await runSeed(seed, history, comparison);
+      .map((step) => options.leaf ? withoutEmptyMessages(step) : step)
+      .map((step) => step.spelling ? { ...step, spelling: { ...step.spelling, isLenient: options.lenient } } : step);
+    const { outcome, earlier } = await runSeed(history, comparison);
+    if (earlier !== undefined) {
+      unsteady++;
+      print(`UNSTEADY ${feature}, seed ${seed}, which agreed in a later run`, earlier);
+    }
     steps += outcome.steps;
     for (const entry of outcome.known) sightings.set(entry, sightings.get(entry)! + 1);
     if (outcome.mismatch === undefined) continue;
@@ -125,18 +136,18 @@ async function runSeeds(scenario: Scenario, oracle: string, options: Options): P
   for (const [{ name }, count] of sightings) console.log(`known, in ${count} histories: ${name}`);
   for (const [key, seeds] of failures) console.log(`FAILED ${key} --seed ${seeds.join()}`);
   console.log(`${steps} steps agreed`);
-  return failed;
+  return { failed, unsteady };
 }
 
-/** nats-server is not fully deterministic, so a history fails only if it differs in three runs out of three. */
-async function runSeed(seed: number, history: History, comparison: Comparison): Promise<Outcome> {
+/** Runs a history that differs up to three times. `earlier` is its first mismatch, if the last run has none. */
+async function runSeed(
+  history: History,
+  comparison: Comparison,
+): Promise<{ readonly outcome: Outcome; readonly earlier: Mismatch | undefined }> {
   let outcome = await compare(history, comparison);
-  for (let run = 1; run < 3 && outcome.mismatch !== undefined; run++) {
-    const { mismatch } = outcome;
-    outcome = await compare(history, comparison);
-    if (outcome.mismatch === undefined) console.log(`seed ${seed}: not reproducible: ${signature(mismatch)}`);
-  }
-  return outcome;
+  const { mismatch: first } = outcome;
+  for (let run = 1; run < 3 && outcome.mismatch !== undefined; run++) outcome = await compare(history, comparison);
+  return { outcome, earlier: outcome.mismatch === undefined ? first : undefined };
 }
 
 /** Shrinks with a short grace period for speed, and confirms the result with the full one. */
@@ -171,14 +182,14 @@ async function main(): Promise<number> {
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     Deno.addSignalListener(signal, () => scenario.end(false).finally(() => Deno.exit(1)));
   }
-  let failed: number | undefined;
+  let tally: Tally | undefined;
   try {
-    failed = await runSeeds(scenario, oracle, options);
+    tally = await runSeeds(scenario, oracle, options);
   } finally {
-    await scenario.end(failed === undefined);
+    await scenario.end(tally === undefined);
   }
-  console.log(`differential: ${options.features.length * options.seeds.length - failed} passed, ${failed} failed`);
-  return failed === 0 ? 0 : 1;
+  console.log(summaryOf(options.features.length * options.seeds.length, tally));
+  return tally.failed === 0 ? 0 : 1;
 }
 
 if (import.meta.main) Deno.exit(await main());

@@ -41,20 +41,25 @@ export async function startHubAndLeaf(scenario: Scenario, name: string, oracle?:
 }
 
 /** Returns the client URL. */
-export async function startOracle(scenario: Scenario, path: string, name: string): Promise<string> {
-  const server = scenario.launch(["-js", "-sd", name, "-a", "127.0.0.1", "-p", "-1"], oracleOptions(path));
+export async function startOracle(
+  scenario: Scenario,
+  path: string,
+  name: string,
+  args: readonly string[] = [],
+): Promise<string> {
+  const server = scenario.launch(["-js", "-sd", name, "-a", "127.0.0.1", "-p", "-1", ...args], oracleOptions(path));
   await server.line(/Server is ready$/);
   return server.natsUrl();
 }
 
 /** Returns the client URL of each node. */
-export async function startOurs(scenario: Scenario, nodes: 1 | 3): Promise<string[]> {
-  if (nodes === 1) return [(await scenario.server(["-js", "-store", "file", "-dir", "store"])).url];
+export async function startOurs(scenario: Scenario, nodes: 1 | 3, args: readonly string[] = []): Promise<string[]> {
+  if (nodes === 1) return [(await scenario.server(["-js", "-store", "file", "-dir", "store", ...args])).url];
   const ports = [0, 1, 2].map(() => ({ client: freePort(), monitor: freePort(), route: freePort() }));
   const urls = await Promise.all(ports.map((_, i) => {
     const text = configuration(i, ports, scenario.folder).replace("node_id:", `${STEADY}, node_id:`);
     Deno.writeTextFileSync(`${scenario.folder}/${i}.conf`, text);
-    return scenario.launch(["-js", "-c", `${i}.conf`]).natsUrl();
+    return scenario.launch(["-js", "-c", `${i}.conf`, ...args]).natsUrl();
   }));
   for (const url of urls) await waitForJetStream(url);
   return urls;

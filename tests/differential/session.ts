@@ -1,10 +1,11 @@
 /** One client connection that runs a history against one server and records what the server sends. */
 import { headers, type Msg, type MsgHdrs, type NatsConnection, type Subscription } from "@nats-io/transport-node";
 import { matches } from "../../src/protocol/subjects.ts";
-import { type Fields, type Json, type Message, originOf, type Step } from "./history.ts";
+import { type Fields, type Json, type Message, originOf, type Spelling, type Step } from "./history.ts";
 import { describeMessage, normalize } from "./observation.ts";
 import { DUE_SCHEDULE } from "./schedule_generator.ts";
 import { connectTo } from "./servers.ts";
+import { spell } from "./spellings.ts";
 
 const REPLY_TIMEOUT_MS = 60_000;
 /** The wait for the no-responders status of a publish that the stream does not capture. */
@@ -40,6 +41,7 @@ export class Session {
   /** Set if the stream mirrors or sources another one. */
   #originConfig: Fields | undefined;
   #isResumed = false;
+  #spelling: Spelling | undefined;
   #awaited: { readonly inbox: string; readonly resolve: () => void } | undefined;
   #lastSequence = 0;
   #requests = 0;
@@ -100,6 +102,7 @@ export class Session {
   /** Sends the step and waits for the replies that every server must send. Others show up in {@link observe}. */
   async perform(step: Step): Promise<void> {
     this.#received = {};
+    this.#spelling = step.spelling;
     const stream = this.#stream;
     switch (step.kind) {
       case "create stream":
@@ -119,7 +122,7 @@ export class Session {
       case "get":
         return void await this.#api(`STREAM.MSG.GET.${stream}`, await this.#resolve(step.fields));
       case "direct get":
-        return void this.#send(`$JS.API.DIRECT.GET.${stream}`, JSON.stringify(await this.#resolve(step.fields)));
+        return void this.#send(`$JS.API.DIRECT.GET.${stream}`, this.#textOf(await this.#resolve(step.fields)));
       case "publish":
         return step.messages[0]?.fast === undefined
           ? this.#publish(step.messages)
@@ -177,7 +180,7 @@ export class Session {
         return;
       case "pull":
         if (consumer.config === undefined) return;
-        consumer.inboxes.push(this.#send(`$JS.API.CONSUMER.MSG.NEXT.${path}`, JSON.stringify(step.fields), consumer));
+        consumer.inboxes.push(this.#send(`$JS.API.CONSUMER.MSG.NEXT.${path}`, this.#textOf(step.fields), consumer));
         return;
       case "ack": {
         const candidates = consumer.deliveries.filter(({ acknowledged }) => step.repeat || !acknowledged);
@@ -266,16 +269,26 @@ export class Session {
 
   /** Sends an API request as part of the history. Returns whether it succeeded. */
   async #api(operation: string, request: Fields): Promise<boolean> {
-    this.#note(`${operation} ${JSON.stringify(request)}`);
-    const reply = await this.#query(operation, request);
+    // nats-server refuses `null` where a request has no fields at all.
+    const isPlain = this.#spelling === undefined || operation.startsWith("CONSUMER.DELETE.");
+    this.#note(`${operation} ${isPlain ? JSON.stringify(request) : this.#textOf(request)}`);
+    const reply = await this.#query(operation, isPlain ? request : this.#textOf(request));
     // A reply with a consumer's counters races with the first deliveries. `observe` reads them once they are stable.
     const racing = operation.startsWith("CONSUMER.CREATE.") && (request.config as Fields).deliver_subject !== undefined;
     this.#received.reply = [racing && reply.error === undefined ? { config: reply.config ?? null } : reply];
     return reply.error === undefined;
   }
 
-  async #query(operation: string, request: Fields): Promise<Fields> {
-    const body = Object.keys(request).length === 0 ? "" : JSON.stringify(request);
+  #textOf(request: Fields): string {
+    return this.#spelling === undefined ? JSON.stringify(request) : spell(request, this.#spelling);
+  }
+
+  async #query(operation: string, request: Fields | string): Promise<Fields> {
+    const body = typeof request === "string"
+      ? request
+      : Object.keys(request).length === 0
+      ? ""
+      : JSON.stringify(request);
     const reply = await this.#request(`$JS.API.${operation}`, body, {}, REPLY_TIMEOUT_MS);
     if (reply !== undefined) return bodyOf(reply);
     throw new Error(

@@ -3,10 +3,11 @@ import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Scenario } from "../../support/scenario.ts";
 import type { Fields } from "../history.ts";
-import { compareFrom, type Outcome, signature } from "../lockstep.ts";
+import { compareFrom, type Mismatch, type Outcome, signature } from "../lockstep.ts";
 import { differences } from "../observation.ts";
 import { findOracle } from "../servers.ts";
 import { Session } from "../session.ts";
+import { summaryOf, type Tally } from "../tally.ts";
 import { TOLERATED, WRONG_RECOVERY } from "./differences.ts";
 import { type MovedHistory, movedHistory, withKeptIds } from "./histories.ts";
 import { type Route, ROUTES } from "./routes.ts";
@@ -143,8 +144,15 @@ async function runOnce(
   }
 }
 
-/** Returns the number of histories that failed. */
-async function runRoute(name: string, route: Route, { seeds, show }: Options, nats: string): Promise<number> {
+function printMismatch({ transcript, differences }: Mismatch): void {
+  for (const line of transcript) console.log(`  ${line}`);
+  for (const { path, expected, actual } of differences) {
+    console.log(`  ! ${path}: expected ${JSON.stringify(expected)}, actual ${JSON.stringify(actual)}`);
+  }
+}
+
+async function runRoute(name: string, route: Route, { seeds, show }: Options, nats: string): Promise<Tally> {
+  let unsteady = 0;
   const outcomes = new Map<MovedHistory, Outcome>();
   let open = seeds.map((seed) => movedHistory(seed, STEPS, route.kind === "ours" || route.kind === "restarted"));
   // The histories with timers come last, so that these are still set at the move.
@@ -155,8 +163,11 @@ async function runRoute(name: string, route: Route, { seeds, show }: Options, na
       if (earlier && !outcome.mismatch) {
         // A run that ends before the mismatch says nothing about it.
         if (outcome.steps < steps) continue;
-        const first = JSON.stringify(earlier.differences[0]);
-        console.log(`${name}, seed ${history.seed}: agrees in run ${run + 1}, after ${signature(earlier)} ${first}`);
+        // The second run of a restore is no repetition: it compares with nats-server's own restore.
+        const isUnsteady = route.kind !== "restore" || run !== 1;
+        const title = `${signature(earlier)}: --route ${name} --seed ${history.seed} agrees in run ${run + 1}`;
+        console.log(`${isUnsteady ? "UNSTEADY" : "as nats-server's restore,"} ${title}`);
+        if (isUnsteady && unsteady++ < show) printMismatch(earlier);
       }
       outcomes.set(history, outcome);
     }
@@ -166,12 +177,7 @@ async function runRoute(name: string, route: Route, { seeds, show }: Options, na
   let shown = 0;
   for (const [key, same] of Map.groupBy(failures, ({ mismatch }) => signature(mismatch))) {
     console.log(`FAILED ${key}: --route ${name} --seed ${same.map(({ seed }) => seed).join()}`);
-    for (const { mismatch } of same.slice(0, shown++ < show ? 1 : 0)) {
-      for (const line of mismatch.transcript) console.log(`  ${line}`);
-      for (const { path, expected, actual } of mismatch.differences) {
-        console.log(`  ! ${path}: expected ${JSON.stringify(expected)}, actual ${JSON.stringify(actual)}`);
-      }
-    }
+    for (const { mismatch } of same.slice(0, shown++ < show ? 1 : 0)) printMismatch(mismatch);
   }
   for (const entry of TOLERATED[route.kind]) {
     const count = [...outcomes.values()].filter(({ known }) => known.has(entry)).length;
@@ -182,7 +188,7 @@ async function runRoute(name: string, route: Route, { seeds, show }: Options, na
   console.log(
     `${name}: ${failures.length} of ${seeds.length} differ, ${whole} ran to their end, ${steps} steps agreed after the move`,
   );
-  return failures.length;
+  return { failed: failures.length, unsteady };
 }
 
 async function main(): Promise<number> {
@@ -198,9 +204,13 @@ async function main(): Promise<number> {
     ? options.nats ?? findOracle()
     : "";
   if (nats === undefined) return 2;
-  let failed = 0;
-  for (const [name, route] of routes) failed += await runRoute(name, route, options, nats);
-  console.log(`differential: ${routes.length * options.seeds.length - failed} passed, ${failed} failed`);
+  let [failed, unsteady] = [0, 0];
+  for (const [name, route] of routes) {
+    const tally = await runRoute(name, route, options, nats);
+    failed += tally.failed;
+    unsteady += tally.unsteady;
+  }
+  console.log(summaryOf(routes.length * options.seeds.length, { failed, unsteady }));
   return failed === 0 ? 0 : 1;
 }
 
