@@ -112,7 +112,7 @@ export interface Nats {
   /** Sets the source of pages for system requests over NATS. Their paths omit `http_base_path`. */
   answerWith?(page: (path: string, query: URLSearchParams) => Awaitable<NatsPage | undefined>): void;
   /** Sets the handler of JetStream's meta step-down request in the system account. */
-  onMetaStepDown?(handler: (request: string) => string | undefined): void;
+  onMetaStepDown?(handler: (request: string) => Awaitable<string> | undefined): void;
   /** Serves the system request that reloads the configuration. `reload` rejects with the reason for a refusal. */
   onReloadRequest?(reload: () => Promise<void>): void;
   /** Logs the client addresses. Called once monitoring is up. Absent with an external server. */

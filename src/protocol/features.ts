@@ -59,6 +59,10 @@ export const Feature = {
   /** Turning `allow_batched` off ends the open fast batches. */
   fastBatchesEnd: 4,
   // Release 1.6.0.
+  /** The consumer of a mirror or source does not count towards `max_consumers`, and may overlap a worker. */
+  uncountedCopies: 5,
+  /** A leader records a step-down request before it transfers the leadership. */
+  recordedStepDowns: 5,
   /** A subject transform may use `random`, and `partition` with 0 or with ten digits. */
   randomTransforms: 5,
   /** A publish can say which message ids its stream forgets. */

@@ -28,6 +28,8 @@ export interface LeadershipDependencies {
 /** The timeout of a leadership transfer. A new leader that has served no client uses the shorter one below. */
 const HAND_OVER_TIMEOUT: Millis = 2000;
 const YIELD_TIMEOUT: Millis = 250;
+/** The target of a transfer buffers publishes for this long first, so that it has those that are in flight. */
+const BUFFERING_TIME: Millis = 250;
 /**
  * A follower buffers publishes for this long after it is told to skip them. One that was paused or partitioned may still
  * receive copies of the publishes that it catches up on, and recognizes them only if it has counted their decisions.
@@ -107,6 +109,9 @@ export class Leadership {
 
   async #handOver(target: string | undefined): Promise<void> {
     const { running } = this.#deps;
+    if (this.isHeld && target !== undefined && running()!.node.update((raft) => raft.prepareTransfer(target))) {
+      await this.#changeWithin(BUFFERING_TIME);
+    }
     if (!this.isHeld || running()!.node.update((raft) => raft.transfer(target)).kind === "refused") return;
     await this.#changeWithin(HAND_OVER_TIMEOUT);
   }

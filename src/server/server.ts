@@ -151,7 +151,7 @@ export class StreamingServer {
   }
 
   /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */
-  metaStepDown(clusterName: string, request: string): string | undefined {
+  metaStepDown(clusterName: string, request: string): Awaitable<string> | undefined {
     return metaStepDown({ journal: this.journal, clock: this.#deps.clock, clusterName }, request);
   }
 

@@ -112,6 +112,12 @@ export class Leader implements Role {
     return { kind: "accepted", term, first, last: log.lastIndex };
   }
 
+  prepareTransfer(target: NodeId): boolean {
+    const mustBegin = this.#successor.withdrawFor(target);
+    if (mustBegin) this.#heartbeats();
+    return mustBegin;
+  }
+
   transfer(target: NodeId | undefined): TransferResult {
     const result = this.#transfer.start(target ?? this.#successor.present);
     if (result.kind === "started") this.lease.break();

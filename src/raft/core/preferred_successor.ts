@@ -25,6 +25,13 @@ export class PreferredSuccessor {
     return this.#state.now - this.#since >= BUFFERING_TICKS ? this.#id : undefined;
   }
 
+  /** Makes all followers buffer again, unless `id` does already. Returns whether `id` has to begin. */
+  withdrawFor(id: NodeId): boolean {
+    if (this.present === undefined || this.present === id) return false;
+    this.#since = this.#state.now;
+    return true;
+  }
+
   /** Updates the choice. Returns the id to announce, which may be empty. */
   choose(): NodeId {
     const id = votersOf(this.#state.membership).find((voter) => this.#isFit(this.#peers.get(voter)));

@@ -154,6 +154,11 @@ export class Raft {
     return this.#leader?.catchUp(id) ?? false;
   }
 
+  /** Makes `target` buffer publishes, so that it will not {@link yield}. Returns whether it begins only now. */
+  prepareTransfer(target: NodeId): boolean {
+    return this.#leader?.prepareTransfer(target) ?? false;
+  }
+
   /** Transfers the leadership to `target`, or to the best voter. A new target replaces the previous one. */
   transfer(target?: NodeId): TransferResult {
     return this.#leader?.transfer(target) ?? { kind: "refused", reason: "not leader" };

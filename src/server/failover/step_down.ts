@@ -1,8 +1,9 @@
 /** JetStream's step-down requests, which transfer the Raft leadership. */
-import type { Clock } from "../../ports/clock.ts";
-import { isClusterJournal, type Journal } from "../../ports/journal.ts";
+import { type Clock, sleep } from "../../ports/clock.ts";
+import { type ClusterJournal, isClusterJournal, type Journal } from "../../ports/journal.ts";
 import { parseGoJson } from "../../protocol/go_json.ts";
 import { type ApiError, ApiErrors, invalidJson, JsonFields, WrongField } from "../../protocol/jetstream/core.ts";
+import type { Awaitable, Millis } from "../../protocol/units.ts";
 
 export interface StepDownDependencies {
   readonly journal: Pick<Journal, "describe" | "handOver" | "nodeId" | "role">;
@@ -11,11 +12,20 @@ export interface StepDownDependencies {
   readonly clusterName: string;
 }
 
-/** Starts a leadership transfer after the current turn, so that the caller can still reply. Throws WrongField. */
-export function stepDown(
-  { journal, clock, clusterName }: StepDownDependencies,
-  request: JsonFields,
-): ApiError | { readonly success: true } {
+type Outcome = ApiError | { readonly success: true };
+
+/** A request that is admitted. `transfer` carries it out, and resolves to the reply. */
+export interface StepDown {
+  transfer(): Promise<Outcome>;
+}
+
+/** How long the former leader waits to hear from the next one. */
+const ELECTION_TIMEOUT: Millis = 2_000;
+const POLL_INTERVAL: Millis = 10;
+
+/** Throws WrongField. */
+export function stepDown(deps: StepDownDependencies, request: JsonFields): ApiError | StepDown {
+  const { journal, clusterName } = deps;
   if (!isClusterJournal(journal)) return ApiErrors.clusterRequired;
   const placement = new JsonFields(request.value("placement") ?? {});
   const target = placement.text("preferred") || undefined;
@@ -29,17 +39,32 @@ export function stepDown(
   const candidates = journal.describe().members
     .filter(({ id, voter, silent }) => voter && id !== journal.nodeId && silent === undefined);
   if (!candidates.some(({ id }) => target === undefined || id === target)) return ApiErrors.noSuitablePeers;
-  clock.soon(() => void journal.handOver(target));
-  return { success: true };
+  return { transfer: () => transfer(journal, deps.clock, target) };
+}
+
+async function transfer(
+  journal: Pick<ClusterJournal, "describe" | "handOver" | "nodeId">,
+  clock: Clock,
+  target: string | undefined,
+): Promise<Outcome> {
+  await journal.handOver(target);
+  const deadline = clock.now() + ELECTION_TIMEOUT;
+  while (journal.describe().leader === "" && clock.now() < deadline) await sleep(clock, POLL_INTERVAL);
+  const { leader } = journal.describe();
+  if (target === undefined ? leader !== journal.nodeId : leader === target) return { success: true };
+  const wanted = target === undefined ? "no other server took over" : `server "${target}" did not take over`;
+  return { code: 500, err_code: 10041, description: `${wanted}: ${leader === "" ? "none" : `"${leader}"`} leads` };
 }
 
 /** Returns the reply to `$JS.API.META.LEADER.STEPDOWN`. Only the leader of a cluster replies. */
-export function metaStepDown(deps: StepDownDependencies, request: string): string | undefined {
+export function metaStepDown(deps: StepDownDependencies, request: string): Awaitable<string> | undefined {
   const { journal } = deps;
   if (!isClusterJournal(journal) || journal.role !== "Leader") return undefined;
   const result = stepDownOrError(deps, request.trim());
   const type = "io.nats.jetstream.api.v1.meta_leader_stepdown_response";
-  return JSON.stringify("err_code" in result ? { type, error: result } : { type, ...result });
+  const replyOf = (outcome: Outcome) =>
+    JSON.stringify("err_code" in outcome ? { type, error: outcome } : { type, ...outcome });
+  return "err_code" in result ? replyOf(result) : result.transfer().then(replyOf);
 }
 
 function stepDownOrError(deps: StepDownDependencies, request: string): ReturnType<typeof stepDown> {

@@ -6,16 +6,16 @@ import { metaStepDown } from "./step_down.ts";
 const MEMBERS = [{ id: "a", voter: true }, { id: "b", voter: true }, { id: "down", voter: true, silent: 9 }];
 
 /** Returns the reply's error code, or else the targets of the transfers that were started. */
-async function request(text: string, role: Role = "Leader"): Promise<unknown> {
+async function request(text: string, role: Role = "Leader", winner = "b"): Promise<unknown> {
   const clock = new VirtualClock();
   const targets: (string | undefined)[] = [];
   const journal = {
     nodeId: "a",
     role,
-    describe: () => ({ members: MEMBERS } as unknown as ClusterPage),
+    describe: () => ({ members: MEMBERS, leader: targets.length === 0 ? "a" : winner } as unknown as ClusterPage),
     handOver: (target?: string) => Promise.resolve(void targets.push(target)),
   };
-  const reply = metaStepDown({ journal, clock, clusterName: "east" }, text);
+  const reply = await metaStepDown({ journal, clock, clusterName: "east" }, text);
   await clock.settle();
   if (reply === undefined) return targets.length === 0 ? "no reply" : targets;
   return JSON.parse(reply).error?.err_code ?? targets;
@@ -27,6 +27,11 @@ Deno.test("the leader steps down for any live voter or for the preferred one", a
   }
   assert.deepEqual(await request('{"placement":{"preferred":"b"}}'), ["b"]);
   assert.equal(await request("", "Follower"), "no reply");
+});
+
+Deno.test("a transfer that ends elsewhere is reported", async () => {
+  assert.equal(await request('{"placement":{"preferred":"b"}}', "Leader", "down"), 10041);
+  assert.equal(await request("", "Leader", "a"), 10041);
 });
 
 Deno.test("a step-down is refused if no live voter fits the placement", async () => {

@@ -35,7 +35,7 @@ export interface SystemHost extends ShownServer, Pick<ControlledServer, "reloadC
   uniqueId(): string;
   readonly measures: RemoteLatency;
   /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */
-  readonly metaStepDown?: ((request: string) => string | undefined) | undefined;
+  readonly metaStepDown?: ((request: string) => Awaitable<string> | undefined) | undefined;
 }
 
 const encoder = new TextEncoder();

@@ -28,6 +28,7 @@ import { exceedsApiLevel } from "../../../protocol/jetstream_level.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import { decodeText } from "../../../protocol/text.ts";
 import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
+import type { StepDown } from "../../failover/mod.ts";
 import type { Outbound } from "../../replica/mod.ts";
 import { type Publisher, replyTo } from "../../publish/mod.ts";
 import { Advisories } from "../advisories.ts";
@@ -84,7 +85,7 @@ export interface ApiOperation {
   readonly replyType: string;
   handle(request: ApiRequest): Awaitable<ApiReply>;
   /** The operation is idempotent, so the next leader repeats a request whose outcome is unknown. */
-  readonly isRepeatable?: true;
+  readonly isRepeatable?: boolean;
   /** Set for reads that the client's own node serves where it can. The other nodes then do not receive the request. */
   readonly onFollower?: (request: ApiRequest) => FollowerRead | undefined;
   /** Set for pulls, which have many replies: the next leader resumes them. */
@@ -110,6 +111,10 @@ export function optionsOf(request: Pick<ApiRequest, "text">): JsonFields {
 
 export function isApiError(value: object): value is ApiError {
   return "err_code" in value;
+}
+
+function isStepDown(value: object): value is StepDown {
+  return "transfer" in value;
 }
 
 export interface ApiDependencies {
@@ -292,6 +297,7 @@ export class Api {
       const started = this.#startInTurn(operation, request, deposed);
       const result = isLater(started) ? await started : started;
       if (result === undefined) return;
+      if (isStepDown(result)) return this.#stepDown(operation, request, result);
       this.#held.reply(operation, request, isApiError(result), () => this.#send(operation.replyType, request, result));
     } catch (error) {
       // A request that may still take effect must not be refused. The next leader repeats it if that is safe.
@@ -302,6 +308,12 @@ export class Api {
       this.#inFlight--;
       this.total++;
     }
+  }
+
+  /** Records the request first, so that the next leader does not repeat it. This node replies as a follower. */
+  #stepDown(operation: ApiOperation, request: ApiRequest, { transfer }: StepDown): void {
+    const reply = (outcome: object) => this.#publish(operation.replyType, request, outcome);
+    this.#held.reply(operation, request, true, () => void transfer().then(reply));
   }
 
   /** Spreads a burst of requests over several turns. A pull only registers, and a single request needs no limit. */
@@ -337,9 +349,12 @@ export class Api {
     else if (this.#deps.outbound.leading) sendStatus(this.#deps.bus, request.reply, status);
   }
 
-  #send(type: string, { reply, subject = "", text, client }: ApiRequest, result: object): void {
-    const { bus, outbound, journal } = this.#deps;
-    if (!outbound.leading) return;
+  #send(type: string, request: ApiRequest, result: object): void {
+    if (this.#deps.outbound.leading) this.#publish(type, request, result);
+  }
+
+  #publish(type: string, { reply, subject = "", text, client }: ApiRequest, result: object): void {
+    const { bus, journal } = this.#deps;
     const response = this.#jsonOf(type, result);
     const bytes = encoder.encode(response);
     // A stored message in base64, or a long list, may exceed max_payload. nats-server sends such replies too.

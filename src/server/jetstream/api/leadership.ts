@@ -1,9 +1,10 @@
 /** The step-down requests for streams and consumers. One server leads all of them, so both transfer the Raft leadership. */
 import { isClusterJournal } from "../../../ports/journal.ts";
+import { allSupport, Feature } from "../../../protocol/features.ts";
 import { STREAMING_ACCOUNT } from "../../../protocol/jetstream/account_channels.ts";
 import { type ApiError, ApiErrors } from "../../../protocol/jetstream/mod.ts";
 import { stepDown } from "../../failover/mod.ts";
-import { type ApiOperations, type ApiRequest, optionsOf } from "./api.ts";
+import { type ApiOperation, type ApiOperations, type ApiRequest, optionsOf } from "./api.ts";
 import type { ConsumerDependencies } from "./consumer_commits.ts";
 import { findConsumer } from "./consumers.ts";
 import { onStream } from "./streams.ts";
@@ -20,18 +21,26 @@ export function leadershipOperations(deps: ConsumerDependencies): ApiOperations 
     deps.machine.state.account !== STREAMING_ACCOUNT && isClusterJournal(deps.journal)
       ? SHARED_LEADER
       : stepDown(deps, optionsOf(request));
-  return {
-    "STREAM.LEADER.STEPDOWN": {
-      replyType: "stream_leader_stepdown_response",
-      handle: (request) => onStream(deps, request, () => transfer(request)),
+  const operation = (replyType: string, handle: ApiOperation["handle"]): ApiOperation => ({
+    replyType,
+    handle,
+    // Otherwise the next leader would repeat the request that made it leader.
+    get isRepeatable() {
+      return allSupport(deps.journal, Feature.recordedStepDowns);
     },
-    "CONSUMER.LEADER.STEPDOWN": {
-      replyType: "consumer_leader_stepdown_response",
-      handle: (request) =>
+  });
+  return {
+    "STREAM.LEADER.STEPDOWN": operation(
+      "stream_leader_stepdown_response",
+      (request) => onStream(deps, request, () => transfer(request)),
+    ),
+    "CONSUMER.LEADER.STEPDOWN": operation(
+      "consumer_leader_stepdown_response",
+      (request) =>
         onStream(deps, request, (channel) => {
           const exists = findConsumer(channel, request.names[1] ?? "") !== undefined;
           return exists ? transfer(request) : ApiErrors.consumerNotFound;
         }),
-    },
+    ),
   };
 }

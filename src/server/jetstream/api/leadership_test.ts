@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import type { StepDown } from "../../failover/mod.ts";
 import type { ConsumerDependencies } from "./consumer_commits.ts";
 import { leadershipOperations } from "./leadership.ts";
 
@@ -15,6 +16,7 @@ async function stepDownIn(account: string): Promise<[number[], number]> {
   const deps = { clock, journal, machine, clusterName: "" } as unknown as ConsumerDependencies;
   for (const operation of Object.values(leadershipOperations(deps))) {
     const reply = await operation.handle({ names: ["S", "c"], text: "", reply: new Uint8Array(0) });
+    await (reply as Partial<StepDown>).transfer?.();
     codes.push((reply as { err_code?: number }).err_code ?? 0);
   }
   await clock.settle();

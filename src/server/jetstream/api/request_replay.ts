@@ -19,7 +19,7 @@ const REQUEST_BYTES = 512;
 /** How often, and from which age, held pull requests are checked for a subscriber. */
 const PULL_CHECK_INTERVAL: Millis = 30_000;
 /** The reply types of the repeatable operations that change state. */
-const WRITE_REPLY = /_(create|update|pause)_response$/;
+const WRITE_REPLY = /_(create|update|pause|stepdown)_response$/;
 
 export interface HeldRequest {
   readonly operation: ApiOperation;
