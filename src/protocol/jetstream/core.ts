@@ -3,6 +3,7 @@
  * not load the validation of requests.
  */
 export type { ConsumerConfig } from "./consumer_config.ts";
+export { isCopying } from "./copying.ts";
 export type { ConsumerRecord, MessageIdRecord } from "./stream_state.ts";
 export * from "./api_error.ts";
 export { parseApiTime } from "./api_time.ts";

@@ -128,8 +128,8 @@ function readConsumer(
   // The durable consumer of a mirror or source has an ack policy that only servers may set.
   const isSourcing = policy === "flow_control" && sourcing === true;
   const request = { ...given as object, name, reset_seq: null, ...(isSourcing && { ack_policy: "explicit" }) };
-  // A restore may lower the stream's replicas below a consumer's.
-  const config = readConsumerConfig(request, { ...stream, num_replicas: Infinity });
+  // A restore may lower the stream's replicas below a consumer's, and the consumer may be older than the stream's limits.
+  const config = readConsumerConfig(request, { ...stream, num_replicas: Infinity, consumer_limits: {} });
   if ("err_code" in config) return config;
   return { ...config, ...(isSourcing && { ack_policy: "flow_control" }), ...(reset ? { reset_seq: reset } : {}) };
 }

@@ -45,7 +45,7 @@ import {
 } from "../core/mod.ts";
 import { newGroup, positionBefore, proposeAck, shareDurable, storeRecord } from "../stan/mod.ts";
 import { resumeKeyOrder } from "./key_dispatch.ts";
-import { conflictInQueue } from "./queue_conflicts.ts";
+import { conflictInQueue, isCounted } from "./queue_conflicts.ts";
 import { releaseAllRemoved } from "./removed_messages.ts";
 import { beginAcks, followRetention, forgetAcks, unfinishedUpTo, withChangedInterest } from "../retention/mod.ts";
 import { resumeUnfinished } from "./finished_messages.ts";
@@ -74,8 +74,9 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
     if (isMoved && context.leading) redeliverPending(context, present, now);
     return DONE;
   }
-  const limit = channel.stream.config.max_consumers;
-  if (limit > 0 && channel.consumers.size >= limit) return refused(ApiErrors.maximumConsumers.description);
+  if (exceedsLimit(context, channel, channel.stream.config.max_consumers, config)) {
+    return refused(ApiErrors.maximumConsumers.description);
+  }
   const conflict = conflictInQueue(context, channel, operation, config);
   if (conflict !== undefined) return refused(conflict.description);
   let group = channel.groups.get(operation.group) ?? shareDurable(context, channel, operation.group);
@@ -104,6 +105,11 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   storeConsumer(context, consumer);
   storeAckState(context, consumer, { pending: [] });
   return DONE;
+}
+
+function exceedsLimit(context: Context, channel: Channel, limit: number, added: ConsumerConfig): boolean {
+  if (limit <= 0 || channel.consumers.size < limit || !isCounted(context, channel, added)) return false;
+  return [...channel.consumers.values()].filter(({ config }) => isCounted(context, channel, config)).length >= limit;
 }
 
 function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfig): void {

@@ -32,7 +32,9 @@ export function resumeKeyOrder(context: Context, consumer: Consumer): void {
     wants: (subject) => selection.wants(subject),
     cursor: () => group.lastSent,
   }, dispatch.takeover !== undefined);
-  const isFinished = (sequence: Sequence) => stream.config.retention === "workqueue" && stream.exhausted.has(sequence);
+  const isFinished = (sequence: Sequence) =>
+    stream.config.retention === "workqueue" &&
+    (stream.exhausted.has(sequence) || consumer.committedAcks?.covers(sequence) === true);
   const { added, removed } = keys.restore(pendingInOrder(sub), isFinished);
   dispatch.keys = keys;
   for (const sequence of added) reserve(context, consumer, sequence);

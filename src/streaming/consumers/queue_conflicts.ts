@@ -1,5 +1,5 @@
-/** In a work queue, at most one consumer may match each subject. The state machine checks this for new consumers. */
-import { type ApiError, ApiErrors, type ConsumerConfig } from "../../protocol/jetstream/core.ts";
+/** In a work queue, at most one worker may match each subject. The state machine checks this for new consumers. */
+import { type ApiError, ApiErrors, type ConsumerConfig, isCopying } from "../../protocol/jetstream/core.ts";
 import type { SetConsumer } from "../../protocol/operations.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import {
@@ -11,16 +11,23 @@ import {
   type State,
   type StreamChannel,
 } from "../core/mod.ts";
+import { admitsCopies } from "../retention/mod.ts";
+
+/** Whether the consumer counts towards `max_consumers`, and must not overlap a worker. */
+export function isCounted(context: Context, channel: Channel, config: ConsumerConfig): boolean {
+  return !isCopying(config) || !admitsCopies(context, channel);
+}
 
 export function conflictInQueue(
-  { queueConflicts }: Context,
+  context: Context,
   channel: Channel,
   operation: SetConsumer,
   config: ConsumerConfig,
 ): ApiError | undefined {
+  const { queueConflicts } = context;
   const prepared = queueConflicts.get(operation);
   if (queueConflicts.delete(operation)) return prepared;
-  return joinsOthers(channel, operation) ? runAtOnce(findConflict(channel, config)) : undefined;
+  return joinsOthers(channel, operation) ? runAtOnce(findConflict(context, channel, config)) : undefined;
 }
 
 /** Whether the check may compare long lists of filters. One filter is looked up in the index, which is quick. */
@@ -32,10 +39,11 @@ export function mayCheckManyFilters(state: State, operation: SetConsumer): boole
 }
 
 /** Does the check of {@link conflictInQueue} in steps. */
-export function* prepareSetConsumer({ state, queueConflicts }: Context, operation: SetConsumer): Steps {
+export function* prepareSetConsumer(context: Context, operation: SetConsumer): Steps {
+  const { state, queueConflicts } = context;
   const channel = state.channels.get(operation.channel);
   if (channel === undefined || !joinsOthers(channel, operation)) return;
-  queueConflicts.set(operation, yield* findConflict(channel, JSON.parse(operation.config) as ConsumerConfig));
+  queueConflicts.set(operation, yield* findConflict(context, channel, JSON.parse(operation.config) as ConsumerConfig));
 }
 
 function joinsOthers(channel: Channel, { consumer }: SetConsumer): channel is StreamChannel {
@@ -43,9 +51,11 @@ function joinsOthers(channel: Channel, { consumer }: SetConsumer): channel is St
   return stream?.config.retention === "workqueue" && consumers.size > 0 && !consumers.has(consumer);
 }
 
-function* findConflict(channel: StreamChannel, config: ConsumerConfig): Steps<ApiError | undefined> {
+function* findConflict(context: Context, channel: StreamChannel, config: ConsumerConfig): Steps<ApiError | undefined> {
+  const counts = (each: { readonly config: ConsumerConfig }) => isCounted(context, channel, each.config);
+  if (!counts({ config }) || !channel.consumers.values().some(counts)) return undefined;
   const filters = filtersOf(config);
   if (filters.length === 0) return ApiErrors.consumerWorkQueueUnfiltered;
-  const overlaps = yield* allConsumersOf(channel).overlaps(filters, undefined);
+  const overlaps = yield* allConsumersOf(channel).overlaps(filters, counts);
   return overlaps ? ApiErrors.consumerWorkQueueNotUnique : undefined;
 }

@@ -12,8 +12,8 @@ export class CommittedAcks {
   readonly exhausted = new RecordedSet();
 
   /**
-   * `upTo` is the highest acknowledged message, or else the position at which the consumer began. A work queue removes a
-   * message with its ack, so there it remains the position, and the sets remain empty.
+   * `upTo` is the highest acknowledged message, or else the position at which the consumer began. A work queue records
+   * only the acks of messages that another consumer still needs, and no exhausted messages.
    */
   constructor(public upTo: Sequence) {}
 

@@ -134,12 +134,12 @@ export class ConsumerIndex implements IndexWatcher {
     this.#some(subject, ({ consumer }) => void visitor(consumer));
   }
 
-  /** Whether a consumer other than `except` has a filter that overlaps one of `filters`. */
-  *overlaps(filters: readonly string[], except: Consumer | undefined): Steps<boolean> {
+  /** Whether a consumer that `counts` has a filter that overlaps one of `filters`. */
+  *overlaps(filters: readonly string[], counts: (consumer: Consumer) => boolean): Steps<boolean> {
     const asked = yield* FilterTree.of(filters);
-    if (yield* this.#tree.someOverlapping(asked, ({ consumer, isWide }) => consumer !== except && !isWide)) return true;
+    if (yield* this.#tree.someOverlapping(asked, ({ consumer, isWide }) => !isWide && counts(consumer))) return true;
     for (const { consumer, selection } of this.#wide) {
-      if (consumer === except) continue;
+      if (!counts(consumer)) continue;
       const theirs = yield* FilterTree.of(selection.filters);
       if (yield* theirs.someOverlapping(asked, () => true)) return true;
     }

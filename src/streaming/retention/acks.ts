@@ -5,10 +5,11 @@ import type { ImportAcks } from "../../protocol/operations.ts";
 import { sequencesIn } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type Channel, CommittedAcks, type Consumer, type Context, type IndexedChannel } from "../core/mod.ts";
-import { isWorkQueue, retains, selectedBy } from "./evidence.ts";
+import { isWorkQueue, recordAck, retains } from "./evidence.ts";
 import type { FinishedMessages } from "./proposals.ts";
+import { commitQueueAcks } from "./queue_copies.ts";
 import { storeAcks, storeExhausted } from "./records.ts";
-import { remove, removeUnneeded } from "./removal.ts";
+import { removeUnneeded } from "./removal.ts";
 
 /** Returns the consumer with this subscription; `undefined` if it was deleted or reset, or does not count. */
 export function retainingConsumer({ subscriptions }: Channel, subscriptionId: number): Consumer | undefined {
@@ -33,8 +34,7 @@ export function commitAcks(
   }
   // After a crash, a consumer must not have given up a message that the stream does not retain.
   storeExhausted(context, channel);
-  // In a work queue an ack is final, whatever has become of its consumer.
-  if (isWorkQueue(channel)) return remove(context, channel, acknowledged);
+  if (isWorkQueue(channel)) return commitQueueAcks(context, channel, consumer, acknowledged);
   if (consumer === undefined || acks === undefined) return;
   for (const sequence of acknowledged) {
     recordAck(consumer, acks, sequence);
@@ -44,14 +44,6 @@ export function commitAcks(
   acks.exhausted.prune(stream.index);
   storeAcks(context, consumer);
   removeUnneeded(context, channel, acknowledged);
-}
-
-function recordAck(consumer: Consumer, acks: CommittedAcks, sequence: Sequence): void {
-  if (sequence <= acks.upTo) return void acks.unacknowledged.delete(sequence);
-  if (sequence > acks.upTo + 1) {
-    for (const skipped of selectedBy(consumer).between(acks.upTo, sequence - 1)) acks.unacknowledged.add(skipped);
-  }
-  acks.upTo = sequence;
 }
 
 /** A message stays exhausted after its consumer is deleted, so that an operator can still read it. */

@@ -11,6 +11,7 @@ import {
 } from "../core/mod.ts";
 import { lacksAcks } from "./acks.ts";
 import { commitsAcks, isWorkQueue, retains, selectedBy } from "./evidence.ts";
+import { withChangedReader } from "./queue_copies.ts";
 import { forgetAcks, storeAcks } from "./records.ts";
 import { removeUnneeded } from "./removal.ts";
 
@@ -28,7 +29,8 @@ export function beginAcks(context: Context, consumer: Consumer): void {
 /** Calls `change`, which deletes, resets or filters the consumer, and removes the messages that only it needed. */
 export function withChangedInterest(context: Context, consumer: Consumer, change: () => void): void {
   const { channel } = consumer.sub;
-  if (!removesAcked(channel) || isWorkQueue(channel) || !retains(consumer)) return change();
+  if (!removesAcked(channel) || !retains(consumer)) return change();
+  if (isWorkQueue(channel)) return withChangedReader(context, channel, consumer, change);
   const needed = commitsAcks(context, channel) ? neededBy(channel, consumer) : undefined;
   change();
   if (needed === undefined) followRetention(context, channel);

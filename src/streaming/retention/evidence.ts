@@ -3,6 +3,7 @@ import { required } from "../../protocol/assert.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
   type Channel,
+  type CommittedAcks,
   type Consumer,
   type Context,
   type IndexedChannel,
@@ -26,20 +27,34 @@ export function retains({ config }: Consumer): boolean {
   return config.direct !== true;
 }
 
+/** Whether the consumer has yet to acknowledge a message that its filters match. */
+export function needs(consumer: Consumer, sequence: Sequence): boolean {
+  return retains(consumer) && consumer.committedAcks?.covers(sequence) !== true;
+}
+
+export function recordAck(consumer: Consumer, acks: CommittedAcks, sequence: Sequence): void {
+  if (sequence <= acks.upTo) return void acks.unacknowledged.delete(sequence);
+  if (sequence > acks.upTo + 1) {
+    for (const skipped of selectedBy(consumer).between(acks.upTo, sequence - 1)) acks.unacknowledged.add(skipped);
+  }
+  acks.upTo = sequence;
+}
+
 /** Returns the selection of an indexed stream's consumer. */
 export function selectedBy(consumer: Consumer): Selection {
   return required(selectionOf(consumer), "the selection of an indexed stream's consumer");
 }
 
-/** Whether the message has reached the consumer's `max_deliver`. A work queue has one consumer for each message. */
-export function hasExhausted({ sub: { channel }, committedAcks }: Consumer, sequence: Sequence): boolean {
+/** Whether the message has reached the consumer's `max_deliver`. A work queue has one worker for each message. */
+export function hasExhausted({ sub: { channel }, committedAcks, config }: Consumer, sequence: Sequence): boolean {
+  if (isWorkQueue(channel) && config.sourcing === true && config.max_deliver <= 0) return false;
   const isOwn = committedAcks !== undefined && !isWorkQueue(channel);
   return (isOwn ? committedAcks.exhausted : channel.stream?.exhausted)?.has(sequence) === true;
 }
 
 /** Whether the log has the consumer's ack of a message that is still in the stream. */
-export function hasAcknowledged({ committedAcks, sub: { channel } }: Consumer, sequence: Sequence): boolean {
-  return !isWorkQueue(channel) && committedAcks?.covers(sequence) === true;
+export function hasAcknowledged({ committedAcks }: Consumer, sequence: Sequence): boolean {
+  return committedAcks?.covers(sequence) === true;
 }
 
 /**

@@ -8,6 +8,7 @@ export { commitAcks, importAcks, loadAcks, retainingConsumer } from "./acks.ts";
 export { beginAcks, followRetention, withChangedInterest } from "./consumer_changes.ts";
 export { commitsAcks, hasAcknowledged, hasExhausted, unfinishedUpTo } from "./evidence.ts";
 export { type FinishedMessages, legacyAcks, retentionOperations } from "./proposals.ts";
+export { admitsCopies } from "./queue_copies.ts";
 export {
   consumersWithAcks,
   forgetAcks,

@@ -17,10 +17,14 @@ export function withPresumedAcks(
 ): readonly ConsumerRecord[] {
   if (!hasIndex(channel) || channel.stream.config.retention === "limits") return records;
   const presumed = presumedExhausted(channel, records);
+  const hasCopy = records.some(({ config }) => (config as ConsumerConfig).sourcing === true);
   return records.map((given) => {
     const exhausted = ascending([...given.exhausted, ...presumed.get(given) ?? []]);
     const record = { ...given, exhausted };
-    return { ...record, acks: isWorkQueue(channel) ? (hasFloors ? acksInQueue(record) : undefined) : acksOf(record) };
+    if (!isWorkQueue(channel)) return { ...record, acks: acksOf(record) };
+    // Beside a copy, a message above the ack floor can be acknowledged and still stored.
+    const exact = hasCopy && records.length > 1 ? acksOf(record) : undefined;
+    return { ...record, acks: !hasFloors ? undefined : exact ? { ...exact, exhausted: [] } : acksInQueue(record) };
   });
 }
 

@@ -15,7 +15,7 @@ import {
   type IndexedChannel,
 } from "../core/mod.ts";
 import { trim } from "../streams/mod.ts";
-import { isWorkQueue, retains } from "./evidence.ts";
+import { isWorkQueue, needs, retains } from "./evidence.ts";
 import { storeExhausted } from "./records.ts";
 
 /** From this number of candidates on, consumers that share a filter are compared once instead of for each message. */
@@ -30,10 +30,6 @@ export function removeUnneeded(context: Context, channel: IndexedChannel, candid
   const sequences = candidates ?? index.sequences();
   const isNeeded = sequences.length < MANY ? neededOneByOne(channel) : neededInBulk(channel);
   remove(context, channel, sequences.filter((each) => !exhausted.has(each) && !isNeeded(each)));
-}
-
-function needs(consumer: Consumer, sequence: Sequence): boolean {
-  return retains(consumer) && consumer.committedAcks?.covers(sequence) !== true;
 }
 
 /** A message that has left the stream counts as needed, so that it is not removed again. */

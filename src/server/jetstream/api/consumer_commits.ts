@@ -12,10 +12,10 @@ import { errorOf, refusalByAge } from "../errors.ts";
 import type { KeyedQueue } from "../keyed_queue.ts";
 import type { ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "../read/stored_copy.ts";
-import { clusterInfo } from "./stream_info.ts";
+import { type ClusterFacts, clusterInfo } from "./stream_info.ts";
 import { messagesOf, type StreamDependencies } from "./streams.ts";
 
-export interface ConsumerDependencies extends StreamDependencies {
+export interface ConsumerDependencies extends StreamDependencies, ClusterFacts {
   readonly nuid: Nuid;
   readonly bus: MessageBus;
   /**

@@ -8,6 +8,7 @@ import {
   consumerNamesProblem,
   extendedSettingOf,
   invalidConsumer,
+  isCopying,
   isSameConsumer,
   JsonFields,
   ORDER_NEEDS_INDEX,
@@ -20,6 +21,7 @@ import type { Operation, Start } from "../../../protocol/operations.ts";
 import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
 import {
   allConsumersOf,
+  type Consumer,
   consumerGroup,
   excludesAll,
   filtersOf,
@@ -38,7 +40,7 @@ import { refusalOfReplicatedConsumer } from "../limits/replicated_assets.ts";
 import { sharedGroups } from "./shared_groups.ts";
 import { apiTime, readStored } from "../read/stored_copy.ts";
 import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
-import { Feature } from "../../../protocol/features.ts";
+import { appliesTo, Feature } from "../../../protocol/features.ts";
 import { runInSlices } from "../../../ports/time_slices.ts";
 import { contentsOf } from "../read/contents.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -167,6 +169,10 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
   if (filters.length > 0) await prepareCount(deps, channel, new SubjectPatterns(filters), 0);
   if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
+  if (present !== undefined && asked.action !== "update" && isReplaced(deps, present, asked.config)) {
+    const refusal = await commitOn(deps, [{ kind: "delete consumer", channel: channel.name, consumer: name }]);
+    return refusal ?? createOrUpdate(deps, channel, asked);
+  }
   // Only a pause request changes the pause of an existing consumer.
   const { pause_until: askedPause, ...settings } = asked.config;
   const pause = present === undefined ? askedPause : present.config.pause_until;
@@ -188,6 +194,16 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
     if (asked.action === "create") return ApiErrors.consumerExists;
   }
   return withDisjointFilters(deps, channel, config, () => setConsumer(deps, channel, name, config));
+}
+
+/**
+ * nats-server loses an ordered consumer when it restarts, so clients create theirs again under the same name. Here it
+ * outlives a restart or a leader change, and gives way to the new one.
+ */
+function isReplaced({ leaderSince }: ConsumerDependencies, present: Consumer, wanted: ConsumerConfig): boolean {
+  const isOrdered = (config: ConsumerConfig) =>
+    config.mem_storage === true && config.durable_name === undefined && config.ack_policy === "none";
+  return isOrdered(present.config) && isOrdered(wanted) && present.created < (leaderSince?.() ?? 0n);
 }
 
 async function setConsumer(
@@ -272,24 +288,26 @@ function refusalOfQueue(
   config: ConsumerConfig,
 ): ApiError | undefined {
   const problem = workQueueProblem(config, stream);
-  const isFull = stream.max_consumers > 0 && consumers.size >= stream.max_consumers;
-  return problem !== undefined && isFull ? ApiErrors.maximumConsumers : problem;
+  if (problem === undefined || stream.max_consumers <= 0) return problem;
+  const count = [...consumers.values()].filter(({ config }) => !isCopying(config)).length;
+  return count >= stream.max_consumers ? ApiErrors.maximumConsumers : problem;
 }
 
 interface QueueDependencies {
+  readonly journal: ConsumerDependencies["journal"];
   readonly machine: Machine;
   readonly clock: Clock;
   readonly mutations: KeyedQueue;
 }
 
 /**
- * Runs `commit`, which sets the consumer, unless its new filters overlap those of another consumer of a work queue.
+ * Runs `commit`, which sets the consumer, unless its new filters overlap those of another worker of a work queue.
  *
  * The state machine checks new consumers. An update is checked here, because nodes of earlier releases apply every
  * update. No other consumer of the stream gets filters between that check and the commit.
  */
 function withDisjointFilters<Reply>(
-  { machine, clock, mutations }: QueueDependencies,
+  { journal, machine, clock, mutations }: QueueDependencies,
   channel: StreamChannel,
   config: ConsumerConfig,
   commit: () => Promise<Reply>,
@@ -302,10 +320,18 @@ function withDisjointFilters<Reply>(
   const commitIfPresent = (): Awaitable<Reply | ApiError> => isDeleted() ? ApiErrors.streamNotFound : commit();
   const present = channel.consumers.get(config.name!);
   if (present === undefined) return mutations.runShared(key, commitIfPresent);
+  const admitsCopies = appliesTo(
+    { isClustered: journal.describe !== undefined },
+    channel.stream,
+    Feature.uncountedCopies,
+  );
+  const isWorker = (config: ConsumerConfig) => !admitsCopies || !isCopying(config);
   const filters = filtersOrAll(config);
-  if (filters.join(" ") === filtersOrAll(present.config).join(" ")) return commit();
+  const isUnchanged = isWorker(present.config) && filters.join(" ") === filtersOrAll(present.config).join(" ");
+  if (isUnchanged || !isWorker(config)) return commit();
   return mutations.run(key, async () => {
-    const overlaps = !isDeleted() && await runInSlices(allConsumersOf(channel).overlaps(filters, present), clock);
+    const isRival = (other: typeof present) => other !== present && isWorker(other.config);
+    const overlaps = !isDeleted() && await runInSlices(allConsumersOf(channel).overlaps(filters, isRival), clock);
     return overlaps ? ApiErrors.consumerWorkQueueNotUnique : commitIfPresent();
   });
 }

@@ -4,8 +4,10 @@ import type { Journal } from "../../../ports/journal.ts";
 import {
   type ApiError,
   ApiErrors,
+  type ConsumerConfig,
   extendedPublishOption,
   invalidStream,
+  isCopying,
   JsonFields,
   parseRequest,
   randomTransformOf,
@@ -41,6 +43,8 @@ const VOTERS_TIMEOUT: Millis = 3_000;
 const VOTERS_POLL_INTERVAL: Millis = 50;
 /** A scan of subjects reads the clock after this many. */
 const CLOCK_INTERVAL = 256;
+/** A refusal names at most this many consumers. */
+const NAMED_MAX = 100;
 
 /** Returns the configuration to commit, or the reason to refuse the request. Throws SyntaxError. */
 export async function admitStream(
@@ -88,7 +92,7 @@ export async function admitStream(
   const option = extendedPublishOption(config);
   const random = randomTransformOf(config);
   const problem = (action === "create" ? creationProblem(config) : undefined) ?? messageSizeProblem(config, configOf) ??
-    unwanted ??
+    unwanted ?? (action === "update" ? consumerLimitsProblem(config, machine.state.streams.get(name)) : undefined) ??
     (setting === undefined ? undefined : refusalByVersion(journal, Feature.unrestrictedConfigs, setting)) ??
     (random === undefined ? undefined : refusalByVersion(journal, Feature.randomTransforms, random)) ??
     (option === undefined ? undefined : refusalByVersion(journal, Feature.publishOptions, option));
@@ -103,6 +107,19 @@ function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConf
   return isDirect && mirror === undefined
     ? invalidStream("stream has no mirror but does have mirror direct")
     : undefined;
+}
+
+/** A changed limit must hold for the present consumers. */
+function consumerLimitsProblem(wanted: StreamConfig, channel: StreamChannel | undefined): ApiError | undefined {
+  const exceeds = (config: ConsumerConfig) =>
+    (["max_ack_pending", "inactive_threshold"] as const).some((key) => {
+      const limit = wanted.consumer_limits?.[key] ?? Infinity;
+      return limit !== channel?.stream.config.consumer_limits?.[key] && (config[key] ?? 0) > limit;
+    });
+  const names = [...channel?.consumers.values() ?? []].filter(({ config }) => !isCopying(config) && exceeds(config))
+    .slice(0, NAMED_MAX).map(({ name }) => name);
+  if (names.length === 0) return undefined;
+  return { code: 500, err_code: 10069, description: `change to limits violates consumers: ${names.join(", ")}` };
 }
 
 /** Interest retention would delete the messages that no consumer's filter matches, although nobody has read them. */

@@ -97,6 +97,7 @@ export interface ClusterFacts {
   readonly clusterName: string;
   /** Returns when this server became leader; `undefined` while it follows. */
   readonly leaderSince?: () => Nanos | undefined;
+  readonly systemAccount?: string | undefined;
 }
 
 /** One Raft group holds all streams and consumers. It has the name of nats-server's group of all nodes. */
@@ -127,6 +128,9 @@ export function clusterInfo(cluster: ClusterPage | undefined, facts: ClusterFact
     raft_group: RAFT_GROUP,
     leader,
     ...(since === undefined ? {} : { leader_since: apiTime(since) }),
+    // As on nats-server by default, replication uses none of the account's own traffic.
+    system_account: true,
+    traffic_account: facts.systemAccount || "$SYS",
   };
   return { cluster: { ...(name === "" ? {} : { name }), ...leadership, replicas } };
 }

@@ -11,7 +11,13 @@ import {
   UNLIMITED_ACCOUNT,
 } from "../../../protocol/jetstream/account_limits.ts";
 import { consumerPendingAboveLimit } from "../../../protocol/jetstream/api_error.ts";
-import { type ApiError, ApiErrors, type ConsumerConfig, type StreamConfig } from "../../../protocol/jetstream/mod.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  type ConsumerConfig,
+  isCopying,
+  type StreamConfig,
+} from "../../../protocol/jetstream/mod.ts";
 import type { ServerLimits } from "../../../protocol/jetstream/server_limits.ts";
 import { type State, type StorageBytes, type Stream, type StreamChannel, streamsOf } from "../../../streaming/mod.ts";
 import type { Publisher } from "../../publish/mod.ts";
@@ -174,8 +180,8 @@ export function refusalOfRestored(
   return refusalOfGrowth(deps, stream, 0);
 }
 
-function isCounted({ direct, sourcing }: ConsumerConfig): boolean {
-  return direct !== true && sourcing !== true;
+function isCounted(config: ConsumerConfig): boolean {
+  return !isCopying(config);
 }
 
 /** What some streams use, in the terms of the account info response. Bytes count every replica. */
