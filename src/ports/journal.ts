@@ -38,6 +38,9 @@ export interface BaseJournal {
    */
   commit(operations: readonly Operation[]): Awaitable<readonly Outcome[]>;
 
+  /** Whether the disks of a cluster admit messages of this size now. Absent on a standalone server, whose store tells. */
+  hasSpaceFor?(bytes: number): boolean;
+
   /** Schedules a report to the followers, which reads the subscription's state when it is sent. */
   report(subscription: ReportedSubscription, news: DeliveryNews): void;
 

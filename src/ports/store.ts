@@ -6,6 +6,7 @@
  * while a flush is in flight.
  */
 import type { Awaitable, Millis, Nanos, Sequence } from "../protocol/units.ts";
+import type { Demand, Room } from "../protocol/disk_budget.ts";
 import type { ChannelLimits } from "../protocol/limits.ts";
 import type { ClientInfo, ServerInfo, SubscriptionState } from "../protocol/stored_records.ts";
 import { FileFailed } from "./files.ts";
@@ -263,6 +264,14 @@ export interface SpaceReserve {
   spend(failure: Error): boolean;
   /** Sets the space aside, unless that is done. Returns why it cannot. */
   restore(): StoreFailed | undefined;
+  /** Measures the space that further messages may take. `undefined` if that is unknown. */
+  room?(): Room | undefined;
+  /** Leaves this much out of {@link room} from now on. */
+  keepFree?(bytes: number): void;
+  /** Returns why the disk does not admit `demand`, or `undefined`. Where it is absent, {@link restore} decides. */
+  refusalOf?(demand: Demand): StoreFailed | undefined;
+  /** An admitted demand is about to be written. */
+  take?(demand: Demand): void;
 }
 
 export interface Store {

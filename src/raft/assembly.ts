@@ -109,7 +109,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
   const { clusterId } = options;
   const identity = () => directory.member.identity;
   const recoveredEnd = { index: directory.wal.lastIndex, term: directory.wal.lastTerm };
-  const node = makeNode(context, summary, (from, mark) => snapshotter.install(from, mark));
+  const node = makeNode(context, summary, () => snapshotter);
   const digests = new StateDigests(replica.digestScheme);
   const isRecovered = ({ index, term }: Entry) => index <= recoveredEnd.index && term <= recoveredEnd.term;
   const applier: EntryApplier = new EntryApplier(
@@ -197,7 +197,7 @@ function leads({ raft }: RaftNode, { stopped }: NodeEnd): boolean {
   return !stopped() && raft.role === "leader";
 }
 
-function makeNode(context: AssemblyContext, summary: LogSummary, install: Snapshotter["install"]): RaftNode {
+function makeNode(context: AssemblyContext, summary: LogSummary, snapshotter: () => Snapshotter): RaftNode {
   const { options, directory, links: { transport }, ports: { clock, random, log }, events } = context;
   const node: RaftNode = new RaftNode({
     ...{ options, directory, summary, transport, clock, random, log },
@@ -212,7 +212,8 @@ function makeNode(context: AssemblyContext, summary: LogSummary, install: Snapsh
       },
       membership: (membership) => events.membershipChange(membership),
       identity: (identity) => events.identity(identity),
-      install,
+      install: (from, mark) => void snapshotter().install(from, mark),
+      ticked: () => snapshotter().tick(),
       notice: (notice) => context.notices.fromCore(notice),
       failed: (error) => context.end.failed(error),
     },

@@ -18,7 +18,7 @@ import type { Awaitable, Millis } from "../protocol/units.ts";
 import type { DataKind, ProposalResult, RoleChange } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
 import type { Presence } from "./members/mod.ts";
-import { HEARTBEATS_PER_TIMEOUT, lackOn, type Proposals } from "./node/mod.ts";
+import { HEARTBEATS_PER_TIMEOUT, type Proposals } from "./node/mod.ts";
 import { repairStore } from "./start/mod.ts";
 import { Notices, unresponsivePeers } from "./watch/mod.ts";
 import { Announcements } from "./announcements.ts";
@@ -163,10 +163,9 @@ export class Cluster {
     return this.#running.node.propose(kind, payloads);
   }
 
-  /** Returns why this node proposes no messages although it may propose other operations, or `undefined`. */
-  lackOfSpace(): StoreFailed | undefined {
-    const node = this.#stopped ? undefined : this.#running?.node;
-    return node?.lowSpace.check() ?? lackOn(node?.raft.voterWithoutSpace);
+  /** Admits messages into the disks, while this node runs. */
+  get space(): Assembly["node"]["lowSpace"] | undefined {
+    return this.#stopped ? undefined : this.#running?.node.lowSpace;
   }
 
   /** Ends a batch of proposals, so that they are written and sent together. */
@@ -186,7 +185,7 @@ export class Cluster {
   get followerReads(): FollowerReads {
     const readIndex = this.#stopped ? undefined : this.#running?.readIndex;
     return {
-      isAvailable: readIndex?.isAvailable === true && !this.#running!.node.isDiskFull,
+      isAvailable: readIndex?.isAvailable === true && this.#running?.node.keepsUp === true,
       catchUp: () => readIndex?.catchUp() ?? Promise.resolve(false),
       beforeRead: (prepare) => this.#beforeRead = prepare,
     };

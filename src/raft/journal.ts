@@ -16,9 +16,10 @@ import {
   type ReportedSubscription,
   type Role,
 } from "../ports/journal.ts";
+import { demandOf, packedBytes } from "../protocol/disk_budget.ts";
 import { Text } from "../protocol/errors.ts";
 import { encodeFacts, encodeOperations } from "../protocol/operation_codec.ts";
-import { type DeliveryFact, MARKS, type Operation, type Publish } from "../protocol/operations.ts";
+import type { DeliveryFact, Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
 import type { RequestKey } from "../protocol/request_keys.ts";
 import type { Millis } from "../protocol/units.ts";
@@ -84,7 +85,8 @@ export class RaftJournal implements ClusterJournal {
   commit(operations: readonly Operation[]): Promise<readonly Outcome[]> {
     // The other nodes receive the same requests and may execute them.
     if (this.#stopped) return Promise.reject(new NotCommitted("not-leader", Text.notLeader));
-    const lack = operations.some(addsMessages) ? this.#cluster.lackOfSpace() : undefined;
+    const demand = demandOf(operations);
+    const lack = demand && this.#cluster.space?.refusalOf(demand);
     if (lack !== undefined) {
       // A leader without the lease may be handing over, and leaves the request to its successor.
       return Promise.reject(this.mayServe ? new NotCommitted("store", lack.message) : refusal("not leader"));
@@ -96,10 +98,15 @@ export class RaftJournal implements ClusterJournal {
     this.#reports.join();
     const result = this.#cluster.propose("operations", payloads);
     if (result.kind === "refused") return Promise.reject(refusal(result.reason));
+    if (demand !== undefined) this.#cluster.space?.proposed(result.last, demand);
     const pending = new PendingCommit(batches.length);
     batches.forEach((batch, i) => this.#proposals.add(result.first + i, result.term, batch, pending));
     this.#cluster.endBatch();
     return pending.promise;
+  }
+
+  hasSpaceFor(bytes: number): boolean {
+    return this.#cluster.space?.refusalOf({ bytes, usesHeadroom: false }) === undefined;
   }
 
   async commitReplies(keys: readonly RequestKey[]): Promise<void> {
@@ -208,10 +215,6 @@ export class RaftJournal implements ClusterJournal {
   }
 }
 
-function addsMessages({ kind }: Operation): boolean {
-  return kind === "publish" || kind === "load messages" || kind === "create channel";
-}
-
 function refusal(reason: ProposalRefusal): NotCommitted {
   if (reason === "not leader" || reason === "transferring") return new NotCommitted("not-leader", Text.notLeader);
   if (reason === "disk full") {
@@ -239,8 +242,4 @@ function inBatches(operations: readonly Operation[]): (readonly Operation[])[] {
     bytesLeft -= size;
   }
   return batches;
-}
-
-function packedBytes({ messages }: Publish): number {
-  return messages.count === 0 ? 0 : messages.bounds[messages.count * MARKS - 1]! - messages.bounds[0]!;
 }

@@ -179,6 +179,7 @@ export class Follower implements Role {
     // A snapshot covers only committed entries, so matching entries in this log are committed too.
     if (log.termAt(snapshot.index) === snapshot.term) state.commitThrough(snapshot.index);
     if (snapshot.index <= log.commit) return state.replyToAnnounce(message.from, false);
+    state.offered = state.installing === undefined ? undefined : { from: message.from, snapshot };
     if (state.installing !== undefined) return;
     state.installing = snapshot;
     state.outbox.install(message.from, snapshot);

@@ -11,7 +11,6 @@ import {
   type MembershipChange,
   type NodeId,
   quorumOf,
-  voterCount,
 } from "./membership.ts";
 import { MembershipChanges } from "./membership_changes.ts";
 import { type DataKind, type Entry, entryBytes, type HeartbeatReply, type Message } from "./messages.ts";
@@ -178,19 +177,6 @@ export class Leader implements Role {
     this.#heartbeatAt = this.#state.now;
   }
 
-  /** See {@link Raft.voterWithoutSpace}. */
-  get voterWithoutSpace(): NodeId | undefined {
-    const { now, timeouts, membership } = this.#state;
-    let lacking: NodeId | undefined;
-    let others = 1;
-    for (const peer of this.peers.values()) {
-      if (!peer.voter || !peer.isLive(now, timeouts.leaseTimeout)) continue;
-      if (peer.disk === "low" || peer.disk === "full") lacking = peer.id;
-      else others++;
-    }
-    return lacking !== undefined && others < quorumOf(voterCount(membership)) ? lacking : undefined;
-  }
-
   /** See {@link Raft.announceCommit}. */
   announceCommit(): void {
     for (const peer of this.peers.values()) {
@@ -249,9 +235,10 @@ export class Leader implements Role {
         return goBack(this.#state, peer, message);
       case "heartbeat reply":
         this.#heard(peer, message.disk);
+        peer.room = message.room;
         return this.#heartbeatReplied(peer, message);
       case "snapshot reply":
-        this.#heard(peer, peer.disk);
+        this.#heard(peer, peer.reportedDisk);
         peer.installFailed = message.failed;
         if (!message.failed) this.#accepted(peer, message.match);
         return;
@@ -282,12 +269,14 @@ export class Leader implements Role {
 
   /**
    * Returns the highest index up to `target` that can be compacted without cutting off a live, slightly lagging
-   * follower.
+   * follower. No entries are retained at the cost of this node's last space, or for a follower that cannot store them.
    */
   neededFrom(target: number): number {
-    const { log, limits, now, timeouts } = this.#state;
+    const { log, limits, now, timeouts, disk } = this.#state;
+    if (disk === "low" || disk === "full") return target;
     let needed = target;
     for (const peer of this.peers.values()) {
+      if (peer.disk === "full") continue;
       const has = peer.state === "snapshot" ? peer.announced!.index : peer.match;
       const isLive = peer.isLive(now, timeouts.electionTimeout);
       if (isLive && log.lastIndex - has <= 2 * limits.trailingEntries) needed = Math.min(needed, has);
@@ -346,7 +335,7 @@ export class Leader implements Role {
   #heard(peer: Progress, disk: Progress["disk"]): void {
     peer.contact = this.#state.now;
     peer.heard = true;
-    peer.disk = disk;
+    peer.reportedDisk = disk;
   }
 
   #accepted(peer: Progress, match: number): void {

@@ -107,8 +107,17 @@ export interface Append extends Header {
   readonly entries: readonly Entry[];
 }
 
-/** The health of the sender's disk. `low`: it has space only from its reserve. */
+/** The health of the sender's disk. `low`: it is almost full. */
 export type DiskState = "ok" | "slow" | "low" | "full";
+
+/** The space that further messages may take on the sender's disk. The core only passes it on. */
+export interface RoomReport {
+  /** At least `-margin` on the wire. */
+  readonly bytes: number;
+  readonly margin: number;
+  /** The sender had applied the entries up to this one when it measured. */
+  readonly index: number;
+}
 
 /** Everything up to `match` is durable at the sender and equal to the leader's log. */
 export interface AppendReply extends Header {
@@ -162,6 +171,7 @@ export interface HeartbeatReply extends Header {
   /** The term of that snapshot's last entry. */
   readonly installingTerm: number;
   readonly disk: DiskState;
+  readonly room?: RoomReport;
 }
 
 /** The leader asks a caught-up voter to campaign at once. */

@@ -3,7 +3,7 @@ import type { CampaignKind, Role, Transitions } from "./role.ts";
 import { RaftLog } from "./log.ts";
 import { isUpToDate, type LogEnd } from "./log_end.ts";
 import { isSameNode, memberOf, type Membership, type NodeId } from "./membership.ts";
-import type { Body, DiskState, Message, SnapshotMark } from "./messages.ts";
+import type { Body, DiskState, Message, RoomReport, SnapshotMark } from "./messages.ts";
 import {
   type CoreOptions,
   foundersMembership,
@@ -69,6 +69,9 @@ export class NodeState {
   /** This node is shutting down. */
   left = false;
   disk: DiskState = "ok";
+  room: RoomReport | undefined;
+  /** The last announcement that arrived while another snapshot was being installed. */
+  offered: { readonly from: NodeId; readonly snapshot: SnapshotMark } | undefined;
   /** The snapshot that the caller is fetching, or switching to. */
   installing: SnapshotMark | undefined;
   /** The state is being replaced, so no entries may be released for application. */
@@ -169,11 +172,12 @@ export class NodeState {
   }
 
   heartbeatReply(round: number, sentAt: number): Body {
-    const { log, disk, installing } = this;
+    const { log, disk, room, installing } = this;
     const { index = 0, term = 0 } = installing ?? {};
     return {
       ...{ kind: "heartbeat reply", round, sentAt, disk },
       ...{ applied: log.applied, installing: index, installingTerm: term },
+      ...(room !== undefined && { room }),
     };
   }
 

@@ -9,7 +9,7 @@
  */
 import { assert } from "../../protocol/assert.ts";
 import { isSameNode, majorityValue, type Member, type NodeId } from "./membership.ts";
-import { type DiskState, type Entry, entryBytes, type SnapshotMark } from "./messages.ts";
+import { type DiskState, type Entry, entryBytes, type RoomReport, type SnapshotMark } from "./messages.ts";
 import type { NodeState } from "./node_state.ts";
 import type { RaftLimits } from "./core_options.ts";
 
@@ -60,7 +60,10 @@ export class Progress {
   /** The newest heartbeat round or read round that the member acknowledged. */
   round = 0;
   repliedSentAt = NEVER;
-  disk: DiskState = "ok";
+  reportedDisk: DiskState = "ok";
+  room: RoomReport | undefined;
+  /** The member gets no entries, because it has no space for them. */
+  isSpared = false;
   /** The member's reported applied index, or -1 before its first report. */
   applied = -1;
   /** The append since which the member has replicated without interruption. */
@@ -95,6 +98,10 @@ export class Progress {
     this.next = next;
     this.contact = now;
     this.#limits = limits;
+  }
+
+  get disk(): DiskState {
+    return this.isSpared ? "full" : this.reportedDisk;
   }
 
   /** The bytes that were sent and not yet acknowledged. */

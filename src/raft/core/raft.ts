@@ -7,8 +7,18 @@ import { Follower } from "./follower.ts";
 import { BUFFERING_TICKS } from "./preferred_successor.ts";
 import { Leader } from "./leader.ts";
 import type { LogEnd } from "./log_end.ts";
-import { type ChangeResult, isSameNode, memberOf, type MembershipChange, type NodeId, votersOf } from "./membership.ts";
-import type { DataKind, DiskState, Entry, Goodbye, Message, Removed, SnapshotMark } from "./messages.ts";
+import {
+  type ChangeResult,
+  isSameNode,
+  memberOf,
+  type MembershipChange,
+  type NodeId,
+  quorumOf,
+  voterCount,
+  votersOf,
+} from "./membership.ts";
+import type { Progress } from "./progress.ts";
+import type { DataKind, DiskState, Entry, Goodbye, Message, Removed, RoomReport, SnapshotMark } from "./messages.ts";
 import { isFromLeader } from "./messages.ts";
 import { NodeState } from "./node_state.ts";
 import type { CoreOptions } from "./core_options.ts";
@@ -233,6 +243,18 @@ export class Raft {
     this.#replyToAnnounce(false);
   }
 
+  /** A snapshot that the leader has announced since, and that is newer than the one being installed. */
+  get newerSnapshot(): { readonly from: NodeId; readonly snapshot: SnapshotMark } | undefined {
+    const { offered, installing } = this.#state;
+    return offered !== undefined && offered.snapshot.index > (installing?.index ?? Infinity) ? offered : undefined;
+  }
+
+  /** After {@link mayInstall}: the installation goes on with a {@link newerSnapshot}, which is fetched and verified. */
+  installInstead(snapshot: SnapshotMark): void {
+    assert(this.#state.switching, "only an installation in progress changes its snapshot");
+    this.#state.installing = snapshot;
+  }
+
   /** The snapshot could not be fetched or is no longer useful. */
   snapshotFailed(): void {
     this.#applyQueue.installFailed();
@@ -254,9 +276,33 @@ export class Raft {
     else if (role instanceof Follower) role.delay(timeouts.heartbeatInterval);
   }
 
-  /** On a leader, a voter that is out of space although no quorum can do without it. */
-  get voterWithoutSpace(): NodeId | undefined {
-    return this.#leader?.voterWithoutSpace;
+  get lastIndex(): number {
+    return this.#state.log.lastIndex;
+  }
+
+  get isTransferring(): boolean {
+    return this.#leader?.transferring === true;
+  }
+
+  /** The number of voters that a commit needs. */
+  get quorum(): number {
+    return quorumOf(voterCount(this.#state.membership));
+  }
+
+  /** On a leader, the members that have responded within the lease timeout. */
+  get livePeers(): Readonly<Progress>[] {
+    const { now, timeouts } = this.#state;
+    return [...this.#leader?.peers.values() ?? []].filter((peer) => peer.isLive(now, timeouts.leaseTimeout));
+  }
+
+  /** Sets what this node tells its leader about its free space. */
+  setRoom(room: RoomReport | undefined): void {
+    this.#state.room = room;
+  }
+
+  /** A leader sends no entries to these members, and resumes with all others. */
+  spare(ids: readonly NodeId[]): void {
+    for (const peer of this.#leader?.peers.values() ?? []) peer.isSpared = ids.includes(peer.id);
   }
 
   /** A leader sends its commit index to the followers now, so that they apply the same entries while it does. */

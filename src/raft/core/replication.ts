@@ -30,6 +30,7 @@ function sendOne(state: NodeState, peer: Progress): boolean {
     announce(state, peer);
     return false;
   }
+  if (peer.isSpared && peer.state === "replicate") return false;
   if (peer.next > log.lastIndex) {
     sendAppend(state, peer, prevTerm, []);
     return true;
@@ -67,10 +68,10 @@ function sendAppend(state: NodeState, peer: Progress, prevTerm: number, entries:
 
 /**
  * Announces a snapshot because the log no longer reaches back far enough. It repeats the previous announcement, which
- * the member may be fetching, unless that failed.
+ * the member may be fetching, unless that failed or does not fit on the member's disk.
  */
 export function announce(state: NodeState, peer: Progress): void {
-  const again = peer.installFailed ? undefined : peer.announced;
+  const again = peer.installFailed || peer.reportedDisk === "full" ? undefined : peer.announced;
   const snapshot: SnapshotMark | undefined = again ?? state.log.snapshot;
   if (snapshot === undefined) return;
   peer.announce(snapshot, state.now);

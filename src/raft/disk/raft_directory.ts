@@ -2,7 +2,7 @@
  * A node's Raft directory, `<log_path>/<cluster id>/`: member record, vote, log, snapshots and lock. Opening it decides
  * whether the node resumes, starts empty, or must rejoin ({@link RaftDirectory.stateLoss}).
  */
-import { FileFailed, type FileLock, type Files } from "../../ports/files.ts";
+import { type DiskSpace, FileFailed, type FileLock, type Files } from "../../ports/files.ts";
 import type { Lack } from "../../ports/journal.ts";
 import type { Predecessor } from "../../ports/predecessor.ts";
 import type { Random } from "../../ports/random.ts";
@@ -13,6 +13,7 @@ import type { LogSummary } from "../core/mod.ts";
 import { logPathOf, openPredecessor, refuseOther, takeLock } from "./directory_access.ts";
 import { type HardStateFile, makeDurableDirectory, Reserve, type Wal } from "../log/mod.ts";
 import { type MemberRecord, newMember, readMember, writeMember } from "../members/mod.ts";
+import { type DiskBudget, diskBudget } from "../../protocol/disk_budget.ts";
 import type { CheckedOptions } from "../raft_options.ts";
 import { chooseSnapshot, type Snapshot, type Snapshots } from "../snapshots/mod.ts";
 import { summarize } from "./log_summary.ts";
@@ -37,6 +38,7 @@ export class RaftDirectory {
   readonly recovered: boolean;
   readonly report = new StartReport();
   readonly reserve: Reserve;
+  readonly budget: DiskBudget;
   readonly #files: Files;
   readonly #options: CheckedOptions;
   readonly #lock: FileLock;
@@ -66,7 +68,9 @@ export class RaftDirectory {
       this.#predecessor?.close();
       throw error;
     }
-    this.reserve = new Reserve(files, `${this.path}/reserve`, options.reserveBytes);
+    this.budget = diskBudget(this.space()?.size || undefined);
+    this.#options = { ...options, segmentBytes: Math.min(options.segmentBytes, this.budget.logSegment) };
+    this.reserve = new Reserve(files, `${this.path}/reserve`, Math.min(options.reserveBytes, this.budget.voteReserve));
     const inheritance = this.#predecessor === undefined ? undefined : "open";
     this.#member = known ?? { ...newMember(options.clusterId, drawn, fresh.next()), inheritance };
     try {
@@ -79,6 +83,10 @@ export class RaftDirectory {
       this.#lock.release();
       throw error;
     }
+  }
+
+  space(): DiskSpace | undefined {
+    return this.#files.space?.(this.path);
   }
 
   get member(): MemberRecord {

@@ -21,7 +21,8 @@ export class Reserve {
     this.#path = path;
     this.#size = size;
     this.#isThere = files.exists(path);
-    if (this.#isThere) this.#held = size === 0 ? this.#giveUp() : this.#present();
+    if (this.#isThere) this.#held = this.#present();
+    if (this.#isThere && (size === 0 || this.#held > size)) this.#held = this.#giveUp();
   }
 
   /** Whether the file has its full size. */
@@ -74,7 +75,7 @@ export class Reserve {
   #present(): number {
     const file = this.#files.open(this.#path, { mode: "read" });
     try {
-      return Math.min(file.size(), this.#size);
+      return file.size();
     } finally {
       file.close();
     }

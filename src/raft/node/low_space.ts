@@ -1,42 +1,166 @@
 /**
- * Lets a cluster free space when all its disks are full. The first write that finds no space spends the store's reserve,
- * and the node continues. Until the reserve is restored, the node leads only if no other has space, and then proposes
- * acks, purges and deletions but no messages. Neither does a leader whose quorum needs such a node.
+ * Keeps a cluster from filling its disks. Each node measures its room and reports it to the leader, with the index that it had
+ * applied. The leader subtracts the later entries, and proposes messages only if they fit on its own disk and on a quorum's.
+ * Acks, purges and deletions are always proposed. If another program fills a disk, the first write that fails spends the
+ * store's reserve.
  */
+import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import { type SpaceReserve, StoreFailed } from "../../ports/store.ts";
+import { type Demand, fits, isLow, type Room, roomOn } from "../../protocol/disk_budget.ts";
+import type { Millis } from "../../protocol/units.ts";
+import type { NodeId, Raft, RoomReport } from "../core/mod.ts";
+import type { RaftDirectory } from "../disk/mod.ts";
+import { betterLeader, type MemberDisk, membersToSpare, voterWithoutRoom } from "./quorum_space.ts";
+import { SpaceLedger } from "./space_ledger.ts";
+
+/** A message is in the log and in the store. Both count on each disk, because the two may share one. */
+const COPIES = 2;
+const MEASURE_INTERVAL: Millis = 100;
+/** With this much room a node measures less often. */
+const AMPLE_BYTES = 1024 ** 3, AMPLE_INTERVAL: Millis = 1_000;
+const NOTHING: Demand = { bytes: 0, usesHeadroom: false };
+
+export interface LowSpaceDependencies {
+  readonly raft: Raft;
+  readonly directory: RaftDirectory;
+  readonly reserve: SpaceReserve | undefined;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** The index of the last entry whose messages the store has. */
+  applied(): number;
+  changed(isLow: boolean): void;
+  handOver(to: NodeId): void;
+}
 
 export class LowSpace {
-  readonly #reserve: SpaceReserve | undefined;
-  readonly #log: Log;
-  readonly #changed: (isLow: boolean) => void;
+  readonly #deps: LowSpaceDependencies;
+  #report: RoomReport | undefined;
+  /** Why the store's reserve cannot be restored. */
+  #lack: StoreFailed | undefined;
   #isLow = false;
+  #measureAt: Millis = -Infinity;
+  #snapshotBytes = 0;
+  #ledger: { readonly term: number; readonly entries: SpaceLedger } | undefined;
+  /** This much fits on every member that gets entries, so it needs no decision. */
+  #certain = 0;
 
-  /** `changed` is called after each check while the space is low, and when it no longer is. */
-  constructor(reserve: SpaceReserve | undefined, log: Log, changed: (isLow: boolean) => void) {
-    this.#reserve = reserve;
-    this.#log = log;
-    this.#changed = changed;
+  constructor(deps: LowSpaceDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Whether the log must be kept as short as possible. */
+  get isLow(): boolean {
+    return this.#isLow;
+  }
+
+  /** Whether there is so much room that obsolete files may stay for a while. */
+  get isAmple(): boolean {
+    return (this.#report?.bytes ?? Infinity) >= AMPLE_BYTES;
+  }
+
+  /** The next snapshot will be about as large as this one, and must fit beside it. */
+  snapshotWritten(bytes: number): void {
+    this.#snapshotBytes = bytes;
+    this.#deps.reserve?.keepFree?.(bytes);
   }
 
   /** Returns whether the failed write may succeed now. */
   spend(failure: Error): boolean {
-    if (this.#reserve?.spend(failure) !== true) return false;
-    this.#log.warn("The disk is full. Its reserve is now in use, and as leader this node refuses publishes");
-    this.#changed(this.#isLow = true);
+    if (this.#deps.reserve?.spend(failure) !== true) return false;
+    this.#deps.log.warn("The disk is full. Its reserve is now in use, and as leader this node refuses publishes");
+    this.#measureAt = -Infinity;
+    this.#certain = 0;
+    this.#deps.changed(this.#isLow = true);
     return true;
   }
 
-  /** Tries to restore the reserve. Returns why this node proposes no messages, or `undefined`. */
-  check(): StoreFailed | undefined {
-    const lack = this.#reserve?.restore();
-    if (lack !== undefined || this.#isLow) this.#changed(this.#isLow = lack !== undefined);
-    return lack;
+  tick(): void {
+    if (this.#deps.clock.now() >= this.#measureAt) {
+      this.#measure();
+      if (this.#isLow) this.refusalOf(NOTHING);
+    }
+    this.#review();
+  }
+
+  /** Returns why this leader cannot propose that much, or `undefined`. It may hand over to a node that can. */
+  refusalOf({ bytes, usesHeadroom }: Demand): StoreFailed | undefined {
+    const { raft, directory, handOver } = this.#deps;
+    if (raft.role !== "leader" || (this.#ledger?.term === raft.term && COPIES * bytes < this.#certain)) {
+      return undefined;
+    }
+    const demand = { bytes: COPIES * bytes, usesHeadroom };
+    this.#measure();
+    const [room, peers] = [this.#roomLeft(this.#report), this.#peers()];
+    const lack = usesHeadroom ? undefined : this.#lack;
+    if (lack === undefined && (room === undefined || fits(room, demand))) {
+      return lackOn(voterWithoutRoom(peers, raft.quorum, demand));
+    }
+    const successor = this.#isLow ? betterLeader(peers, raft.quorum, demand) : undefined;
+    if (successor !== undefined) handOver(successor);
+    return lack ?? new StoreFailed("full", `no space left on the disk of ${directory.logPath}`);
+  }
+
+  /** The leader has appended messages up to `index`, and has not sent them yet. */
+  proposed(index: number, { bytes }: Demand): void {
+    this.#entries.add(index, COPIES * bytes);
+    this.#certain -= COPIES * bytes;
+    if (this.#certain <= 0) this.#review();
+  }
+
+  #measure(): void {
+    const { raft, directory, reserve, clock, applied, changed } = this.#deps;
+    this.#lack = reserve?.restore();
+    const space = directory.space();
+    const rooms = [reserve?.room?.(), space && roomOn(space, this.#snapshotBytes)].filter((room) => room !== undefined);
+    const [least] = rooms.sort((one, other) => one.bytes - other.bytes);
+    const bytes = Math.min(least?.bytes ?? 0, this.#lack === undefined ? Infinity : -1);
+    this.#report = least && { bytes, margin: least.margin, index: applied() };
+    raft.setRoom(this.#report);
+    this.#measureAt = clock.now() + (least !== undefined && this.isAmple ? AMPLE_INTERVAL : MEASURE_INTERVAL);
+    const wasLow = this.#isLow;
+    this.#isLow = this.#lack !== undefined || rooms.some(isLow);
+    if (this.#isLow !== wasLow) changed(this.#isLow);
+  }
+
+  /** Decides which members get entries, and how much fits on all of them. */
+  #review(): void {
+    const { raft } = this.#deps;
+    this.#certain = 0;
+    if (raft.role !== "leader") return void (this.#ledger = undefined);
+    const peers = this.#peers();
+    const spared = membersToSpare(peers, raft.quorum);
+    raft.spare(spared);
+    let certain = this.#isLow ? 0 : this.#roomLeft(this.#report)?.bytes ?? Infinity;
+    for (const { id, disk, room } of peers) {
+      if (spared.includes(id)) continue;
+      certain = Math.min(certain, disk === "low" || disk === "full" ? 0 : room?.bytes ?? Infinity);
+    }
+    // A member that has not reported yet may do so at any moment.
+    this.#certain = certain === Infinity ? 0 : certain;
+  }
+
+  #peers(): MemberDisk[] {
+    return this.#deps.raft.livePeers.map(({ id, voter, state, reportedDisk: disk, room }) => {
+      // A snapshot replaces the entries that the member lacks.
+      return { id, voter, state, disk, room: state === "snapshot" ? room : this.#roomLeft(room) };
+    });
+  }
+
+  #roomLeft(report: RoomReport | undefined): Room | undefined {
+    return report && { bytes: report.bytes - this.#entries.after(report.index), margin: report.margin };
+  }
+
+  get #entries(): SpaceLedger {
+    const { raft: { term, lastIndex }, directory } = this.#deps;
+    if (this.#ledger?.term === term) return this.#ledger.entries;
+    const entries = new SpaceLedger(lastIndex, (from, to) => COPIES * directory.wal.bytesBetween(from, to));
+    this.#ledger = { term, entries };
+    return entries;
   }
 }
 
-/** Returns the refusal of messages for which another node has no space. */
-export function lackOn(nodeId: string | undefined): StoreFailed | undefined {
+function lackOn(nodeId: NodeId | undefined): StoreFailed | undefined {
   if (nodeId === undefined) return undefined;
   return new StoreFailed("full", `no space left on the disk of node ${JSON.stringify(nodeId)}, which a quorum needs`);
 }

@@ -9,5 +9,4 @@ export { RaftNode } from "./raft_node.ts";
 export { ReadIndex } from "./read_index.ts";
 export { Snapshotter } from "./snapshotter.ts";
 export { NO_MARKS, StateDigests } from "./state_digests.ts";
-export { lackOn } from "./low_space.ts";
 export { HEARTBEATS_PER_TIMEOUT } from "./raft_node.ts";

@@ -47,7 +47,7 @@ const SLOW_SYNC_LIMIT = 3;
 /** If the last turn is at least this old, the next one need not wait for the end of the event loop's turn. */
 const TURN_INTERVAL: Millis = 0.5;
 const READIES_PER_TURN = 64;
-/** One obsolete segment is deleted every so many ticks. */
+/** One obsolete segment is deleted every so many ticks, unless the space is needed. */
 const CLEANUP_TICKS = 5;
 /** After this many idle ticks, about ten seconds, the entry caches are released. */
 const RESTING_TICKS = 100;
@@ -60,6 +60,7 @@ export interface NodeEvents {
   role(change: RoleChange): void;
   /** Raised after each turn. `leading` is true once this node leads and has applied its term's first entry. */
   turned(leading: boolean): void;
+  ticked(): void;
   membership(membership: MembershipAt): void;
   identity(identity: string): void;
   install(from: NodeId, snapshot: SnapshotMark): void;
@@ -124,10 +125,6 @@ export class RaftNode {
     this.#nextTurn = new AtTurnEnd(clock, () => this.turn());
     this.#ticker = new Ticker(clock, options.heartbeatTimeout, options.leaseTimeout / 2, () => this.#tick());
     this.#postponable = new PostponableWrites(clock, deps.log);
-    this.lowSpace = new LowSpace(deps.storeReserve, deps.log, (isLow) => {
-      this.setDisk("reserve", isLow ? "low" : "ok");
-      if (isLow) this.#handOverToBetterDisk("is full");
-    });
     this.#writer = new LogWriter(directory.wal, directory.vote, clock, options.sync, {
       freeSpace: (failure) => this.lowSpace.spend(failure),
       stored: (ticket) => {
@@ -157,6 +154,16 @@ export class RaftNode {
       distrustLog: directory.member.distrusted,
       random: deps.random,
       now: ticksAt(clock.now()),
+    });
+    this.lowSpace = new LowSpace({
+      raft: this.raft,
+      directory,
+      reserve: deps.storeReserve,
+      clock,
+      log: deps.log,
+      applied: () => this.#applier?.applied ?? 0,
+      changed: (isLow) => this.setDisk("reserve", isLow ? "low" : "ok"),
+      handOver: (to) => this.#handOver("is full", to),
     });
   }
 
@@ -247,6 +254,11 @@ export class RaftNode {
     return this.#disks.log === "full" || this.#disks.store === "full";
   }
 
+  /** False if this node may lag for lack of space. */
+  get keepsUp(): boolean {
+    return !this.isDiskFull && !this.lowSpace.isLow;
+  }
+
   /** On a leader, whether every other voter has reported a full disk within the lease timeout. */
   get arePeerDisksFull(): boolean {
     const leaseTicks = this.#deps.options.leaseTimeout / TICK_INTERVAL;
@@ -254,7 +266,7 @@ export class RaftNode {
     return voters.every(({ disk, silentTicks }) => disk === "full" && silentTicks < leaseTicks);
   }
 
-  /** Reports the health of the log's or the store's disk. `low` means that the reserve is spent. */
+  /** Reports the health of the log's or the store's disk. `low` means that it is almost full. */
   setDisk(which: "log" | "store" | "reserve", state: DiskState): void {
     this.#disks[which] = state;
     const { log, store, reserve } = this.#disks;
@@ -269,13 +281,12 @@ export class RaftNode {
     this.#slowSyncs = took > options.leaseTimeout ? this.#slowSyncs + 1 : 0;
     if (this.#slowSyncs < SLOW_SYNC_LIMIT || this.raft.role !== "leader") return;
     this.#slowSyncs = 0;
-    this.#handOverToBetterDisk("is too slow");
+    if (this.raft.status().peers.some((peer) => peer.voter && peer.disk === "ok")) this.#handOver("is too slow");
   }
 
-  #handOverToBetterDisk(problem: string): void {
-    if (this.raft.role !== "leader") return;
-    const better = this.raft.status().peers.some((peer) => peer.voter && peer.disk === "ok");
-    if (!better || this.raft.transfer().kind === "refused") return;
+  /** A transfer that is under way goes on. */
+  #handOver(problem: string, to?: NodeId): void {
+    if (this.raft.isTransferring || this.raft.transfer(to).kind === "refused") return;
     this.#deps.log.warn(`the disk of this leader ${problem}: it hands over`);
     this.schedule();
   }
@@ -466,7 +477,10 @@ export class RaftNode {
     this.raft.tick(ticksAt(clock.now()));
     try {
       this.#writer.maintain(this.#commit);
-      if (++this.#tickCount % CLEANUP_TICKS === 0) directory.wal.tidy();
+      if (!this.lowSpace.isAmple) { while (directory.wal.tidy()); }
+      else if (++this.#tickCount % CLEANUP_TICKS === 0) directory.wal.tidy();
+      this.lowSpace.tick();
+      events.ticked();
     } catch (error) {
       this.#ticker.stop();
       events.failed(error);

@@ -3,6 +3,7 @@ import { type Clock, sleep } from "../../ports/clock.ts";
 import type { MessageSource, Replica } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Random } from "../../ports/random.ts";
+import { StoreFailed } from "../../ports/store.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Entry, NodeId, SnapshotMark } from "../core/mod.ts";
 import type { RaftDirectory } from "../disk/mod.ts";
@@ -11,6 +12,7 @@ import { Abandoned, type Backfill, type IsDeleted, type Snapshot, type SnapshotT
 import type { EntryApplier } from "./entry_applier.ts";
 import type { RaftNode } from "./raft_node.ts";
 import type { StateDigests } from "./state_digests.ts";
+import { URGENT_INTERVAL, UrgentSnapshots } from "./urgent_snapshots.ts";
 import { isShortage } from "../../ports/files.ts";
 import { SLICE_TIME, yieldAfter } from "../../ports/time_slices.ts";
 
@@ -55,6 +57,7 @@ export class Snapshotter {
   /** The time at which a failed snapshot is retried, however little has been applied since. */
   #retryAt: Millis = Infinity;
   #retryAfter: Millis = 0;
+  readonly #urgent: UrgentSnapshots;
   readonly #pause = (): Promise<void> => yieldAfter(this.#deps.clock, SLICE_TIME);
 
   constructor(deps: SnapshotterDependencies) {
@@ -62,6 +65,8 @@ export class Snapshotter {
     this.#lastIndex = deps.directory.snapshot?.mark.index ?? 0;
     this.#entries = 0;
     this.#drawLimits();
+    this.#urgent = new UrgentSnapshots(deps);
+    this.#urgent.written(deps.directory.snapshot?.state.length ?? 0);
   }
 
   /** The index of the newest snapshot. */
@@ -164,9 +169,17 @@ export class Snapshotter {
     this.#entries += count;
     this.#bytes += bytes;
     const isDue = this.#entries >= this.#entriesLimit || this.#bytes >= this.#bytesLimit ||
-      this.#deps.clock.now() >= this.#retryAt;
+      this.#deps.clock.now() >= this.#retryAt || this.#urgent.isDue;
     if (this.#isTaking || !isDue) return;
     void this.take(entry.index);
+  }
+
+  /** Takes a snapshot that a lack of space calls for, even if no more entries are applied. */
+  tick(): void {
+    if (this.#isTaking || this.#retryAt !== Infinity) return;
+    const { idleAt = 0 } = this.#deps.applier;
+    this.#urgent.check();
+    if (this.#urgent.isDue && idleAt > this.#lastIndex) void this.take(idleAt);
   }
 
   /** Takes a snapshot at `index`, the applied index. A failure changes nothing. */
@@ -175,6 +188,7 @@ export class Snapshotter {
     const term = directory.wal.term(index);
     if (term === undefined || this.#isTaking) return;
     this.#isTaking = true;
+    this.#urgent.begun();
     this.#drawLimits();
     this.#retryAt = Infinity;
     try {
@@ -187,14 +201,19 @@ export class Snapshotter {
       // Another node's snapshot may have been installed in the meantime.
       this.#lastIndex = Math.max(this.#lastIndex, index);
       this.#retryAfter = 0;
+      this.#urgent.written(state.length);
       log.debug(`took snapshot ${index} of ${state.length} bytes`);
       if (this.#deps.stopped()) return;
-      node.update((raft) => raft.snapshotTaken(mark, this.#trailingAfter()));
+      const trailingAfter = this.#urgent.allowsTrailingLog ? this.#trailingAfter() : index;
+      node.update((raft) => raft.snapshotTaken(mark, trailingAfter));
       // A state that this node built from the log contains no unverified channel.
       if (directory.member.doubtful) void this.dropUnverified();
     } catch (error) {
-      log.error(`Unable to take a snapshot: ${(error as Error).message}`);
-      this.#retryAfter = Math.min(Math.max(RETRY_INTERVAL, 2 * this.#retryAfter), MAX_RETRY_INTERVAL);
+      node.lowSpace.spend(error as Error);
+      const { isLow } = node.lowSpace;
+      if (!isLow || this.#retryAfter === 0) log.error(`Unable to take a snapshot: ${(error as Error).message}`);
+      const longest = isLow ? URGENT_INTERVAL : MAX_RETRY_INTERVAL;
+      this.#retryAfter = Math.min(Math.max(RETRY_INTERVAL, 2 * this.#retryAfter), longest);
       this.#retryAt = this.#deps.clock.now() + this.#retryAfter;
       this.#retryLater(this.#retryAfter);
     } finally {
@@ -204,11 +223,11 @@ export class Snapshotter {
 
   /** Returns the index after which the log's entries fit into `trailingBytes`. */
   #trailingAfter(): number {
-    const { directory: { wal }, options } = this.#deps;
+    const { directory: { wal, budget }, options } = this.#deps;
     let index = wal.lastIndex;
     for (let bytes = 0; index > wal.baseIndex; index--) {
       bytes += wal.bytesBetween(index, index);
-      if (bytes > options.trailingBytes) break;
+      if (bytes > Math.min(options.trailingBytes, budget.trailingLog)) break;
     }
     return index;
   }
@@ -239,26 +258,21 @@ export class Snapshotter {
     }
   }
 
-  async #replaceBy(snapshot: Snapshot): Promise<void> {
-    const { node, applier, log, transfer, backfill, directory, replica } = this.#deps;
-    const { mark } = snapshot;
+  async #replaceBy(announced: Snapshot): Promise<void> {
+    const { node, applier, log, transfer, directory } = this.#deps;
     await applier.hold();
-    if (!node.update((raft) => raft.mayInstall(mark))) return this.#resume();
+    if (!node.update((raft) => raft.mayInstall(announced.mark))) return this.#resume();
     // An interruption leaves a store with parts of both states.
     if (!await this.#whenWritable(() => directory.updateMember({ doubtful: true }))) return;
-    replica.doubt();
-    this.wantedIndex = mark.index;
-    // A failed flush may have dropped restored messages, so both steps are repeated.
-    const restore = async () => {
-      await replica.restore(snapshot.state, backfill);
-      await replica.settle();
-    };
-    if (!await this.#untilDone(restore)) return this.#giveUp();
+    const snapshot = await this.#restoreNewest(announced);
+    if (snapshot === undefined) return this.#giveUp();
+    const { mark } = snapshot;
     transfer.finish();
     // A stopped node must not write its log. The next start resumes from the snapshot.
     if (!await this.#whenWritable(() => directory.snapshots.write(snapshot, this.#deps.pinned, this.#pause))) return;
     if (!await this.#whenWritable(() => directory.updateMember({ doubtful: false }))) return;
     this.#lastIndex = mark.index;
+    this.#urgent.written(snapshot.state.length);
     this.#recordDigest(mark);
     this.#drawLimits();
     applier.replaced(mark);
@@ -266,6 +280,38 @@ export class Snapshotter {
     log.notice(`installed snapshot ${mark.index}`);
     this.#deps.installed();
     this.#becomeUsable();
+  }
+
+  /**
+   * Restores the snapshot, or a newer one if its messages do not fit on the disk: they may have been removed since. Returns the
+   * one that it has restored, or `undefined` if it was interrupted.
+   */
+  async #restoreNewest(snapshot: Snapshot): Promise<Snapshot | undefined> {
+    const { node, transfer, backfill, replica } = this.#deps;
+    let isFull = false;
+    replica.doubt();
+    // A failed flush may have dropped restored messages, so both steps are repeated.
+    const isDone = await this.#untilDone(async () => {
+      const offered = isFull ? node.raft.newerSnapshot : undefined;
+      const newer = offered && await transfer.fetch(offered.snapshot, offered.from, this.#pause);
+      if (newer !== undefined) {
+        snapshot = newer;
+        node.update((raft) => raft.installInstead(newer.mark));
+        // A channel of the earlier snapshot may have been deleted or recreated.
+        replica.doubt();
+      }
+      this.wantedIndex = snapshot.mark.index;
+      try {
+        await replica.restore(snapshot.state, backfill);
+        await replica.settle();
+      } catch (error) {
+        isFull ||= error instanceof StoreFailed && error.code === "full";
+        if (isFull) node.setDisk("store", "full");
+        throw error;
+      }
+    });
+    if (isFull) node.setDisk("store", "ok");
+    return isDone ? snapshot : undefined;
   }
 
   #recordDigest({ index }: SnapshotMark): void {
@@ -288,13 +334,15 @@ export class Snapshotter {
 
   /** Retries until `run` succeeds. Returns false if this server stops or a newer snapshot supersedes the work. */
   async #untilDone(run: () => unknown): Promise<boolean> {
-    for (;;) {
+    for (let logged = "";;) {
       try {
         await run();
         return !this.#deps.stopped();
       } catch (error) {
         if (this.#deps.stopped() || error instanceof Abandoned) return false;
-        this.#deps.log.error(`Unable to restore from a snapshot, trying again: ${(error as Error).message}`);
+        const { message } = error as Error;
+        if (message !== logged) this.#deps.log.error(`Unable to restore from a snapshot, trying again: ${message}`);
+        logged = message;
         await sleep(this.#deps.clock, RETRY_INTERVAL);
       }
     }
@@ -318,11 +366,11 @@ export class Snapshotter {
 
   /** Raises the thresholds at random by up to half, so that the nodes do not take snapshots at the same time. */
   #drawLimits(): void {
-    const { options, random } = this.#deps;
+    const { options, random, directory: { budget } } = this.#deps;
     const spread = 1 + random.below(1000) / 2000;
     this.#entries = 0;
     this.#bytes = 0;
     this.#entriesLimit = Math.ceil(options.snapshotEntries * spread);
-    this.#bytesLimit = Math.ceil(options.snapshotBytes * spread);
+    this.#bytesLimit = Math.ceil(Math.min(options.snapshotBytes, budget.snapshotInterval) * spread);
   }
 }

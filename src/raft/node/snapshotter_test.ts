@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { silentLog } from "../../ports/log.ts";
+import { diskBudget } from "../../protocol/disk_budget.ts";
 import { Abandoned, type Snapshot } from "../snapshots/mod.ts";
 import { Snapshotter, type SnapshotterDependencies } from "./snapshotter.ts";
 
@@ -19,6 +20,7 @@ function node() {
   const state = { stopped: false };
   const raft = {
     setElectable: (may: boolean) => events.push(`electable ${may}`),
+    livePeers: [],
     mayInstall: () => true,
     snapshotInstalled: ({ index }: { index: number }) => events.push(`installed ${index}`),
     snapshotFailed: () => events.push("failed"),
@@ -29,13 +31,14 @@ function node() {
     directory: {
       snapshot: snapshotOf(10),
       member,
+      budget: diskBudget(),
       wal: { term: () => 1 },
       report: { tell() {} },
       releaseSnapshotStates() {},
       updateMember: (changes: object) => Object.assign(member, changes),
       snapshots: { write: ({ mark }: Snapshot) => Promise.resolve(events.push(`wrote ${mark.index}`)) },
     },
-    node: { update: (run: (raft: unknown) => unknown) => run(raft) },
+    node: { raft, lowSpace: { snapshotWritten() {} }, update: (run: (raft: unknown) => unknown) => run(raft) },
     applier: {
       membership: snapshotOf(0).mark.membership,
       hold: () => Promise.resolve(),

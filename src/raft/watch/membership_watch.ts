@@ -97,8 +97,8 @@ export class MembershipWatch {
   /** The reserve grows while the disk is idle, so that its writes do not delay publishers. */
   #growReserve(): void {
     const { node, directory } = this.#deps;
-    // The space of the store's reserve must be left to the entries that it was spent for.
-    if (node.lowSpace.check() !== undefined || directory.reserve.isWhole || node.isDiskFull) return;
+    // The last free space must be left to the work that frees more.
+    if (node.lowSpace.isLow || directory.reserve.isWhole || node.isDiskFull) return;
     const { commit } = node.raft.status();
     this.#busyRounds = commit === this.#commit ? 0 : this.#busyRounds + 1;
     this.#commit = commit;

@@ -334,6 +334,11 @@ function writeHeartbeatReply(into: ByteWriter, message: HeartbeatReply): [] {
   into.byte(DISKS.indexOf(message.disk));
   into.number(message.installing);
   into.number(message.installingTerm);
+  if (message.room === undefined) return [];
+  const { bytes, margin, index } = message.room;
+  into.number(margin);
+  into.number(Math.max(0, bytes + margin));
+  into.number(index);
   return [];
 }
 
@@ -341,7 +346,11 @@ function readHeartbeatReply(r: ByteReader, header: Header, end: number): Message
   const fields = { round: r.number(), sentAt: r.number() - 1, applied: r.number(), disk: disk(r) };
   const tells = r.at < end;
   const installing = tells ? r.number() : 0;
-  return { kind: "heartbeat reply", ...header, ...fields, installing, installingTerm: tells ? r.number() : 0 };
+  const installingTerm = tells ? r.number() : 0;
+  const reply = { kind: "heartbeat reply", ...header, ...fields, installing, installingTerm } as const;
+  if (r.at >= end) return reply;
+  const margin = r.number();
+  return { ...reply, room: { bytes: r.number() - margin, margin, index: r.number() } };
 }
 
 function disk(reader: ByteReader): (typeof DISKS)[number] {

@@ -125,7 +125,9 @@ class Batch {
 
   get publishes(): Publish[] {
     const { channel } = this;
-    return this.#groups.map(({ time, parts }) => ({ kind: "publish", channel, time, messages: packStored(parts) }));
+    return this.#groups.map(({ time, parts }) => {
+      return { kind: "publish", channel, time, messages: packStored(parts), usesHeadroom: true };
+    });
   }
 }
 

@@ -10,6 +10,7 @@ import {
   type Store,
   StoreFailed,
 } from "../../ports/store.ts";
+import { isLow } from "../../protocol/disk_budget.ts";
 import { type CreateChannel, MARKS, type Original } from "../../protocol/operations.ts";
 import type { ClientInfo, SubscriptionState } from "../../protocol/stored_records.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
@@ -56,6 +57,12 @@ export class Recorder {
 
   get reserve(): SpaceReserve | undefined {
     return this.#store.reserve;
+  }
+
+  /** Whether the disk is so full that dead bytes must be freed now. */
+  get isLowOnSpace(): boolean {
+    const room = this.reserve?.room?.();
+    return room !== undefined && isLow(room);
   }
 
   /** The stores of all channels by name. */
@@ -132,7 +139,7 @@ export class Recorder {
 
   #mayGrow(channel: string): boolean {
     if (this.#failures.has(channel)) return false;
-    const refusal = this.policy.refusalToGrow(channel);
+    const refusal = this.policy.stallOf(channel);
     if (refusal !== undefined) this.refuse(channel, refusal);
     return refusal === undefined;
   }

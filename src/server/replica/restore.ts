@@ -1,6 +1,7 @@
 /** Brings the message store up to a snapshot's state, with messages fetched from other nodes. */
 import type { MessageSink, MessageSource } from "../../ports/journal.ts";
-import type { MessageLog } from "../../ports/store.ts";
+import { type MessageLog, StoreFailed } from "../../ports/store.ts";
+import { isExhausted } from "../../protocol/disk_budget.ts";
 import { wantsCompression } from "../../protocol/jetstream/core.ts";
 import { UNLIMITED } from "../../protocol/limits.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -42,6 +43,12 @@ export async function restoreMessages(
     const isGone = !named.has(name) && (unverified.has(name) || certain(name) !== undefined);
     if (isGone || outdated(name)) await recorder.deleteChannel(name);
   }
+  const isBehind = channels.some(({ name, last }) => (recorder.channels.get(name)?.messages.last ?? 0) < last);
+  if (isBehind && recorder.isLowOnSpace) {
+    for (const channel of channels) {
+      await freeRemoved(channel, recorder, pause);
+    }
+  }
   for (const channel of channels) {
     if (unverified.has(channel.name)) await verifyOrDrop(channel, certain(channel.name), source, recorder);
     unverified.delete(channel.name);
@@ -56,6 +63,32 @@ export async function restoreMessages(
     await fill(channel, source, recorder, pause);
     recorder.evictBefore(channel.name, beginning(channel));
   }
+}
+
+/** Frees the space of the stored messages that the snapshot no longer has. */
+async function freeRemoved(channel: ChannelSnapshot, recorder: Recorder, pause: () => Promise<void>): Promise<void> {
+  const messages = recorder.channels.get(channel.name)?.messages;
+  if (messages === undefined) return;
+  recorder.evictBefore(channel.name, beginning(channel));
+  const [starts, ends]: [Sequence[], Sequence[]] = [[], []];
+  for (const range of removedRanges(channel, Math.max(messages.first, 1), 1)) {
+    if (range === undefined) await pause();
+    else if (range[0] > messages.last) break;
+    else starts.push(range[0]), ends.push(range[1]);
+  }
+  if (starts.length === 0 && (messages.footprint ?? 0) <= messages.bytes) return;
+  await messages.compact?.({ isLive: (sequence) => !isInRanges(starts, ends, sequence), pause });
+}
+
+/** The ranges are ascending, and exclude their ends. */
+function isInRanges(starts: readonly Sequence[], ends: readonly Sequence[], sequence: Sequence): boolean {
+  let [low, high] = [0, ends.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((ends[middle] ?? Infinity) <= sequence) low = middle + 1;
+    else high = middle;
+  }
+  return (starts[low] ?? Infinity) <= sequence;
 }
 
 /** Drops the unverified messages after `certain`, unless other nodes hold the same. */
@@ -103,7 +136,8 @@ async function fill(
   if (messages.last >= channel.last) return;
   const from = Math.max(messages.last + 1, beginning(channel), 1);
   if (from > messages.last + 1) await messages.empty(from);
-  const sink = sinkInto(messages);
+  const sink = sinkInto(messages, recorder);
+  await sink.room?.();
   let next = from;
   for (const range of removedRanges(channel, from, SKIPPED_MIN)) {
     if (messages.skipRemoved === undefined) break;
@@ -124,7 +158,7 @@ async function fill(
 }
 
 /** `resumesAt`: the message that follows a gap of removed ones, rather than lost ones. */
-function sinkInto(messages: MessageLog): MessageSink & { resumesAt: Sequence } {
+function sinkInto(messages: MessageLog, { reserve }: Recorder): MessageSink & { resumesAt: Sequence } {
   let unwritten = 0;
   return {
     resumesAt: 0,
@@ -136,6 +170,9 @@ function sinkInto(messages: MessageLog): MessageSink & { resumesAt: Sequence } {
     },
     expired: (before) => messages.empty(before),
     room() {
+      // The space for a compaction stays free, so that a later snapshot can make room.
+      const room = reserve?.room?.();
+      if (room !== undefined && isExhausted(room)) throw new StoreFailed("full", "no space left for its messages");
       if (unwritten < UNWRITTEN_BYTES) return;
       unwritten = 0;
       return messages.flush();

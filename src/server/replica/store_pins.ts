@@ -46,6 +46,11 @@ export class StorePins {
     return pin;
   }
 
+  /** Gives up the log's pins, because the disk needs their space. */
+  releaseAll(log: PinnedLog): void {
+    for (const pin of [...this.#pins.get(log) ?? []]) pin.release();
+  }
+
   /** Returns how far the store may be trimmed towards `first`. A durable trim is never limited. */
   limit(log: PinnedLog, first: Sequence, durably: boolean): Sequence {
     if (this.#pins.size === 0) return first;

@@ -1,4 +1,7 @@
-/** Decides when a stream's store is compacted. One stream is compacted at a time, on every node by itself. */
+/**
+ * Decides when a stream's store is compacted. One stream is compacted at a time, on every node by itself. While the disk is
+ * almost full, few dead bytes suffice, and the evicted messages of STAN channels count too.
+ */
 import type { Clock } from "../../ports/clock.ts";
 import type { MessageLog } from "../../ports/store.ts";
 import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
@@ -12,6 +15,8 @@ const MIB = 1024 * 1024;
 /** The dead bytes that a stream may have besides half of its live bytes: at rest, and under load. */
 const SLACK_AT_REST = 4 * MIB;
 const SLACK_UNDER_LOAD = 64 * MIB;
+/** The dead bytes that a store may have on a disk that is almost full: this many, or this share of it. */
+const SLACK_WHEN_LOW = 32 * 1024, SHARE_WHEN_LOW = 1 / 64;
 /** A store that has grown by this much since the last call is under load. */
 const LOAD_MIN = MIB;
 /** After a compaction that freed nothing, for example on a full disk, this many seconds pass before the next one. */
@@ -42,6 +47,7 @@ export class StreamCompactor {
   readonly #histories = new WeakMap<MessageLog, History>();
   #due: StreamChannel[] = [];
   #isRunning = false;
+  #isLow = false;
   #isStopped = false;
 
   constructor(deps: Dependencies) {
@@ -51,7 +57,33 @@ export class StreamCompactor {
   /** Called about once a second. */
   maintain(): void {
     if (this.#isRunning || this.#isStopped) return;
-    this.#due = [...this.#deps.machine.state.streams.values()].filter((channel) => this.#isDue(channel));
+    const { machine, recorder } = this.#deps;
+    this.#isLow = recorder.isLowOnSpace;
+    this.#due = [...machine.state.streams.values()].filter((channel) => this.#isDue(channel));
+    if (this.#isLow) void this.#compactChannels();
+    else this.resume();
+  }
+
+  /** Frees the evicted messages in the oldest slices of the channels that are not streams, and goes on with the streams. */
+  async #compactChannels(): Promise<void> {
+    const { machine, recorder, clock, isTrusted } = this.#deps;
+    const pauses = new Pauses(clock);
+    this.#isRunning = true;
+    for (const { name, messages } of [...recorder.channels.values()]) {
+      const channel = machine.state.channels.get(name);
+      const isCurrent = channel !== undefined && recorder.channels.get(name)?.messages === messages && isTrusted(name);
+      if (this.#isStopped || !isCurrent || channel.stream !== undefined) continue;
+      const evicted = () => (messages.footprint ?? 0) - messages.bytes;
+      const residue = Math.min(this.#histories.get(messages)?.residue ?? 0, evicted());
+      if (evicted() - residue <= slackWhenLow(messages) || recorder.policy.stallOf(name) !== undefined) continue;
+      try {
+        const isDone = await messages.compact?.({ isLive: () => true, pause: () => pauses.pause() });
+        this.#histories.set(messages, { footprint: 0, residue: isDone ? evicted() : 0, delay: 0 });
+      } catch (error) {
+        if (!this.#isStopped) recorder.policy.failedInBackground(error, `compact ${channelLabel(name)}`);
+      }
+    }
+    this.#isRunning = false;
     this.resume();
   }
 
@@ -71,6 +103,7 @@ export class StreamCompactor {
       this.#due.shift();
       if (!isCurrent || messages === undefined) continue;
       outbound.perform(machine.takeEffects());
+      if (this.#isLow) recorder.pins.releaseAll(messages);
       void this.#compact(channel, messages);
     }
   }
@@ -80,7 +113,8 @@ export class StreamCompactor {
     const { contents, ids, config } = channel.stream;
     const messages = recorder.channels.get(channel.name)?.messages;
     const footprint = messages?.footprint ?? 0;
-    if (messages === undefined || footprint < SLACK_AT_REST || !contents.isComplete) return false;
+    const least = this.#isLow ? SLACK_WHEN_LOW : SLACK_AT_REST;
+    if (messages === undefined || footprint < least || !contents.isComplete) return false;
     const history = this.#histories.get(messages) ?? { footprint, residue: 0, delay: 0 };
     this.#histories.set(messages, history);
     const isUnderLoad = footprint - history.footprint >= LOAD_MIN;
@@ -88,6 +122,7 @@ export class StreamCompactor {
     history.footprint = footprint;
     history.residue = Math.min(history.residue, dead);
     if (history.delay-- > 0) return false;
+    if (this.#isLow) return dead - history.residue > slackWhenLow(messages);
     // A standalone server recovers message ids from the stored messages, including the dead ones.
     const hasIds = !machine.isClustered &&
       millisFromNanos(clock.wall() - BigInt(config.duplicate_window)) < ids.newestTime;
@@ -126,6 +161,10 @@ export class StreamCompactor {
       this.resume();
     }
   }
+}
+
+function slackWhenLow({ footprint = 0 }: MessageLog): number {
+  return Math.max(SLACK_WHEN_LOW, SHARE_WHEN_LOW * footprint);
 }
 
 function deadBytes({ stream }: StreamChannel, { footprint = 0 }: MessageLog): number {

@@ -5,16 +5,18 @@
  * 2. Records are written after they are applied. The store keeps them in order, and they are flushed again until it takes
  *    them. Meanwhile their channel is stalled.
  * 3. A stalled channel refuses what would add to it. It admits acks and removals, whose replies wait for their records.
- * 4. The first record that finds the disk full spends the store's reserve. All publishes are refused until the reserve is
+ * 4. A commit whose messages do not fit above the disk's headroom is refused as a whole (`protocol/disk_budget.ts`).
+ * 5. The first record that finds the disk full even so spends the store's reserve. Publishes are refused until the reserve is
  *    restored, so that its space is left to the records.
  *
  * A cluster's node has its records in the Raft log. It must apply what is committed, so it retries a refused write of
- * messages until that succeeds, and its leader applies rule 4 before it proposes (`raft/node/low_space.ts`).
+ * messages until that succeeds, and its leader applies rules 4 and 5 before it proposes (`raft/node/low_space.ts`).
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { type SpaceReserve, StoreFailed } from "../../ports/store.ts";
+import { type Demand, demandOf } from "../../protocol/disk_budget.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { type Awaitable, handled, isLater, type Millis } from "../../protocol/units.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";
@@ -55,7 +57,7 @@ interface Unflushed {
   readonly followUps: (() => Awaitable<void>)[];
 }
 
-/** The operations that a stalled channel refuses. Publishes are refused one by one: see {@link WritePolicy.refusalToGrow}. */
+/** The operations that a stalled channel refuses. Publishes are refused one by one: see {@link WritePolicy.stallOf}. */
 const ADDING: ReadonlySet<Operation["kind"]> = new Set([
   "subscribe",
   "set stream",
@@ -105,12 +107,17 @@ export class WritePolicy {
     return this.#stalls.values().next().value?.failure;
   }
 
-  /** Returns why the channel may not be created or take messages now, or `undefined`. */
-  refusalToGrow(channel: string): StoreFailed | undefined {
-    return this.stallOf(channel) ?? this.#deps.reserve?.restore();
+  /** Returns why the channel may not take messages of this size now, or `undefined`. */
+  refusalToGrow(channel: string, bytes = 0): StoreFailed | undefined {
+    return this.stallOf(channel) ?? this.#refusalOfSpace({ bytes, usesHeadroom: false });
   }
 
-  /** Returns why none of these operations may be applied, or `undefined`. */
+  #refusalOfSpace(demand: Demand): StoreFailed | undefined {
+    const { reserve } = this.#deps;
+    return reserve?.refusalOf === undefined ? reserve?.restore() : reserve.refusalOf(demand);
+  }
+
+  /** Returns why none of these operations may be applied. If it returns `undefined`, their space counts as taken. */
   refusalOf(operations: readonly Operation[]): StoreFailed | undefined {
     for (const operation of this.#stalls.size === 0 ? [] : operations) {
       const failure = ADDING.has(operation.kind) && "channel" in operation
@@ -118,7 +125,11 @@ export class WritePolicy {
         : undefined;
       if (failure !== undefined) return failure;
     }
-    return undefined;
+    const demand = this.#deps.reserve && demandOf(operations);
+    if (demand === undefined) return undefined;
+    const lack = this.#refusalOfSpace(demand);
+    if (lack === undefined) this.#deps.reserve?.take?.(demand);
+    return lack;
   }
 
   /** Whether messages of the channel may be delivered, which adds records. */

@@ -9,7 +9,8 @@ import type { KnownChannel } from "./inventory.ts";
 import type { Checksum } from "./format/mod.ts";
 import type { ReadCacheBudget } from "./read_cache_budget.ts";
 import type { ExpiredUpTo } from "../../protocol/clock_steps.ts";
-import type { Nanos } from "../../protocol/units.ts";
+import type { DiskBudget } from "../../protocol/disk_budget.ts";
+import type { Nanos, Offset } from "../../protocol/units.ts";
 import type { Directories, DiskWriter, OpenFiles } from "./disk/mod.ts";
 import type { WriteAheadLog } from "./wal/mod.ts";
 import type { FileStoreOptions } from "./file_store_options.ts";
@@ -34,6 +35,11 @@ export interface FileContext {
   readonly wal: WriteAheadLog | undefined;
   readonly cacheBudget: ReadCacheBudget;
   readonly blockPool: BlockPool;
+  readonly budget: DiskBudget;
+  /** The message logs with appends that are not flushed. */
+  readonly unflushed: Set<{ readonly unflushed: Offset }>;
+  /** Returns whether this many bytes are free on the disk, after spending the reserve if that is needed. */
+  makeFree(bytes: number): boolean;
   /** Wall time, refreshed about once per second. Used for the age of slices. */
   tick: Nanos;
   /** What recovery evicts by age. */

@@ -95,6 +95,7 @@ class FileStore implements Store {
     this.reserve = context.options.reserveBytes === 0 ? undefined : new FileReserve(context, () => {
       for (const { messages } of this.#channels.values()) while (messages.removeEvicted());
     });
+    context.makeFree = (bytes) => this.reserve?.makeFree(bytes) ?? true;
     this.#directories = new ChannelDirectories(context.ports.files, context.options.directory);
   }
 

@@ -1,16 +1,24 @@
-/** A file of the store that only takes up space, and is removed when the disk is full. */
+/**
+ * Measures the store's disk and admits messages into it. A file that only takes up space protects a part of the headroom
+ * from other programs, and is removed when the disk is full.
+ */
 import { FileFailed, type Files } from "../../ports/files.ts";
 import { type SpaceReserve, StoreFailed } from "../../ports/store.ts";
+import { type Demand, diskBudget, fits, isLow, type Room, roomOn } from "../../protocol/disk_budget.ts";
 import type { Millis, Offset } from "../../protocol/units.ts";
 import { type FileContext, join } from "./context.ts";
 import { fileSize } from "../../ports/whole_file.ts";
 
 const NAME = ".reserve";
-/** The reserve takes this share of a small disk at most. */
-const SHARE_MAX = 1 / 8;
 const WRITE_BYTES = 128 * 1024, RANDOM_BYTES = 64 * 1024;
 /** A quota can refuse the space that the disk reports as free. The next attempt then waits this long. */
 const RETRY_DELAY: Millis = 1_000;
+/** Admission relies on a measurement for this long, unless the space is low. */
+const MEASUREMENT_LIFETIME: Millis = 100;
+/** A shortage is over once the room is this many margins, which is more than it began with. */
+const RECOVERED_MARGINS = 4;
+/** What a write may need beyond its bytes, for whole blocks and new files. */
+const ALLOCATION_SLACK = 64 * 1024;
 
 export class FileReserve implements SpaceReserve {
   readonly #context: FileContext;
@@ -18,6 +26,11 @@ export class FileReserve implements SpaceReserve {
   readonly #reclaim: () => void;
   #isWhole = false;
   #failedAt: Millis = -Infinity;
+  #keptFree = 0;
+  /** The last measurement, less what was admitted since. */
+  #left: Room | undefined;
+  #measuredAt: Millis = -Infinity;
+  #isShort = false;
 
   /** `reclaim` removes the files that the store no longer needs. */
   constructor(context: FileContext, reclaim: () => void) {
@@ -27,33 +40,104 @@ export class FileReserve implements SpaceReserve {
   }
 
   spend(failure: Error): boolean {
-    if (!isDiskFull(failure) || !this.#context.ports.files.exists(this.#path)) return false;
-    this.#isWhole = false;
-    return this.#remove();
+    return isDiskFull(failure) && this.#release();
+  }
+
+  /** Returns whether `bytes` are free, and removes the file if that is what it takes. */
+  makeFree(bytes: number): boolean {
+    const { ports: { files }, options: { directory } } = this.#context;
+    const lacking = bytes + ALLOCATION_SLACK - (files.space?.(directory)?.free ?? Infinity);
+    return lacking <= 0 || (lacking <= this.#held() && this.#release());
   }
 
   restore(): StoreFailed | undefined {
     if (this.#isWhole) return undefined;
-    const { ports: { files, clock }, options: { directory, reserveBytes } } = this.#context;
-    const size = Math.min(reserveBytes, Math.floor((files.space?.(directory)?.size ?? 0) * SHARE_MAX));
-    const lack = () => new StoreFailed("full", `no space left on the disk of ${directory}`);
-    if (clock.now() < this.#failedAt + RETRY_DELAY) return lack();
+    const { ports: { files, clock }, options: { directory } } = this.#context;
+    if (clock.now() < this.#failedAt + RETRY_DELAY) return this.#lack();
     try {
+      const hasSpace = () => (this.room()?.bytes ?? 0) >= 0;
+      const size = this.#sizeOn(files.space?.(directory)?.size ?? 0);
       const held = sizeOf(files, this.#path);
-      const hasSpace = () => size - held <= (files.space?.(directory)?.free ?? Infinity);
-      if (!hasSpace()) this.#reclaim();
-      if (!hasSpace()) return lack();
-      if (held < size) this.#fill(held, size);
+      if (held < size) {
+        if (!hasSpace()) this.#reclaim();
+        if (!hasSpace()) return this.#lack();
+        this.#fill(held, size);
+      }
     } catch (error) {
       if (!(error instanceof FileFailed)) throw error;
       // Any other failure says nothing about the space, and the store's own writes will report it.
       if (error.code !== "full") return undefined;
       this.#failedAt = clock.now();
       this.#remove();
-      return lack();
+      return this.#lack();
     }
     this.#isWhole = true;
     return undefined;
+  }
+
+  room(): Room | undefined {
+    const { ports: { files, clock }, options: { directory }, unflushed } = this.#context;
+    const space = files.space?.(directory);
+    this.#measuredAt = clock.now();
+    if (space === undefined) return this.#left = undefined;
+    let owed = this.#keptFree + (this.#isWhole ? 0 : Math.max(0, this.#sizeOn(space.size) - this.#held()));
+    for (const log of unflushed) owed += log.unflushed;
+    const room = roomOn(space, owed);
+    this.#report(room);
+    return this.#left = room;
+  }
+
+  keepFree(bytes: number): void {
+    this.#keptFree = bytes;
+  }
+
+  refusalOf(demand: Demand): StoreFailed | undefined {
+    const lack = demand.usesHeadroom ? undefined : this.restore();
+    if (lack !== undefined) return lack;
+    const left = this.#left;
+    const isRecent = this.#context.ports.clock.now() < this.#measuredAt + MEASUREMENT_LIFETIME;
+    const room = isRecent && (left === undefined || (!isLow(left) && fits(left, demand))) ? left : this.room();
+    return room === undefined || fits(room, demand) ? undefined : this.#lack();
+  }
+
+  take({ bytes }: Demand): void {
+    if (this.#left === undefined) return;
+    this.#left = { bytes: this.#left.bytes - bytes, margin: this.#left.margin };
+    if (this.#left.bytes < 0) this.makeFree(bytes);
+  }
+
+  #report(room: Room): void {
+    if (this.#isShort ? room.bytes < RECOVERED_MARGINS * room.margin : !isLow(room)) return;
+    const { ports: { log }, options: { directory } } = this.#context;
+    this.#isShort = !this.#isShort;
+    if (!this.#isShort) return log.notice(`The disk of ${directory} has enough free space again`);
+    log.warn(
+      `The disk of ${directory} is almost full. Publishes that do not fit are refused until acks, purges or deletions free space`,
+    );
+  }
+
+  #lack(): StoreFailed {
+    return new StoreFailed("full", `no space left on the disk of ${this.#context.options.directory}`);
+  }
+
+  #sizeOn(diskSize: number): number {
+    return diskSize === 0 ? 0 : Math.min(this.#context.options.reserveBytes, diskBudget(diskSize).storeReserve);
+  }
+
+  /** A file that cannot be examined counts as absent, which only refuses earlier. */
+  #held(): Offset {
+    try {
+      return sizeOf(this.#context.ports.files, this.#path);
+    } catch (error) {
+      if (!(error instanceof FileFailed)) throw error;
+      return 0;
+    }
+  }
+
+  #release(): boolean {
+    if (!this.#context.ports.files.exists(this.#path)) return false;
+    this.#isWhole = false;
+    return this.#remove();
   }
 
   /** The bytes are random, so that a file system that compresses has to allocate them. */

@@ -2,6 +2,7 @@
 import { FileFailed } from "../../ports/files.ts";
 import { NONE_EXPIRED } from "../../protocol/clock_steps.ts";
 import { StoreFailed } from "../../ports/store.ts";
+import { diskBudget } from "../../protocol/disk_budget.ts";
 import { BlockPool } from "./block_pool.ts";
 import { type FileContext, type FileStorePorts, join } from "./context.ts";
 import { Directories, DiskWriter, OpenFiles } from "./disk/mod.ts";
@@ -23,8 +24,9 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
   );
   writer.hasLog = all.walSegmentSize > 0 && all.sync && !all.replicated;
   const root = join(all.directory, "");
+  const budget = diskBudget(given.files.space?.(all.directory)?.size || undefined);
   const wal = writer.hasLog
-    ? new WriteAheadLog({ ...given, writer, root, segmentSize: all.walSegmentSize })
+    ? new WriteAheadLog({ ...given, writer, root, segmentSize: Math.min(all.walSegmentSize, budget.logSegment) })
     : undefined;
   const ports = wal === undefined ? given : { ...given, files: guardedFiles(given.files, wal) };
   // Half of the process's file descriptors are reserved for connections.
@@ -40,6 +42,9 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
     wal,
     cacheBudget: new ReadCacheBudget(all.readCacheBytes),
     blockPool: new BlockPool(Math.max(MIN_POOL_BYTES, all.readCacheBytes / 16)),
+    budget,
+    unflushed: new Set(),
+    makeFree: () => true,
     tick: ports.clock.wall(),
     expiredUpTo: NONE_EXPIRED,
     unclean: false,

@@ -57,20 +57,27 @@ export class Compaction {
     this.#context = context;
   }
 
-  /** `slices` are flushed and take no more messages. Rejects with FileFailed or StoreFailed; the log is intact then. */
-  async run(slices: readonly Slice[]): Promise<void> {
+  /**
+   * `slices` are flushed and take no more messages. Resolves to `false` if some were left for lack of space. Rejects with
+   * FileFailed or StoreFailed; the log is intact then.
+   */
+  async run(slices: readonly Slice[]): Promise<boolean> {
+    const mergedMax = Math.min(MERGED_MAX, this.#context.budget.slice);
+    const small = Math.min(SMALL_SLICE, mergedMax / 4);
+    let isComplete = true;
     let group: Slice[] = [];
     let groupLive = 0;
     const endGroup = async () => {
       const isWorthIt = group.length > 1 || (group.length === 1 && isMostlyDead(group[0]!, groupLive));
-      if (isWorthIt) await this.#merge(group);
+      if (isWorthIt && !this.#context.makeFree(groupLive)) isComplete = false;
+      else if (isWorthIt) await this.#merge(group);
       group = [];
       groupLive = 0;
     };
     for (const slice of slices) {
       const live = await this.#liveBytes(slice);
-      const isCandidate = this.#log.holds(slice) && (live < SMALL_SLICE || isMostlyDead(slice, live));
-      if (!isCandidate || slice.first !== (group.at(-1)?.last ?? 0) + 1 || groupLive + live > MERGED_MAX) {
+      const isCandidate = this.#log.holds(slice) && (live < small || isMostlyDead(slice, live));
+      if (!isCandidate || slice.first !== (group.at(-1)?.last ?? 0) + 1 || groupLive + live > mergedMax) {
         await endGroup();
       }
       if (!isCandidate) continue;
@@ -78,6 +85,7 @@ export class Compaction {
       groupLive += live;
     }
     await endGroup();
+    return isComplete;
   }
 
   async #liveBytes(slice: Slice): Promise<number> {

@@ -42,9 +42,9 @@ export class LogCompactor {
     return this.#running !== undefined;
   }
 
-  /** Resolves to `false` after a failure, which is logged. The slices stay as they are then. */
+  /** Resolves to `false` for lack of space, or after a failure, which is logged. The slices stay as they are then. */
   compact(request: CompactionRequest): Promise<boolean> {
-    return this.#running ??= this.#compact(request).then(() => true, (error: unknown) => {
+    return this.#running ??= this.#compact(request).catch((error: unknown) => {
       if (!(error instanceof FileFailed || error instanceof StoreFailed)) throw error;
       const { channel, context } = this.#log;
       if (!this.#isAborted) {
@@ -57,7 +57,7 @@ export class LogCompactor {
     });
   }
 
-  async #compact(request: CompactionRequest): Promise<void> {
+  async #compact(request: CompactionRequest): Promise<boolean> {
     const { held, context } = this.#log;
     this.#isAborted = false;
     this.closedUpTo = held.slices.at(-1)?.number ?? 0;
@@ -74,7 +74,7 @@ export class LogCompactor {
       holds: (slice: Slice) => !this.#isAborted && held.slices.includes(slice),
       replace: (old: readonly Slice[], merged: Slice) => this.#replace(old, merged),
     };
-    await new Compaction(compacted, request, context).run(slices);
+    return await new Compaction(compacted, request, context).run(slices);
   }
 
   #replace(old: readonly Slice[], merged: Slice): void {

@@ -63,6 +63,7 @@ export class LogFlusher implements Flushable {
     if (this.dirty) return;
     this.dirty = true;
     this.#log.context.writer.dirty.messages++;
+    this.#log.context.unflushed.add(this);
   }
 
   /** To be called when a slice takes no more messages. */
@@ -145,6 +146,8 @@ export class LogFlusher implements Flushable {
     const dirty = this.#kept().some((slice) => slice.dirty);
     if (dirty !== this.dirty) this.#log.context.writer.dirty.messages += dirty ? 1 : -1;
     this.dirty = dirty;
+    if (dirty) this.#log.context.unflushed.add(this);
+    else this.#log.context.unflushed.delete(this);
   }
 
   /** Frees space by removing evicted slices, unless a rollback would then leave no slice on disk. */

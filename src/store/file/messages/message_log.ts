@@ -189,7 +189,7 @@ export class FileMessageLog implements MessageLog {
     const newest = this.#held.slices.at(-1);
     const takesMore = newest !== undefined && newest.last >= this.#held.numbered &&
       newest.number > this.#compactor.closedUpTo &&
-      newest.lastTime - time < CLOCK_SET_BACK &&
+      newest.lastTime - time < CLOCK_SET_BACK && newest.bytes < this.context.budget.slice &&
       !this.#sliceLimits.reached(newest, this.context.tick);
     if (takesMore) return newest;
     const slice = new Slice(this.#held.nextSlice, this.directory, this.context);

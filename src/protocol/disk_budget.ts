@@ -1,0 +1,102 @@
+/**
+ * How a server divides a disk. Messages are admitted only into the space above a headroom, which is left to the work that
+ * frees space. Everything that holds dead bytes is a share of the disk, so live data of half its size always leave room.
+ */
+import { MARKS, type Operation, type Publish } from "./operations.ts";
+
+const KIB = 1024, MIB = 1024 * KIB;
+/** A disk has this many shares. */
+export const DISK_SHARES = 32;
+const SHARE_MIN = 64 * KIB;
+/** The default size of a slice, beyond which the margins need not grow. */
+const MARGIN_MAX = 64 * MIB;
+/** What a stored message takes beyond its packed form: a header, an index entry, its sequence and its timestamp. */
+const MESSAGE_OVERHEAD = 64;
+/** The directory and the first blocks of a channel's files. */
+const CHANNEL_BYTES = 32 * KIB;
+/** A write of this size that may use the headroom is never refused. */
+const SMALL_WRITE = 64 * KIB;
+
+/** The most bytes that each part may take. A setting may lower them. */
+export interface DiskBudget {
+  /** One slice of a channel. A compaction needs at most this much free space. */
+  readonly slice: number;
+  /** One file of a write-ahead log. */
+  readonly logSegment: number;
+  /** The Raft entries between two snapshots, and those that a snapshot retains. */
+  readonly snapshotInterval: number;
+  readonly trailingLog: number;
+  /** The files that hold space against other programs: for the store's records, and for votes. */
+  readonly storeReserve: number;
+  readonly voteReserve: number;
+  /** Half of the headroom. One half is for a compaction, the other for records and the log between two snapshots. */
+  readonly margin: number;
+}
+
+/** A disk of unknown size has no limits. */
+export function diskBudget(size = Infinity): DiskBudget {
+  const share = Math.max(SHARE_MIN, Math.floor(size / DISK_SHARES));
+  return {
+    slice: share,
+    logSegment: Math.floor(share / 2),
+    snapshotInterval: 2 * share,
+    trailingLog: share,
+    storeReserve: 2 * share,
+    voteReserve: share,
+    margin: Math.min(share, MARGIN_MAX),
+  };
+}
+
+/** The space that messages may take on a disk. */
+export interface Room {
+  /** Negative if the headroom is in use. */
+  readonly bytes: number;
+  /** See {@link DiskBudget.margin}. */
+  readonly margin: number;
+}
+
+/** `owed` is the part of the free space that is promised to something else. */
+export function roomOn({ free, size }: { readonly free: number; readonly size: number }, owed: number): Room {
+  const { margin } = diskBudget(size);
+  return { bytes: free - owed - 2 * margin, margin };
+}
+
+/** Whether dead bytes must be freed now, whatever that costs. */
+export function isLow({ bytes, margin }: Room): boolean {
+  return bytes < 2 * margin;
+}
+
+/** Whether only the space for a compaction is left. */
+export function isExhausted({ bytes, margin }: Room): boolean {
+  return bytes + margin <= 0;
+}
+
+/** The space that operations ask for. */
+export interface Demand {
+  readonly bytes: number;
+  /** See {@link Publish.usesHeadroom}. */
+  readonly usesHeadroom: boolean;
+}
+
+export function fits(room: Room, { bytes, usesHeadroom }: Demand): boolean {
+  return usesHeadroom ? bytes <= SMALL_WRITE || bytes <= room.bytes + room.margin : bytes <= room.bytes;
+}
+
+/** Returns what the operations add to a store, or `undefined` if they add no channel and no message. */
+export function demandOf(operations: readonly Operation[]): Demand | undefined {
+  let bytes = 0;
+  let usesHeadroom = true;
+  for (const operation of operations) {
+    if (operation.kind === "publish") bytes += packedBytes(operation) + operation.messages.count * MESSAGE_OVERHEAD;
+    // The records are not counted, and the smallest are about as long as their overhead.
+    else if (operation.kind === "load messages") bytes += 2 * operation.records.length;
+    else if (operation.kind === "create channel") bytes += CHANNEL_BYTES;
+    else continue;
+    usesHeadroom &&= operation.kind === "publish" && operation.usesHeadroom === true;
+  }
+  return bytes === 0 ? undefined : { bytes, usesHeadroom };
+}
+
+export function packedBytes({ messages: { count, bounds } }: Publish): number {
+  return (bounds[count * MARKS - 1] ?? 0) - (count === 0 ? 0 : bounds[0] ?? 0);
+}

@@ -1,0 +1,44 @@
+/** A leader's decisions about the disks of its cluster. They are pure. */
+import { type Demand, fits, isExhausted, isLow, type Room } from "../../protocol/disk_budget.ts";
+import type { DiskState, NodeId } from "../core/mod.ts";
+
+/** A live member, as the leader knows it. */
+export interface MemberDisk {
+  readonly id: NodeId;
+  readonly voter: boolean;
+  readonly state: "probe" | "replicate" | "snapshot";
+  readonly disk: DiskState;
+  /** What is left once it has stored the leader's whole log. `undefined` if it reports no room, as earlier releases do. */
+  readonly room: Room | undefined;
+}
+
+/** Returns a voter that has no room for `demand` although no quorum can do without it. The leader itself has room. */
+export function voterWithoutRoom(peers: readonly MemberDisk[], quorum: number, demand: Demand): NodeId | undefined {
+  // Nobody knows how much a node that installs a snapshot has yet to fetch.
+  const able = peers.filter((peer) => peer.voter && peer.state !== "snapshot" && hasRoom(peer, demand));
+  return 1 + able.length >= quorum ? undefined : peers.find((peer) => peer.voter && !hasRoom(peer, demand))?.id;
+}
+
+/** Returns a voter that could commit `demand` without this leader's disk, and would not soon have to hand over again. */
+export function betterLeader(peers: readonly MemberDisk[], quorum: number, demand: Demand): NodeId | undefined {
+  const able = peers.filter((peer) =>
+    peer.voter && peer.state === "replicate" && hasRoom(peer, demand) && !(peer.room !== undefined && isLow(peer.room))
+  );
+  if (able.length < quorum) return undefined;
+  return able.reduce((best, peer) => (peer.room?.bytes ?? 0) > (best.room?.bytes ?? 0) ? peer : best).id;
+}
+
+/**
+ * Returns the members that get no more entries, because they could not store them and a quorum can do without them. Such a
+ * member keeps the space for a compaction, and later catches up from a snapshot that omits what was removed meanwhile.
+ */
+export function membersToSpare(peers: readonly MemberDisk[], quorum: number): NodeId[] {
+  const isOut = ({ room }: MemberDisk) => room !== undefined && isExhausted(room);
+  const able = peers.filter((peer) => peer.voter && peer.state === "replicate" && peer.disk !== "full" && !isOut(peer));
+  return 1 + able.length >= quorum ? peers.filter(isOut).map(({ id }) => id) : [];
+}
+
+function hasRoom({ disk, room }: MemberDisk, demand: Demand): boolean {
+  if (disk === "full") return false;
+  return room === undefined ? disk !== "low" || demand.usesHeadroom : fits(room, demand);
+}

@@ -1,0 +1,64 @@
+/** Decides when a lack of disk space calls for a snapshot that retains no log entries. */
+import type { Clock } from "../../ports/clock.ts";
+import type { Millis } from "../../protocol/units.ts";
+import type { RaftDirectory } from "../disk/mod.ts";
+import type { CheckedOptions } from "../raft_options.ts";
+import type { RaftNode } from "./raft_node.ts";
+
+/** The interval of snapshots that may free nothing: after a failure, or for a member that is out of space. */
+export const URGENT_INTERVAL: Millis = 5_000;
+
+interface Dependencies {
+  readonly options: CheckedOptions;
+  readonly directory: RaftDirectory;
+  readonly node: RaftNode;
+  readonly clock: Clock;
+}
+
+export class UrgentSnapshots {
+  /** As of the last {@link check}. */
+  isDue = false;
+  readonly #deps: Dependencies;
+  #begunAt: Millis = -Infinity;
+  /** The smallest size of the log since the last snapshot. */
+  #shortestLog = 0;
+  #stateBytes = 0;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /** Whether the log may keep entries for lagging members after a snapshot. */
+  get allowsTrailingLog(): boolean {
+    return !this.#deps.node.lowSpace.isLow && !this.#isAwaited;
+  }
+
+  check(): void {
+    const { node, clock, directory } = this.#deps;
+    const isRecent = clock.now() < this.#begunAt + URGENT_INTERVAL;
+    this.isDue = !isRecent && this.#isAwaited;
+    if (!node.lowSpace.isLow) return;
+    const { wal: { bytes }, budget } = directory;
+    this.#shortestLog = Math.min(this.#shortestLog, bytes);
+    // A snapshot must free more than it writes, and what the last one could not free waits for the interval.
+    const worthwhile = Math.max(this.#stateBytes, Math.min(budget.logSegment, this.#deps.options.segmentBytes));
+    this.isDue ||= bytes - (isRecent ? this.#shortestLog : 0) > worthwhile;
+  }
+
+  begun(): void {
+    this.isDue = false;
+    this.#begunAt = this.#deps.clock.now();
+    this.#shortestLog = Infinity;
+  }
+
+  written(stateBytes: number): void {
+    this.#stateBytes = stateBytes;
+    this.#deps.node.lowSpace.snapshotWritten(stateBytes);
+  }
+
+  /** Whether a member is out of space. It learns of later removals only from a snapshot. */
+  get #isAwaited(): boolean {
+    const { raft } = this.#deps.node;
+    return raft.livePeers.some(({ disk, match }) => disk === "full" && match < raft.lastIndex);
+  }
+}
