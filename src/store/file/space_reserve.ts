@@ -15,8 +15,8 @@ const WRITE_BYTES = 128 * 1024, RANDOM_BYTES = 64 * 1024;
 const RETRY_DELAY: Millis = 1_000;
 /** Admission relies on a measurement for this long, unless the space is low. */
 const MEASUREMENT_LIFETIME: Millis = 100;
-/** A shortage is over once the room is this many margins, which is more than it began with. */
-const RECOVERED_MARGINS = 4;
+/** A shortage is over once the room has been this many margins for this long, so that it is logged once. */
+const RECOVERED_MARGINS = 4, RECOVERED_TIME: Millis = 10_000;
 /** What a write may need beyond its bytes, for whole blocks and new files. */
 const ALLOCATION_SLACK = 64 * 1024;
 
@@ -31,6 +31,7 @@ export class FileReserve implements SpaceReserve {
   #left: Room | undefined;
   #measuredAt: Millis = -Infinity;
   #isShort = false;
+  #tightAt: Millis = -Infinity;
 
   /** `reclaim` removes the files that the store no longer needs. */
   constructor(context: FileContext, reclaim: () => void) {
@@ -107,8 +108,9 @@ export class FileReserve implements SpaceReserve {
   }
 
   #report(room: Room): void {
-    if (this.#isShort ? room.bytes < RECOVERED_MARGINS * room.margin : !isLow(room)) return;
-    const { ports: { log }, options: { directory } } = this.#context;
+    const { ports: { log, clock }, options: { directory } } = this.#context;
+    if (room.bytes < RECOVERED_MARGINS * room.margin) this.#tightAt = clock.now();
+    if (this.#isShort ? clock.now() < this.#tightAt + RECOVERED_TIME : !isLow(room)) return;
     this.#isShort = !this.#isShort;
     if (!this.#isShort) return log.notice(`The disk of ${directory} has enough free space again`);
     log.warn(
