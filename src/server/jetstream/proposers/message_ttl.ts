@@ -158,7 +158,8 @@ export class MessageExpirer {
     if (packer.count === 0) return { putOff };
     const { count, bytes, bounds } = packer.packed();
     const messages = { count, bytes: bytes.slice(), bounds: bounds.slice() };
-    return { markers: { kind: "publish", channel: channel.name, time, messages, conditional: true }, putOff };
+    const { name } = channel;
+    return { markers: { kind: "publish", channel: name, time, messages, conditional: true, usesHeadroom: true }, putOff };
   }
 }
 
