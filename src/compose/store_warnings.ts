@@ -1,9 +1,27 @@
 /** Warnings about where streams are stored, for the log and the status page. */
 import type { Options } from "../config/mod.ts";
+import { smallestDisk } from "../protocol/disk_budget.ts";
+import { formatBytes } from "../protocol/measures.ts";
 import { importRoot, natsServerRoot, unreadNatsServerStore } from "./nats_server_store.ts";
 import type { Host } from "./running_server.ts";
 
-export function storeWarnings(options: Options, { system, defaultStoreDir = "" }: Host): string[] {
+export function storeWarnings(options: Options, host: Host): string[] {
+  return [...placeWarnings(options, host), ...sizeWarnings(options, host)];
+}
+
+/** On a smaller disk, the largest message and its copy in the log need more than the space that is kept free. */
+function sizeWarnings({ nats, streaming: { store, dir, cluster } }: Options, { system }: Host): string[] {
+  const least = smallestDisk(nats.maxPayload);
+  const paths = [store === "FILE" ? dir : "", cluster.clustered ? cluster.logPath ?? "" : ""];
+  return paths.filter((path) => path !== "").flatMap((path) => {
+    const size = system.files.space?.(path)?.size || Infinity;
+    if (size >= least) return [];
+    return `The disk of ${path} has ${formatBytes(size)} and may not recover by itself once it is full; ` +
+      `give it at least ${formatBytes(least)}, or lower max_payload`;
+  }).slice(0, 1);
+}
+
+function placeWarnings(options: Options, { system, defaultStoreDir = "" }: Host): string[] {
   const { nats, streaming } = options;
   // With an external NATS server, JetStream and its directory are that server's.
   if (!nats.jetstream || streaming.natsServer !== "") return [];

@@ -6,7 +6,7 @@ import { MARKS, type Operation, type Publish } from "./operations.ts";
 
 const KIB = 1024, MIB = 1024 * KIB;
 /** A disk has this many shares. */
-export const DISK_SHARES = 32;
+const DISK_SHARES = 32;
 const SHARE_MIN = 64 * KIB;
 /** The default size of a slice, beyond which the margins need not grow. */
 const MARGIN_MAX = 64 * MIB;
@@ -45,6 +45,11 @@ export function diskBudget(size = Infinity): DiskBudget {
     voteReserve: share,
     margin: Math.min(share, MARGIN_MAX),
   };
+}
+
+/** Returns the size of the smallest disk whose share holds a message of `maxPayload` bytes. */
+export function smallestDisk(maxPayload: number): number {
+  return DISK_SHARES * Math.max(SHARE_MIN, Math.min(maxPayload, MARGIN_MAX));
 }
 
 /** The space that messages may take on a disk. */

@@ -41,11 +41,13 @@ export class SessionAdmission {
     if (lacksMemory !== undefined) return lacksMemory;
     const size = storageOf(clientId, message, resumed === undefined);
     const refusal = log.refusalToGrow(size);
-    if (refusal === undefined || (size === 0 && log.isWritable)) return { isAboveLimit: false };
+    if (refusal === undefined || (size === 0 && log.hasHeadroom)) return { isAboveLimit: false };
     // Half of the reserve is left for the clients that have a queue to drain.
     const reserve = log.reserveBytes / (resumed !== undefined && resumed.queue.count > 0 ? 1 : 2);
     const addsSession = replaced === undefined && expiry > 0;
-    const mayExceed = log.isWritable && !addsSession && this.#excess - (freed?.excess ?? 0) < reserve;
+    // A full disk admits only a client that can free the queue of its session.
+    const hasSpace = log.isWritable || (replaced !== undefined && log.hasHeadroom);
+    const mayExceed = hasSpace && !addsSession && this.#excess - (freed?.excess ?? 0) < reserve;
     return mayExceed ? { isAboveLimit: true } : refusal;
   }
 

@@ -102,13 +102,25 @@ export class SessionLog {
 
   /** Whether the disk is known to have space. An append that fails costs a recovery. */
   get isWritable(): boolean {
+    return this.#hasSpaceFor(0);
+  }
+
+  /** Whether a small record that a client needs to drain its queue can be stored. A full disk has headroom for those. */
+  get hasHeadroom(): boolean {
     const { clock, recorder } = this.#deps;
-    return clock.now() >= this.#fullUntil && recorder.policy.refusalToGrow(this.#channel.name) === undefined;
+    return clock.now() >= this.#fullUntil && recorder.policy.stallOf(this.#channel.name) === undefined;
+  }
+
+  #hasSpaceFor(size: number): boolean {
+    const { journal, recorder } = this.#deps;
+    const bytes = this.#unstoredBytes + size;
+    return this.hasHeadroom && recorder.policy.refusalToGrow(this.#channel.name, bytes) === undefined &&
+      journal.hasSpaceFor?.(bytes) !== false;
   }
 
   /** Returns why the disk or the storage limits do not admit `size` more bytes. */
   refusalToGrow(size: number): string | undefined {
-    if (!this.isWritable) return "the store has no space left";
+    if (!this.#hasSpaceFor(size)) return "the store has no space left";
     return this.#deps.publisher.writes.rules?.refusalToGrow(this.#channel.stream, this.#unstoredBytes + size)
       ?.description;
   }
@@ -295,7 +307,14 @@ export class SessionLog {
   async #commitAppends(packer: MessagePacker): Promise<void> {
     const { name: channel } = this.#channel;
     const messages = packer.packed();
-    const outcome = await this.#commit({ kind: "publish", channel, time: this.#deps.clock.wall(), messages });
+    // Each record was admitted before it was appended.
+    const outcome = await this.#commit({
+      kind: "publish",
+      channel,
+      time: this.#deps.clock.wall(),
+      messages,
+      usesHeadroom: true,
+    });
     const { last, size } = this.#expected;
     if (outcome.kind !== "published" || outcome.first !== last + 1 || outcome.count !== messages.count) {
       throw new StreamUnusable("changed", "a user has changed it");

@@ -179,11 +179,13 @@ export class Sessions {
 
   /** For a session without a connection. What needs space waits while the disk is full. */
   #doWhatIsDue(session: Session): Awaitable<void> {
-    const { isWritable } = this.#parts.log;
+    const { log, log: { isWritable } } = this.#parts;
     const now = this.#nowOf(session);
     if (isWritable && willTimeOf(session) <= now) this.#publishWill(session);
     const mayEnd = session.will === undefined && (isWritable || !hasSharedMessages(session));
     if (mayEnd && endOf(session) <= now) return this.#end(session);
+    // The queue of an expired session may be what keeps its will from being stored.
+    if (endOf(session) <= now && !hasSharedMessages(session)) log.after(() => session.queue.clear());
     if (isWritable && session.isUnsaved) this.#save(session);
     const next = session.isUnsaved ? now : Math.min(willTimeOf(session), endOf(session));
     session.cancelTimer?.();

@@ -76,7 +76,7 @@ function refusalToSubscribe(
   limit: number,
 ): string | undefined {
   const { log } = parts;
-  if (subscriptions.has(wanted.filter)) return log.isWritable ? undefined : log.refusalToGrow(0);
+  if (subscriptions.has(wanted.filter)) return log.hasHeadroom ? undefined : log.refusalToGrow(0);
   if (subscriptions.size >= limit) {
     return `the session has ${limit} subscriptions: unsubscribe, or raise max_subscriptions`;
   }

@@ -159,7 +159,10 @@ export class MessageExpirer {
     const { count, bytes, bounds } = packer.packed();
     const messages = { count, bytes: bytes.slice(), bounds: bounds.slice() };
     const { name } = channel;
-    return { markers: { kind: "publish", channel: name, time, messages, conditional: true, usesHeadroom: true }, putOff };
+    return {
+      markers: { kind: "publish", channel: name, time, messages, conditional: true, usesHeadroom: true },
+      putOff,
+    };
   }
 }
 
