@@ -26,6 +26,7 @@ export class EdgeSimulation extends SiteSimulation {
   readonly visitors = new Visitors(this);
   readonly publishers: readonly Publisher[];
   readonly subscribers: readonly Subscriber[];
+  readonly #fillsDisks: boolean;
 
   constructor(seed: number, traces: boolean) {
     // Only the ratio of the sizes matters, and small ones are cheap.
@@ -33,7 +34,8 @@ export class EdgeSimulation extends SiteSimulation {
     super({ seed, nodes: seed % 5 === 0 ? 1 : 3, config: `max_payload: ${maxPayload}` }, traces);
     const { random } = this;
     this.maxPayload = maxPayload;
-    this.capacity = maxPayload * random.pick([48, 64, 96]);
+    this.#fillsDisks = random.chance(0.7);
+    this.capacity = this.#fillsDisks ? maxPayload * random.pick([48, 64, 96]) : 16 * KB * KB + 32 * maxPayload;
     this.publishers = ([1, 2] as const).map((qos) => new Publisher(this, `qos${qos}`, 5, qos, false, maxPayload - KB));
     this.subscribers = [new Subscriber(this, "watcher", 5, ["p/#", "will/#"], 2)];
     this.faults = new Faults(this);
@@ -66,7 +68,7 @@ export class EdgeSimulation extends SiteSimulation {
     ];
     await Promise.all([
       this.spawn(() => this.faults.run()),
-      random.chance(0.75) && this.spawn(() => filling.run()),
+      this.#fillsDisks && this.spawn(() => filling.run()),
       random.chance(0.75) && this.spawn(() => backups.run()),
     ]);
     this.injectsFaults = false;
