@@ -11,12 +11,12 @@ import { type Leader, Machine } from "../streaming/mod.ts";
 import { assemble, type Assembled } from "./assembly.ts";
 import { metaStepDown } from "./failover/mod.ts";
 import {
-  addIdCutoffs,
   ClusterTime,
   Losses,
   type MessageReader,
   Recorder,
   type Removals,
+  timePublishes,
   Timers,
 } from "./replica/mod.ts";
 import { beforeFirstPublish, isBeyondCluster } from "./first_publish.ts";
@@ -91,7 +91,7 @@ export class StreamingServer {
     };
     this.machine = new Machine(machineSettings, initialState(found.recovered, this.recorder, settings, log));
     const { machine, recorder } = this;
-    addIdCutoffs(journal, machine, clock);
+    timePublishes(journal, machine, clock);
     this.#losses = new Losses(recorder.channels, found.recovered?.losses);
     for (const text of this.#losses.texts) log.error(text);
     const assembled = this.#parts = assemble({ ...deps, clock }, {

@@ -166,6 +166,17 @@ siteTest("a server that starts in 1970 continues from its newest timestamp", {},
   assert.deepEqual(await lasting(site, "late"), []);
 });
 
+siteTest("lifetimes end on time again after a clock that was ahead is corrected", {}, async (site) => {
+  const node = site.leader!;
+  setClock(node, DAY);
+  await (await node.nats()).api("STREAM.CREATE.ids", { name: "ids", ...STREAMS.ids });
+  await publish(node, "ids", "Nats-Msg-Id: from the future");
+  await (await node.connect("early")).disconnect();
+  setClock(node, 0);
+  await begin(site);
+  await checkLifetimes(site);
+});
+
 siteTest("a standalone server's clock that is ahead for a while ends nothing early", {}, async (site) => {
   await begin(site);
   setClock(site.leader!, DAY);

@@ -6,7 +6,6 @@ import type { Inbound } from "../../ports/message_bus.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
 import { MessagePacker } from "../../protocol/message_packer.ts";
 import {
-  type CorrectTime,
   type CreateChannel,
   MARKS,
   messageKind,
@@ -116,17 +115,17 @@ export class PublishBatch {
   }
 
   /**
-   * Returns one publish per channel, each preceded by the operation that `before` returns: the channel's creation or a
-   * time correction. The result is valid until {@link reset}.
+   * Returns one publish per channel, each preceded by the channel's creation if `before` returns one. The
+   * result is valid until {@link reset}.
    */
-  operations(time: Nanos, before: (channel: string) => CreateChannel | CorrectTime | undefined): Operation[] {
+  operations(time: Nanos, before: (channel: string) => CreateChannel | undefined): Operation[] {
     const packed = this.#packer.packed();
     const operations: Operation[] = [];
     this.channels.forEach((channel, place) => {
       const messages = this.channels.length === 1 ? packed : this.#messagesAt(place, packed);
       const first = before(channel);
       // A JetStream publish must not recreate the channel of a stream that was deleted while it waited.
-      if (first !== undefined && (first.kind !== "create channel" || hasStanMessage(messages))) operations.push(first);
+      if (first !== undefined && hasStanMessage(messages)) operations.push(first);
       const publish = { kind: "publish", channel, time, messages } as const;
       const operation = this.#conditional.has(place) ? { ...publish, conditional: true } : publish;
       this.#publishAt[place] = operations.push(operation) - 1;

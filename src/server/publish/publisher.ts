@@ -13,12 +13,12 @@ import { Text, tooLargeToDeliver } from "../../protocol/errors.ts";
 import { Histogram } from "../../protocol/histogram.ts";
 import type { ApiError } from "../../protocol/jetstream/mod.ts";
 import { latin1 } from "../../protocol/bytes.ts";
-import type { CorrectTime, CreateChannel, PackedMessages } from "../../protocol/operations.ts";
+import type { CreateChannel, PackedMessages } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import type { Stored } from "../../protocol/publish_outcomes.ts";
 import { PubMsgOffsets } from "../../protocol/publish_request.ts";
-import { type Awaitable, isLater, type Millis, type Nanos } from "../../protocol/units.ts";
-import { isAhead, type Machine } from "../../streaming/mod.ts";
+import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
+import type { Machine } from "../../streaming/mod.ts";
 import { earlyRequestKey, type EarlyRequests } from "./early_requests.ts";
 import { type KnownClient, KnownNames } from "./known_names.ts";
 import {
@@ -339,8 +339,7 @@ export class Publisher {
     this.#waitingBytes += batch.size;
     this.#forgetKnown();
     try {
-      const wall = this.#clock.wall();
-      const operations = batch.operations(wall, (name) => this.#preparing(name, wall));
+      const operations = batch.operations(this.#clock.wall(), (name) => this.#preparing(name));
       const outcomes = this.#journal.commit(operations);
       if (isLater(outcomes)) {
         return this.#newestReplies = outcomes.then(
@@ -359,13 +358,9 @@ export class Publisher {
     if (this.#known !== undefined && this.#clock.now() > this.#known.until) this.#known = undefined;
   }
 
-  /** Returns the operation that must precede messages published at `time`, if any. */
-  #preparing(channel: string, time: Nanos): CreateChannel | CorrectTime | undefined {
-    const known = this.#machine.state.channels.get(channel);
-    if (known === undefined) return { kind: "create channel", channel };
-    if (!isAhead(known, time)) return undefined;
-    const { outdatedMembers = [] } = this.#journal;
-    return outdatedMembers.length === 0 ? { kind: "correct time", channel, time } : undefined;
+  /** Returns the operation that must precede the channel's messages, if any. */
+  #preparing(channel: string): CreateChannel | undefined {
+    return this.#machine.state.channels.has(channel) ? undefined : { kind: "create channel", channel };
   }
 
   #committed(batch: PublishBatch, outcomes: readonly Outcome[]): void {
