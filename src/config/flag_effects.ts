@@ -41,7 +41,7 @@ export function applyNatsFlags(options: Options, flags: ParsedFlags, io: ConfigI
   const debugVerbose = givenValue(flags, "flag.DVV");
   if (typeof debugTrace === "boolean") nats.debug = nats.trace = debugTrace;
   if (typeof debugVerbose === "boolean") nats.debug = nats.trace = nats.traceVerbose = debugVerbose;
-  if (nats.traceVerbose) nats.trace = true;
+  if (nats.traceVerbose || nats.traceHeaders) nats.trace = true;
   applyClusterFlag(options, flags);
   applyRoutesFlag(options, flags);
   applyTlsFlags(options, flags, io);

@@ -21,11 +21,15 @@ export interface NatsOptions {
   debug: boolean;
   trace: boolean;
   traceVerbose: boolean;
+  /** Traces show the headers of a message, and not its payload. */
+  traceHeaders: boolean;
   logtime: boolean;
   logtimeUtc: boolean;
   logFile: string;
   /** The size in bytes at which the log file is rotated; 0: never. */
   logSizeLimit: number;
+  /** The most log files, including the current one; 0: unlimited. */
+  logMaxFiles: number;
   syslog: boolean;
   remoteSyslog: string;
   pidFile: string;
@@ -73,6 +77,10 @@ export interface NatsOptions {
   writeDeadline: Millis;
   lameDuckDuration: Millis;
   lameDuckGracePeriod: Millis;
+  /** A client that exceeds the write deadline stays connected, until it exceeds `maxPending`. */
+  retriesWrites?: boolean;
+  /** Clients may be behind a load balancer that sends a PROXY header. */
+  proxyProtocol: boolean;
   noHeaderSupport: boolean;
   disableSublistCache: boolean;
   allowNonTls: boolean;

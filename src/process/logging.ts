@@ -31,7 +31,8 @@ export async function logSettings(options: Options): Promise<LogSettings> {
 }
 
 async function openSink({ nats, streaming }: Options): Promise<LogSink> {
-  if (nats.logFile !== "") return fileSink({ path: nats.logFile, sizeLimit: nats.logSizeLimit, pid: processId });
+  const { logFile: path, logSizeLimit: sizeLimit, logMaxFiles: maxFiles } = nats;
+  if (path !== "") return fileSink({ path, sizeLimit, maxFiles, pid: processId });
   const address = syslogTarget(nats);
   if (address === undefined) return terminalSink();
   const { openSyslog } = await import("../system/syslog.ts");

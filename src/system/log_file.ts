@@ -9,6 +9,8 @@ export interface LogFileOptions {
   readonly path: string;
   /** Bytes above which the file is rotated; 0 for never. */
   readonly sizeLimit: number;
+  /** The most files that a rotation keeps, including the current one; absent or 0: all. */
+  readonly maxFiles?: number;
   /** Appears in the first line after a rotation. */
   readonly pid: number;
 }
@@ -25,6 +27,7 @@ export function fileSink(options: LogFileOptions): LogSink {
 class LogFile implements LogSink {
   readonly #path: string;
   readonly #pid: number;
+  readonly #maxFiles: number;
   #limit: number;
   /** Negative when it is closed. */
   #descriptor = -1;
@@ -34,6 +37,7 @@ class LogFile implements LogSink {
   constructor(options: LogFileOptions) {
     this.#path = options.path;
     this.#pid = options.pid;
+    this.#maxFiles = options.maxFiles ?? 0;
     this.#limit = options.sizeLimit;
     this.#use(openForAppending(options.path));
     if (this.#limit > 0 && this.#size > this.#limit) {
@@ -95,6 +99,18 @@ class LogFile implements LogSink {
         `${stamp}[ERR] Unable to rotate the log, the size limit is now ${this.#limit}: ${(cause as Error).message}\n`,
       );
     }
+    if (this.#maxFiles > 0) this.#removeOldBackups(stamp);
+  }
+
+  #removeOldBackups(stamp: string): void {
+    try {
+      for (const path of backupsOf(this.#path).slice(this.#maxFiles - 1)) {
+        nodeFs().rmSync(path);
+        this.#append(`${stamp}[INF] Purged log file "${path}"\n`);
+      }
+    } catch (cause) {
+      this.#append(`${stamp}[ERR] Unable to purge old log files: ${(cause as Error).message}\n`);
+    }
   }
 
   #stamp(): string {
@@ -138,4 +154,13 @@ function backupPath(path: string): string {
     const backup = `${path}.${time!.replaceAll(/[/ :]/g, ".")}.${micros}${String(nanos % 1000).padStart(3, "0")}`;
     if (!nodeFs().existsSync(backup)) return backup;
   }
+}
+
+/** Returns the paths that {@link backupPath} has made, the newest first. */
+function backupsOf(path: string): string[] {
+  const { dirname, basename, join } = process.getBuiltinModule("node:path");
+  const [folder, name] = [dirname(path), basename(path)];
+  return nodeFs().readdirSync(folder)
+    .filter((each) => each.startsWith(name) && /^\.\d{4}(\.\d\d){5}\.\d{9}$/.test(each.slice(name.length)))
+    .sort().reverse().map((each) => join(folder, each));
 }

@@ -11,9 +11,9 @@ function inFolder(run: (folder: string) => void): void {
   }
 }
 
-function logTo(path: string, sizeLimit = 0): ServerLog {
+function logTo(path: string, sizeLimit = 0, maxFiles = 0): ServerLog {
   return new ServerLog({
-    sink: fileSink({ path, sizeLimit, pid: 42 }),
+    sink: fileSink({ path, sizeLimit, maxFiles, pid: 42 }),
     pid: 42,
     timestamps: false,
     utc: false,
@@ -83,4 +83,16 @@ Deno.test("a file above its limit at the start is rotated at once", () =>
     const backup = [...Deno.readDirSync(folder)].map((entry) => entry.name).find((name) => name !== "x.log")!;
     assert.match(Deno.readTextFileSync(`${folder}/${backup}`), /x\n\[42\] .*\[INF\] Rotating logfile\.\.\.\n$/);
     assert.match(Deno.readTextFileSync(path), /^\[42\] .*\[INF\] Rotated log, backup saved as ".*"\r\n$/);
+  }));
+
+Deno.test("a rotation keeps the newest files, and touches no other", () =>
+  inFolder((folder) => {
+    const others = ["x.log.keep", "y.log.2020.01.01.00.00.00.000000000"];
+    for (const name of others) Deno.writeTextFileSync(`${folder}/${name}`, "");
+    const log = logTo(`${folder}/x.log`, 1_000, 3);
+    for (const digit of "12345") log.nats.notice(digit.repeat(1_000));
+    log.close();
+    const names = [...Deno.readDirSync(folder)].map(({ name }) => name).sort();
+    assert.deepEqual([names[0], ...names.slice(3)], ["x.log", ...others]);
+    assert.deepEqual(names.slice(1, 3).map((name) => Deno.readTextFileSync(`${folder}/${name}`).at(-2)), ["4", "5"]);
   }));

@@ -269,3 +269,24 @@ Deno.test("client port: a million subjects used once leave nothing behind", asyn
     assert.equal(page(server, "/varz")["in_msgs"], 1_000_000);
   });
 });
+
+Deno.test("client port: with write_timeout retry, a client outlasts the write deadline", async () => {
+  await withStillTime({ writeDeadline: 1_000, retriesWrites: true }, async (server, clock) => {
+    const stuck = await Deno.connect({ hostname: "127.0.0.1", port: server.address.port });
+    await stuck.write(new TextEncoder().encode(`${quietConnect()}SUB flood 1\r\n`));
+    await eventually(() => server.globalAccount.tree.localCount === 1 || undefined, "the subscription");
+    const [session] = server.sessions.values();
+    const publisher = await RawNatsClient.connect(server.address.port);
+    await publisher.ask(quietConnect());
+    for (let i = 0; i < 20; i++) void publisher.send(`PUB flood 1000000\r\n${"x".repeat(1e6)}\r\n`);
+    await eventually(() => session!.outbox.pending > 1e6 || undefined, "more than the sockets take");
+    await eventually(async () => {
+      await clock.advance(200);
+      const since = session!.outbox.writingSince;
+      return session!.closed || (since > 0 && clock.now() - since > 3_000) || undefined;
+    }, "a write that lasts three deadlines");
+    assert.equal(session!.closed, false);
+    stuck.close();
+    await publisher.close();
+  });
+});

@@ -11,6 +11,7 @@ import type { NatsProblems } from "./problems.ts";
 /** nats-server's cipher names, and this server's. */
 const CIPHERS: ReadonlyMap<string, string> = new Map([["aes", "AES"], ["chacha", "CHACHA"], ["chachapoly", "CHACHA"]]);
 
+const COUNT_KEYS = ["max_ack_pending", "max_request_batch", "max_ha_assets", "default_max_consumers"] as const;
 const BATCH_KEYS = ["max_inflight_per_stream", "max_inflight_total", "max_msgs", "timeout"] as const;
 
 /** The top-level key: a switch, or a map that switches it on. */
@@ -48,9 +49,9 @@ function readServerLimits({ entries }: ConfigMap, nats: NatsOptions, problems: N
   const limits = nats.jetstreamServerLimits ??= {};
   for (const part of entries.values()) {
     const key = part.key.toLowerCase();
-    if (key === "max_ack_pending" || key === "max_request_batch" || key === "max_ha_assets") {
-      limits[key] = problems.integer(part) ?? 0;
-    } else if (key === "duplicate_window") limits[key] = readDuration(part, problems) * 1e6;
+    const count = COUNT_KEYS.find((each) => each === key);
+    if (count !== undefined) limits[count] = problems.integer(part) ?? 0;
+    else if (key === "duplicate_window") limits[key] = readDuration(part, problems) * 1e6;
     else if (key === "batch" && part.value instanceof ConfigMap) {
       limits[key] = readBatchLimits(part.value, nats, problems);
     } else nats.jetstreamUnused.push(`limits.${part.key}`);

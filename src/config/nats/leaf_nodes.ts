@@ -56,6 +56,9 @@ function readPart(part: Entry, to: NatsLeafOptions, problems: NatsProblems, io: 
       break;
     case "write_deadline":
     case "write_timeout":
+    case "dial_timeout":
+    case "ping_interval":
+    case "ping_max":
       to.unused.push(part.key);
       break;
     default:
@@ -214,6 +217,7 @@ function readRemotePart(part: Entry, remote: NatsLeafRemote, problems: NatsProbl
     case "first_info_timeout":
       remote.firstInfoTimeout = readDuration(part, problems);
       break;
+    case "dial_timeout":
     case "ws_no_masking":
     case "jetstream_cluster_migrate":
       remote.unused.push(part.key);

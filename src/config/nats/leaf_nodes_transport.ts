@@ -13,6 +13,7 @@ const MODES: ReadonlyMap<string, NatsLeafCompression["mode"]> = new Map([
   ["accept", "accept"] as const,
 ]);
 
+const PLAIN_PROXY = "use an http:// proxy, and a wss:// or tls:// remote";
 const THRESHOLD_KEYS = ["rtt_thresholds", "thresholds", "rtts", "rtt"];
 
 /** Reads a mode, or a map with `mode` and `rtt_thresholds`. */
@@ -66,6 +67,7 @@ export function readProxy(entry: Entry, problems: NatsProblems): NonNullable<Nat
     const key = part.key.toLowerCase();
     if (key === "url" || key === "username" || key === "password") proxy[key] = problems.string(part) ?? "";
     else if (key === "timeout") proxy.timeout = readDuration(part, problems);
+    else if (key === "tls") problems.error(part, `"tls" of "proxy" is not supported by this server: ${PLAIN_PROXY}`);
     else problems.unknownField(part);
   }
   const fault = proxyFault(proxy);

@@ -19,7 +19,7 @@ import { NatsProblems } from "./problems.ts";
 import { readProxies } from "./proxies.ts";
 import { readTls } from "./tls.ts";
 import { readWebSocket } from "./web_socket.ts";
-import { type OptionRow, rowOfKey, setField, UNSUPPORTED_NATS_KEYS } from "../rows/mod.ts";
+import { NATS_KEY_REMEDIES, type OptionRow, rowOfKey, setField } from "../rows/mod.ts";
 import type { Options } from "../options.ts";
 import { cleanPath, type ConfigIo, ConfigMap, type Entry, natsKind, parseDuration } from "../language/mod.ts";
 import { readMqtt } from "./mqtt.ts";
@@ -65,8 +65,9 @@ function readPlain(row: OptionRow, entry: Entry, options: Options, problems: Nat
 
 /** An unsupported feature is refused rather than ignored, unless it is switched off. */
 function refuseUnsupported(entry: Entry, problems: NatsProblems): void {
-  if (!UNSUPPORTED_NATS_KEYS.includes(entry.key.toLowerCase()) || entry.used || entry.value === false) return;
-  problems.error(entry, `"${entry.key}" is not supported by this server`);
+  const remedy = NATS_KEY_REMEDIES.get(entry.key.toLowerCase());
+  if (remedy === undefined || entry.used || entry.value === false) return;
+  problems.error(entry, `"${entry.key}" is not supported by this server: ${remedy}`);
 }
 
 interface Reading {
@@ -87,6 +88,7 @@ const SPECIAL_READERS = new Map<string, (reading: Reading) => void>([
   ["max_payload", (reading) => readInt32(reading, "maxPayload", "max_payload")],
   ["ping_interval", (reading) => readSecondsOrDuration(reading, "pingInterval", "ping_interval")],
   ["write_deadline", (reading) => readSecondsOrDuration(reading, "writeDeadline", "write_deadline")],
+  ["write_timeout", readWriteTimeout],
   ["lame_duck_duration", readLameDuckDuration],
   ["lame_duck_grace_period", readLameDuckGracePeriod],
   ["authorization", ({ entry, options, problems }) => readAuthorization(entry, options.nats, problems)],
@@ -183,6 +185,14 @@ function readDuration(entry: Entry, name: string, problems: NatsProblems): bigin
   } catch (cause) {
     problems.error(entry, `error parsing ${name}: ${(cause as Error).message}`);
     return undefined;
+  }
+}
+
+/** Earlier releases ignored this key, so another value is no error. */
+function readWriteTimeout({ entry, options: { nats }, problems }: Reading): void {
+  if (entry.value === "retry") nats.retriesWrites = true;
+  else if (entry.value !== "close" && entry.value !== "default" && !entry.used) {
+    problems.warn(entry, "write_timeout must be 'default', 'close' or 'retry'");
   }
 }
 

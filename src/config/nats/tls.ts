@@ -18,6 +18,17 @@ import { CIPHER_SUITES, CURVES } from "../tls_names.ts";
 /** Known to nats-server 2.14, but not to the Go server, whose list `-help_tls` prints. */
 const HYBRID_CURVE = "X25519MLKEM768";
 
+/** The keys for the certificate store of Windows. */
+const CERTIFICATE_STORE_KEYS = [
+  "cert_store",
+  "cert_match_by",
+  "cert_match",
+  "ca_certs_match",
+  "cert_match_skip_invalid",
+];
+const WITHOUT_STORE = 'export the certificates, and set "cert_file", "key_file" and "ca_file"';
+const WITHOUT_OCSP = 'use short-lived certificates or "pinned_certs"';
+
 const AUTO_HANDSHAKE_WAIT = 50;
 const HANDSHAKE_WORDS = new Map<string, NatsTlsOptions["handshakeFirst"]>([
   ...[["true", true], ["on", true], ["false", false], ["off", false]] as const,
@@ -114,8 +125,11 @@ function readSetting(tls: NatsTlsOptions, entry: Entry, routes: boolean): Fault 
     case "allow_insecure_cipher_suites":
       return typeof value === "boolean" ? undefined : fault(`expected '${key}' to be a boolean`);
     case "ocsp_peer":
-      return value === false ? undefined : fault(`"ocsp_peer" is not supported by this server`);
+      return value === false ? undefined : fault(`"ocsp_peer" is not supported by this server: ${WITHOUT_OCSP}`);
     default:
+      if (CERTIFICATE_STORE_KEYS.includes(entry.key.toLowerCase())) {
+        return fault(`"${entry.key}" is not supported by this server: ${WITHOUT_STORE}`);
+      }
       return fault(`unknown field ["${entry.key}"]`);
   }
 }

@@ -59,6 +59,13 @@ const portRows: readonly OptionRow[] = [
   },
   {
     ...LEAF_NODES,
+    keys: ["dial_timeout", "ping_interval", "ping_max"],
+    help: "No effect; the top-level ping settings apply",
+    type: "any",
+    defaultText: "none",
+  },
+  {
+    ...LEAF_NODES,
     field: "nats.leafNodes.reconnect",
     keys: ["reconnect", "reconnect_delay", "reconnect_interval"],
     help: "Seconds, or a duration, before a lost hub is dialed again, with backoff up to eight times as long",
@@ -195,6 +202,7 @@ const remoteRows: readonly OptionRow[] = [
     help: "Offer compression on `ws://` and `wss://`, which do not use S2",
     defaultText: "true, unless `compression` is `off` or `accept`",
   },
+  { ...REMOTES, keys: ["dial_timeout"], help: "No effect", type: "any", defaultText: "none" },
   {
     ...REMOTES,
     keys: ["ws_no_masking", "websocket_no_masking"],

@@ -4,7 +4,7 @@
  * Must not know how options are read or used.
  */
 export { clusterRows } from "./cluster_rows.ts";
-export { UNSUPPORTED_NATS_KEYS } from "./nats_block_rows.ts";
+export { NATS_KEY_REMEDIES, UNSUPPORTED_NATS_KEYS } from "./nats_block_rows.ts";
 export {
   getField,
   HELP_SECTIONS,

@@ -194,11 +194,12 @@ const jetstreamRows: readonly OptionRow[] = [
   {
     ...JETSTREAM,
     keys: ["limits"],
-    help: "Server-wide limits: `max_ack_pending`, `max_request_batch`, `duplicate_window`, `max_ha_assets`, `batch`",
-    more: "`max_ha_assets` counts streams and consumers with several replicas; concurrent requests can exceed it.",
+    help: "Server-wide limits: `max_ack_pending`, `max_request_batch`, `duplicate_window`, `max_ha_assets`, `batch`, " +
+      "`default_max_consumers`",
+    more: "`max_ha_assets` counts streams and consumers with several replicas. Concurrent requests can exceed a count.",
     type: "any",
   },
-  { ...JETSTREAM, keys: ["max_outstanding_catchup"], help: "No effect", type: "any" },
+  { ...JETSTREAM, keys: ["max_outstanding_catchup", "max_concurrent_io"], help: "No effect", type: "any" },
   { ...JETSTREAM, keys: ["extension_hint"], help: "No effect", type: "any" },
   { ...JETSTREAM, keys: ["unique_tag"], help: "No effect", type: "any" },
   {
@@ -450,8 +451,10 @@ export const natsBlockRows: readonly OptionRow[] = [
 ];
 
 /** Top-level keys of NATS features that this server does not have: refused by name instead of being ignored. */
-export const UNSUPPORTED_NATS_KEYS: readonly string[] = [
-  "gateway",
-  "ocsp",
-  "ocsp_cache",
-];
+export const NATS_KEY_REMEDIES: ReadonlyMap<string, string> = new Map([
+  ["gateway", "connect the clusters as leaf nodes"],
+  ["ocsp", "remove it, or end TLS at a proxy that staples OCSP responses"],
+  ["ocsp_cache", "remove it"],
+]);
+
+export const UNSUPPORTED_NATS_KEYS: readonly string[] = [...NATS_KEY_REMEDIES.keys()];

@@ -2,6 +2,7 @@
 import type { OptionRow } from "./option_row.ts";
 
 const KEY = { group: "nats" } as const;
+const IDLE = { ...KEY, kind: "special", idle: true } as const;
 
 const limitRows: readonly OptionRow[] = [
   {
@@ -74,6 +75,14 @@ const limitRows: readonly OptionRow[] = [
     keys: ["write_deadline"],
     help: "Timeout for a write to a client",
     more: "A plain number is taken as seconds, with a warning.",
+  },
+  {
+    ...KEY,
+    kind: "special",
+    keys: ["write_timeout"],
+    help: "`retry` keeps a client that exceeds `write_deadline`, until it exceeds `max_pending`",
+    type: "string",
+    defaultText: "close",
   },
   {
     ...KEY,
@@ -252,6 +261,15 @@ const securityRows: readonly OptionRow[] = [
   },
   {
     ...KEY,
+    field: "nats.proxyProtocol",
+    kind: "bool",
+    keys: ["proxy_protocol"],
+    help: "Take a client's address from a PROXY header of version 1 or 2, on the client port",
+    more: "The header is optional and not authenticated, so let only the load balancer reach the port.",
+    defaultText: "false",
+  },
+  {
+    ...KEY,
     field: "nats.allowNonTls",
     kind: "bool",
     keys: ["allow_non_tls"],
@@ -275,6 +293,9 @@ const otherRows: readonly OptionRow[] = [
     help: "the subscription cache is bounded",
     idle: true,
   },
+  { ...IDLE, keys: ["no_fast_producer_stall"], help: "a publisher is always slowed down, and nothing is dropped" },
+  { ...IDLE, keys: ["prof_block_rate"], help: "there is no profiling port" },
+  { ...IDLE, keys: ["feature_flags"], help: "ack and reply subjects always have nats-server's default format" },
   {
     ...KEY,
     field: "nats.serverTags",

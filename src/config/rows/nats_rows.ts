@@ -134,6 +134,22 @@ const loggingRows: readonly OptionRow[] = [
     section: "Logging Options",
   },
   {
+    ...KEY,
+    field: "nats.logMaxFiles",
+    kind: "int",
+    keys: ["logfile_max_num", "log_max_num"],
+    help: "Number of log files that a rotation keeps, including the current one",
+    defaultText: "all",
+  },
+  {
+    ...KEY,
+    field: "nats.traceHeaders",
+    kind: "bool",
+    keys: ["trace_headers"],
+    help: "Enable tracing, with headers but without payloads",
+    defaultText: "false",
+  },
+  {
     ...LOGGING,
     field: "nats.logtime",
     kind: "bool",

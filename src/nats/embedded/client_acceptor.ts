@@ -8,6 +8,7 @@ import { errorFrame, infoFrame } from "../wire/frames.ts";
 import { type Client, type ClientHost, ClientSession } from "./clients/mod.ts";
 import { ConnectionRate } from "./connection_rate.ts";
 import { acceptHandshake } from "./tls_handshake.ts";
+import { ProxiedConnection } from "./proxied_connection.ts";
 import { newNonce } from "./identity.ts";
 import { clientLimitOf, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 import { acceptConnections } from "./accepted_connections.ts";
@@ -71,8 +72,8 @@ export class ClientAcceptor {
   #accept(): Promise<void> {
     const port = { listener: this.#listener, host: this.#server, refusals: this.#refusals };
     return acceptConnections({ ...port, peer: "client", isClosed: () => this.#closed }, (connection) => {
-      if (this.#handshake === undefined) this.#welcome(connection);
-      else void this.#letThrough(connection, this.#handshake);
+      if (this.#handshake !== undefined) void this.#letThrough(connection, this.#handshake);
+      else this.#welcome(this.#server.options.proxyProtocol === true ? new ProxiedConnection(connection) : connection);
     });
   }
 

@@ -7,6 +7,7 @@ import type { Authority } from "./authority.ts";
 import { type AcceptingServer, ClientAcceptor } from "./client_acceptor.ts";
 import { type Client, clientInfo, type ClientLogin, type InfoReader } from "./clients/mod.ts";
 import type { ClusterView } from "./cluster_view.ts";
+import { shownHostOf } from "./proxied_connection.ts";
 import type { Admission, Authenticator, Credentials } from "./security/mod.ts";
 import { WebSocketPort, type WebSocketPortDependencies } from "./web_socket_port.ts";
 import type { MqttPort } from "./mqtt/mod.ts";
@@ -149,7 +150,7 @@ export class ClientPorts implements ClientLogin {
       cluster: port === undefined ? cluster : { ...cluster, peerUrls: cluster.peerWebSocketUrls },
     }, {
       id: client.id,
-      address: client.connection.remote.host,
+      address: shownHostOf(client.connection),
       nonce: client.nonce === "" ? undefined : client.nonce,
     });
   }

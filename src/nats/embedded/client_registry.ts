@@ -43,7 +43,7 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
       clock: this.clock,
       limits: this.limits,
       writers: () => this.sessions.values(),
-      writingSince: (client) => client.outbox.writingSince,
+      writingSince: (client) => this.options.retriesWrites === true ? 0 : client.outbox.writingSince,
       expired: (client) => this.#exceededWriteDeadline(client),
     });
   }

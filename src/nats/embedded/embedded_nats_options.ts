@@ -306,6 +306,12 @@ export interface EmbeddedNatsOptions {
   readonly operators?: OperatorOptions;
   /** Users refer to these by name. */
   readonly accounts?: readonly AccountOptions[];
+  /** Connections to the client port may begin with a header of the PROXY protocol. */
+  readonly proxyProtocol?: boolean;
+  /** The write deadline does not close a client. */
+  readonly retriesWrites?: boolean;
+  /** Traces omit payloads. */
+  readonly traceHeaders?: boolean;
   /** Disables message headers. */
   readonly noHeaderSupport?: boolean;
   /** Announces JetStream in INFO. */

@@ -23,7 +23,7 @@ export class ProxiedConnection implements Connection {
     this.#inner = inner;
   }
 
-  /** Whether {@link remote} may still be the load balancer's address, which clients must not learn. */
+  /** Whether {@link remote} may still be the load balancer's address. */
   get awaitsHeader(): boolean {
     return this.#unread === undefined;
   }
@@ -70,4 +70,9 @@ export class ProxiedConnection implements Connection {
   close(): void | Promise<void> {
     return this.#inner.close();
   }
+}
+
+/** Returns the host for a client's INFO, which must not reveal the address of a load balancer. */
+export function shownHostOf(connection: Connection): string | undefined {
+  return connection instanceof ProxiedConnection && connection.awaitsHeader ? undefined : connection.remote.host;
 }

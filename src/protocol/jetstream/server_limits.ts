@@ -12,6 +12,8 @@ export interface ServerLimits {
   duplicate_window?: number;
   /** The most streams and consumers with more than one replica. */
   max_ha_assets?: number;
+  /** The most consumers of a stream, if neither the stream nor its account has such a limit. */
+  default_max_consumers?: number;
   batch?: BatchLimits;
 }
 

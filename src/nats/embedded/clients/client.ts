@@ -52,7 +52,12 @@ export interface ClientLogin {
 /** What a client session needs from its server. */
 export interface ClientHost extends SessionHost {
   readonly clientPorts: ClientLogin;
-  readonly options: { readonly jetstream?: boolean; readonly systemAccount?: string };
+  readonly options: {
+    readonly jetstream?: boolean;
+    readonly systemAccount?: string;
+    readonly proxyProtocol?: boolean;
+    readonly traceHeaders?: boolean;
+  };
   /** A rate-limited log for permission violations. */
   readonly violations: LimitedLog;
   readonly delivery: Delivery;
@@ -257,7 +262,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
   /** The first INFO preceded the login. A server without JetStream and accounts behaves as version 2.9, which sends no other. */
   get #learnsOfLogin(): boolean {
     const { options, globalAccount, limits } = this.server;
-    return options.jetstream === true || this.#account !== globalAccount ||
+    return options.jetstream === true || options.proxyProtocol === true || this.#account !== globalAccount ||
       this.#limits.maxPayload !== limits.maxPayload;
   }
 

@@ -18,7 +18,8 @@ export interface InfoSource {
 
 export interface InfoClient {
   readonly id: number;
-  readonly address: string;
+  /** `undefined` while it is not known. */
+  readonly address: string | undefined;
   /** `undefined` if the server sends no nonce. */
   readonly nonce: string | undefined;
 }

@@ -7,7 +7,11 @@ import { textOf } from "../../wire/frames.ts";
 import { Verb } from "../../wire/verbs.ts";
 
 export interface Traced {
-  readonly server: { readonly log: Log; readonly limits: { readonly maxTracedMsgLen: number } };
+  readonly server: {
+    readonly log: Log;
+    readonly limits: { readonly maxTracedMsgLen: number };
+    readonly options: { readonly traceHeaders?: boolean };
+  };
   /** Whether the client accepts headers. */
   readonly headers: boolean;
 }
@@ -37,7 +41,10 @@ export function traceCommand(client: Traced, parser: FrameParser): void {
   const text = bare ? "" : textOf(buffer, parser.argumentsStart, parser.argumentsEnd).replace(secrets, '$1[REDACTED]"');
   client.server.log.trace(`${client} - <<- [${text === "" ? name : `${name} ${text}`}]`);
   if (verb !== Verb.Publish && verb !== Verb.HeaderPublish) return;
-  const end = Math.min(parser.payloadEnd, parser.payloadStart + (client.server.limits.maxTracedMsgLen || Infinity));
+  const { limits, options } = client.server;
+  const most = options.traceHeaders === true ? parser.headerSize : Infinity;
+  if (most === 0) return;
+  const end = Math.min(parser.payloadEnd, parser.payloadStart + Math.min(most, limits.maxTracedMsgLen || Infinity));
   // The response of a callout service contains a JWT.
   const shown = text.startsWith(CALLOUT_INBOX)
     ? "[REDACTED]"

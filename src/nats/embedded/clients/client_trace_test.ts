@@ -45,6 +45,11 @@ Deno.test("the trace log truncates payloads as configured and shows header sizes
     '<<- MSG_PAYLOAD: ["xxxxx..."]',
     "->> [MSG a 1 2000]",
   ]);
+  assert.deepEqual(shown(await traceOf(text, { headers: true }, { traceHeaders: true })), [
+    '<<- MSG_PAYLOAD: ["NATS/1.0\\r\\n\\r\\n..."]',
+    "->> [HMSG a 1 12 20]",
+    "->> [MSG a 1 2000]",
+  ]);
   const all = shown(await traceOf(text, { headers: true }));
   assert.equal(all[2], `<<- MSG_PAYLOAD: ["${"x".repeat(2_000)}"]`);
 });

@@ -148,7 +148,8 @@ export function withinConsumerLimit(
   commit: () => Promise<ApiError | undefined>,
 ): Promise<ApiError | undefined> {
   const limits = limitsOf(deps);
-  const limit = limits.get(tierName(limits, config.num_replicas || stream.config.num_replicas))?.max_consumers ?? -1;
+  const own = limits.get(tierName(limits, config.num_replicas || stream.config.num_replicas))?.max_consumers ?? -1;
+  const limit = own > 0 || stream.config.max_consumers > 0 ? own : deps.serverLimits?.default_max_consumers ?? -1;
   if (limit <= 0 || consumers.has(config.name!) || !isCounted(config)) return commit();
   return deps.mutations.run(stream.config.name, async () => {
     const count = [...consumers.values()].filter(({ config }) => isCounted(config)).length;
