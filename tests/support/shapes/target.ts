@@ -129,21 +129,27 @@ export class Target {
     return this.dial("nats").flush(`CONNECT {"user":"${user}","pass":"${user}","headers":true,"verbose":false}\r\n`);
   }
 
-  /** Returns the longest time in milliseconds that a client of another account has waited meanwhile. */
+  /** In milliseconds: the CPU time of the server's main thread, which other load does not change. Only Linux tells it. */
+  get #time(): number {
+    if (Deno.build.os !== "linux" || !this.server.running) return performance.now();
+    return parseInt(Deno.readTextFileSync(`/proc/${this.server.pid}/schedstat`)) / 1e6;
+  }
+
+  /** Returns the longest time that the server has worked while a client of another account was waiting. */
   async withstand(shape: Shape, random: SeededRandom): Promise<number> {
     const other = await this.nats("b");
     let [isDone, longest] = [false, 0];
     const sent = shape(this, random).finally(() => isDone = true);
     const watched = (async () => {
       for (let isLast = false; !isLast && !other.isClosed; await new Promise((resolve) => setTimeout(resolve, 10))) {
-        const begun = performance.now();
+        const begun = this.#time;
         isLast = isDone;
         await other.flush();
-        longest = Math.max(longest, performance.now() - begun);
+        longest = Math.max(longest, this.#time - begun);
       }
     })();
     await Promise.all([sent, watched]);
-    assert.ok(!other.isClosed, `the server has ended:\n${this.server.tail(8).slice(-2_000)}`);
+    assert.ok(!other.isClosed, `the server has ended:\n${this.server.tail(3).slice(-500)}`);
     assert.deepEqual(this.server.lines.filter((line) => /recovering account|RangeError|TypeError/.test(line)), []);
     for (const wire of this.#wires.splice(0)) wire.close();
     return longest;
