@@ -1,6 +1,7 @@
 /** What runs around JetStream in one server: loading it, the declared streams, and the watch for a second JetStream. */
 import type { NatsOptions } from "../config/mod.ts";
 import type { Nuid } from "../protocol/nuid.ts";
+import { accountMemory } from "../protocol/buffer_sizes.ts";
 import type { ServerDependencies, StartupProblem } from "../server/mod.ts";
 import type { Declarations } from "./declarations.ts";
 import { duplicateJetStreamText, watchForDuplicateJetStream } from "./duplicate_jetstream.ts";
@@ -12,7 +13,7 @@ import type { Nats, System } from "./registry.ts";
 export type Report = (source: string, level: StartupProblem["level"], texts: readonly string[]) => void;
 
 export class JetStreamHost {
-  readonly #system: Pick<System, "clock" | "log">;
+  readonly #system: Pick<System, "clock" | "log" | "usage">;
   readonly #lifecycle: Lifecycle;
   readonly #report: Report;
   /** The options of the start, or of the last reload. */
@@ -23,7 +24,12 @@ export class JetStreamHost {
   #stopWatching: (() => void) | undefined;
   #leader: JetStreamLeader | undefined;
 
-  constructor(options: NatsOptions, system: Pick<System, "clock" | "log">, lifecycle: Lifecycle, report: Report) {
+  constructor(
+    options: NatsOptions,
+    system: Pick<System, "clock" | "log" | "usage">,
+    lifecycle: Lifecycle,
+    report: Report,
+  ) {
     this.#options = options;
     this.#system = system;
     this.#lifecycle = lifecycle;
@@ -46,6 +52,7 @@ export class JetStreamHost {
       domain,
       clusterName: cluster.name,
       storeLimits: this.#storeLimits,
+      accountMemory: accountMemory(this.#system.usage?.()),
       serverLimits: this.#options.jetstreamServerLimits,
       isLenient: this.#options.jetstreamStrict === false,
     };

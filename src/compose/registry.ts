@@ -34,6 +34,7 @@ export interface System {
   readonly usage?: () => {
     readonly memory: number;
     readonly memoryLimit?: number;
+    readonly heapLimit?: number;
     readonly cores: number;
     readonly cpu: number;
   };

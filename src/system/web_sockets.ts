@@ -203,6 +203,10 @@ class WebSocketConnection extends StreamConnection {
       const timer = setTimeout(end, this.#socket.readyState === CLOSED ? 0 : CLOSE_TIMEOUT);
       this.#socket.once("close", end);
       this.#socket.close(NORMAL_CLOSURE);
+      if (this.#onInput === undefined) return;
+      // Nobody limits the watched input any longer, so a peer that has sent much gets no time to reply.
+      this.#onInput = (bytes) => bytes > MAX_REQUEST && end();
+      this.#onInput(this.receivedBytes + this.#inflatedBytes);
     });
   }
 }

@@ -64,8 +64,9 @@ export function encodeDisconnect(reason: number, list: PropertyList): Uint8Array
 /** One PUBLISH, whose size is known before it is written straight into a connection's output. */
 export class OutgoingPublish {
   readonly #remaining: number;
-  /** The properties of this delivery; the message has the others. `undefined` before MQTT 5. */
+  /** The expiry and the topic alias of this delivery. `undefined` before MQTT 5. */
   readonly #own: Uint8Array | undefined;
+  readonly #propertiesLength: number = 0;
 
   /** `alias` is 0 without one. `topic` is empty if the client already knows the alias. */
   constructor(
@@ -78,12 +79,12 @@ export class OutgoingPublish {
     const { message: { properties, payload, lifetime }, identifiers, qos } = delivery;
     this.#remaining = 2 + topic.length + (qos === 0 ? 0 : 2) + payload.length;
     if (version < 5) return;
-    this.#own = alias === 0 && lifetime === undefined && identifiers.length === 0 ? NOTHING : encodeProperties([
-      [Property.messageExpiry, lifetime],
-      [Property.topicAlias, alias || undefined],
-      ...identifiers.map((identifier) => [Property.subscriptionIdentifier, identifier] as const),
-    ]);
-    const length = this.#own.length + properties.length;
+    this.#own = alias === 0 && lifetime === undefined
+      ? NOTHING
+      : encodeProperties([[Property.messageExpiry, lifetime], [Property.topicAlias, alias || undefined]]);
+    let length = this.#own.length + properties.length;
+    for (const identifier of identifiers) length += 1 + varintSize(identifier);
+    this.#propertiesLength = length;
     this.#remaining += varintSize(length) + length;
   }
 
@@ -99,8 +100,12 @@ export class OutgoingPublish {
     at = copyBytes(topic, 0, topic.length, into, at);
     if (qos > 0) at = putShort(into, at, id);
     if (this.#own !== undefined) {
-      at = putVarint(into, at, this.#own.length + properties.length);
+      at = putVarint(into, at, this.#propertiesLength);
       at = copyBytes(this.#own, 0, this.#own.length, into, at);
+      for (const identifier of this.delivery.identifiers) {
+        into[at] = Property.subscriptionIdentifier;
+        at = putVarint(into, at + 1, identifier);
+      }
       at = copyBytes(properties, 0, properties.length, into, at);
     }
     return copyBytes(payload, 0, payload.length, into, at);

@@ -30,6 +30,7 @@ import { type StreamInspector, streamInspector } from "./page_inspector.ts";
 import { pullOperations } from "./consume/pulls.ts";
 import { FLOW_SUBJECTS } from "./consume/push_receivers.ts";
 import { republishStored } from "./publish/republishing.ts";
+import { PatternMemory, type PatternMemoryDependencies } from "./limits/pattern_memory.ts";
 import { type CapacityDependencies, refusalToGrow } from "./limits/stream_capacity.ts";
 import { StreamBackups } from "./backup/stream_backups.ts";
 import { StreamLoader } from "./load/stream_loader.ts";
@@ -44,7 +45,8 @@ import type { UncapturedDependencies } from "./publish/uncaptured_publishes.ts";
 export interface AccountDependencies
   extends
     Omit<ServicesDependencies, "abandoned" | "pinChanged" | "ackProposer">,
-    Omit<CapacityDependencies, "machine"> {
+    Omit<CapacityDependencies, "machine">,
+    Omit<PatternMemoryDependencies, "machine"> {
   readonly journal: Journal;
   readonly reader: MessageReader;
   readonly nuid: Nuid;
@@ -115,16 +117,17 @@ export class AccountJetStream {
     this.#backups = new StreamBackups(common, this.loader);
     this.#times = new MessageExpirer(common);
     this.#scheduler = new Scheduler(common);
+    const patterns = new PatternMemory(deps);
     this.#api = new Api({
       ...deps,
       account: deps.machine.state.account,
       flushAcks: common.flushAcks,
     }, {
       ...accountOperations(common, () => this.#api),
-      ...streamOperations(common),
+      ...patterns.guard(streamOperations(common)),
       ...this.#backups.operations,
       ...messageOperations(common),
-      ...consumerOperations(common),
+      ...patterns.guard(consumerOperations(common)),
       ...pullOperations(common),
       ...leadershipOperations(common),
     });

@@ -50,7 +50,8 @@ export const MQTT_SHAPES: Record<string, Shape> = {
     const long = (i: number) => deep(i, 65_535, random.pick(["a/", "//", "./", " /"]));
     await device(target, subscribe(times(15, long)));
     const aliased = (i: number) => publish(long(i), `\x23${short(i + 1)}`);
-    for (let i = 0; i < 2; i++) await device(target, ...times(64, aliased));
+    await device(target, ...times(64, aliased));
+    await device(target, ...times(64, (i) => publish(long(i))));
   },
   "MQTT: many filters in a packet": async (target, random) => {
     for (const count of [near(10_000, random), 250_000]) {

@@ -5,6 +5,8 @@ type Headers = Readonly<Record<string, readonly string[]>>;
 
 const B3 = ["X-B3-Sampled", "X-B3-Traceid", "X-B3-Parentspanid", "X-B3-Spanid"] as const;
 const OF_TRACING = /^(uber|x-b3-|b3:|trace)/i;
+/** Further tracing headers are ignored. A measurement keeps them until the response arrives. */
+const HEADERS_MAX = 1_000;
 
 /** Returns the tracing headers if they ask for sampling. */
 export function traceIn(block: string): Headers | undefined {
@@ -28,9 +30,11 @@ export function traceIn(block: string): Headers | undefined {
 
 function headersIn(block: string): Map<string, string[]> {
   const headers = new Map<string, string[]>();
+  let count = 0;
   for (const line of block.split("\r\n").slice(1)) {
     const colon = line.indexOf(":");
     if (colon <= 0 || !OF_TRACING.test(line)) continue;
+    if (++count > HEADERS_MAX) break;
     const name = line.slice(0, colon).toLowerCase().replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
     const values = headers.get(name) ?? [];
     values.push(line.slice(colon + 1).trim());

@@ -88,6 +88,10 @@ export class Publishes {
       return (alias === undefined ? undefined : this.#aliases?.get(alias)) ??
         { reason: Reason.protocolError, text: "a message has neither a topic nor a known topic alias" };
     }
+    // An alias keeps its topic in memory even if the message is refused.
+    if (alias !== undefined && topic.length > this.#shared.client.limits.maxControlLine) {
+      return { reason: Reason.invalidTopic, text: `the topic of alias ${alias} is too long: raise max_control_line` };
+    }
     const last = this.#lastName;
     const isLast = last !== undefined && sameBytes(last.topic, 0, last.topic.length, topic, 0, topic.length);
     const name = this.#lastName = isLast ? last : this.#shared.port.names.ofTopic(topic);

@@ -43,6 +43,12 @@ export interface SessionHost {
   spread(upTo: Millis): Millis;
 }
 
+/** The bytes that the read buffer, and the connection below it, hold. */
+interface InputBeforeLogin {
+  own: number;
+  below: number;
+}
+
 export abstract class Transport<Host extends SessionHost = SessionHost> implements Consumer, LoginHolder {
   readonly id: number;
   readonly server: Host;
@@ -74,8 +80,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   #spoke = false;
   /** The changes of interest in the current read. */
   #changes = 0;
-  /** Until the login: the bytes that the read buffer, and the connection below it, hold. */
-  #beforeLogin: { own: number; below: number } | undefined;
+  #beforeLogin: InputBeforeLogin | undefined;
 
   constructor(id: number, connection: Connection, server: Host, buffers: BufferSizes) {
     const { clock, slabs } = server;
@@ -176,7 +181,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         this.#spoke = false;
         this.#changes = 0;
         buffer.consume(used, count, this.frameLength);
-        if (this.#beforeLogin !== undefined) this.#countInput(buffer);
+        if (this.#beforeLogin !== undefined && !this.#closed) this.#countInput(buffer, this.#beforeLogin);
         if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
         if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
         if (budget.spend(count, begun)) await budget.pause();
@@ -190,17 +195,15 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
 
   #countUntilLogin(): void {
     const held = this.#beforeLogin = { own: 0, below: 0 };
-    this.connection.watchInput?.((bytes) => this.server.loginBuffers.hold(this, held.own + (held.below = bytes)));
+    this.connection.watchInput?.((bytes) => {
+      held.below = bytes;
+      if (!this.#closed) this.server.loginBuffers.hold(this, held.own + held.below);
+    });
   }
 
-  #countInput({ bytes }: ReadBuffer): void {
-    const held = this.#beforeLogin;
-    if (held === undefined || !this.isUnauthenticated) this.#stopCounting();
-    else this.server.loginBuffers.hold(this, (held.own = bytes.length) + held.below);
-  }
-
-  #stopCounting(): void {
-    if (this.#beforeLogin === undefined) return;
+  #countInput({ bytes }: ReadBuffer, held: InputBeforeLogin): void {
+    held.own = bytes.length;
+    if (this.isUnauthenticated) return this.server.loginBuffers.hold(this, held.own + held.below);
     this.#beforeLogin = undefined;
     this.connection.watchInput?.(undefined);
     this.server.loginBuffers.release(this);
@@ -275,7 +278,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     if (this.#closed) return;
     this.#closed = true;
     this.#cancelLastInput?.();
-    this.#stopCounting();
+    this.server.loginBuffers.release(this);
     this.stopTimers();
     this.left(reason);
     if (flush && this.outbox.pending > 0) this.#part();

@@ -19,6 +19,9 @@ export interface TraceRequest {
 const SAMPLED = /^[^-]*-[^-]*-[^-]*-[\da-f][13579bdf]$/i;
 /** Early releases of nats-server 2.11 name another account in this header, and want the reports there. */
 const ORIGIN_ACCOUNT = "Nats-Trace-Origin-Account";
+/** A report shows this many headers. Of the others, only those that decide about the trace are read. */
+const HEADERS_MAX = 1_000;
+const DECIDING: ReadonlySet<string> = new Set([TRACE_DESTINATION, TRACE_HOP, ORIGIN_ACCOUNT, "Nats-Trace-Only"]);
 
 /** Returns `undefined` if the message asks for no trace. */
 export function traceRequestOf(message: Message): TraceRequest | undefined {
@@ -43,11 +46,13 @@ function isSampled(headers: TraceRequest["headers"]): boolean {
 
 function headersOf(message: Message): Map<string, ByteText[]> {
   const headers = new Map<string, ByteText[]>();
+  let count = 0;
   for (const line of headerLines(message).slice(1)) {
     const colon = line.indexOf(":");
     const value = withoutBlanks(sliceBytes(line, colon + 1));
     if (colon <= 0 || value === "") continue;
     const name = line.slice(0, colon);
+    if (++count > HEADERS_MAX && (!DECIDING.has(name) || headers.has(name))) continue;
     const values = headers.get(name) ?? [];
     values.push(value);
     headers.set(name, values);

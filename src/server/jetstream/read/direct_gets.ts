@@ -1,5 +1,6 @@
 /** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
 import { JsonFields, SUBJECTS_MAX } from "../../../protocol/jetstream/mod.ts";
+import { tokenCount } from "../../../protocol/subjects.ts";
 import { andThen, type Awaitable, type Sequence } from "../../../protocol/units.ts";
 import { type Machine, type StreamChannel, SubjectPatterns } from "../../../streaming/mod.ts";
 import { replyingWithMessage } from "./get_reply.ts";
@@ -21,6 +22,8 @@ import { Pauses } from "../../../ports/time_slices.ts";
 
 /** The subjects that one `multi_last` request may match. */
 const MULTI_LAST_MAX = 1_024;
+/** In all patterns of a request. Each token is a node of a trie. */
+const MULTI_LAST_TOKENS_MAX = 160_000;
 /** A batch ends early at these limits, and its final status says how many messages are pending. */
 const BATCH_MAX = 100_000;
 /** Half of the default `max_pending`, so that a batch alone does not make its client a slow consumer. */
@@ -77,7 +80,8 @@ export function wantedBy(request: ApiRequest): GetRequest | string {
     return selectsNothing(wanted) && wanted.batch === 0 ? { ...wanted, lastBySubject: subject } : "408 Bad Request";
   }
   if (selectsNothing(wanted)) return "408 Empty Request";
-  if (wanted.multiLast.length > SUBJECTS_MAX) return "413 Too Many Results";
+  const tokens = wanted.multiLast.reduce((sum, pattern) => sum + tokenCount(pattern), 0);
+  if (wanted.multiLast.length > SUBJECTS_MAX || tokens > MULTI_LAST_TOKENS_MAX) return "413 Too Many Results";
   return isContradictory(wanted) ? "408 Bad Request" : wanted;
 }
 
