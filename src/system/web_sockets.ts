@@ -31,7 +31,7 @@ import {
 const MAX_REQUEST = 65_536;
 const ACTION = "websocket handshake error";
 /** The most that one message inflates to while the input is watched, because it is reported only afterwards. */
-const MAX_WATCHED_MESSAGE = 1024 * 1024 + MAX_REQUEST;
+const MAX_WATCHED_MESSAGE = 320 * 1024;
 const CLOSED = 3;
 /** How long the peer may take to reply to a close frame. */
 const CLOSE_TIMEOUT: Millis = 500;
@@ -173,10 +173,13 @@ class WebSocketConnection extends StreamConnection {
   }
 
   watchInput(listener: ((bytes: number) => void) | undefined): void {
-    const inflater = this.#socket._extensions["permessage-deflate"];
     this.#onInput = listener;
-    if (inflater === undefined) return;
-    inflater._maxPayload = Math.min(this.#maxInflated, listener === undefined ? Infinity : MAX_WATCHED_MESSAGE);
+    this.#limitInflation(listener === undefined ? Infinity : MAX_WATCHED_MESSAGE);
+  }
+
+  #limitInflation(bytes: number): void {
+    const inflater = this.#socket._extensions["permessage-deflate"];
+    if (inflater !== undefined) inflater._maxPayload = Math.min(this.#maxInflated, bytes);
   }
 
   get local(): Address {
@@ -196,6 +199,8 @@ class WebSocketConnection extends StreamConnection {
     return this.#closed ??= new Promise((resolve) => {
       const end = () => {
         clearTimeout(timer);
+        // The package would still inflate the frames that wait for their turn.
+        this.#limitInflation(1);
         super.close();
         void this.#plain.close();
         resolve();

@@ -20,6 +20,10 @@ const NO_IDENTIFIERS: number[] = [];
 export interface Recipient extends Entry {
   readonly session: Session;
   readonly group: string;
+}
+
+/** While the subscriptions of its session are merged. */
+interface NewRecipient extends Recipient {
   readonly identifiers: number[];
 }
 
@@ -91,7 +95,7 @@ export class Subscriptions {
    */
   recipientsOf(message: MqttMessage, publisherId: string | undefined): Recipient[] {
     const nodes = this.#match(message.subject);
-    const recipients: Recipient[] = [];
+    const recipients: NewRecipient[] = [];
     const places = nodes.length > 1 ? new Map<Session, number>() : undefined;
     for (const { plain, groups } of nodes) {
       for (const subscription of plain) {
@@ -175,7 +179,7 @@ function patternMemoryOf(pattern: string): number {
   return PATTERN_MEMORY + LEVEL_MEMORY * tokenCount(pattern);
 }
 
-export function recipientOf(subscription: Subscription, message: MqttMessage): Recipient {
+export function recipientOf(subscription: Subscription, message: MqttMessage): NewRecipient {
   const { session, group, filter, identifier, retainAsPublished } = subscription;
   return {
     session,
@@ -192,7 +196,7 @@ function isReachable({ qos, session }: Recipient): boolean {
 }
 
 /** The result takes over the identifiers of `a`, because a copy for each of many filters would take quadratic time. */
-function merged(a: Recipient, b: Recipient): Recipient {
+function merged(a: NewRecipient, b: NewRecipient): NewRecipient {
   const qos = Math.max(a.qos, b.qos) as Qos;
   const identifiers = a.identifiers.length === 0 ? b.identifiers : a.identifiers;
   if (identifiers !== b.identifiers) identifiers.push(...b.identifiers);

@@ -184,3 +184,70 @@ siteTest("only a connection without CONNECT, or silent beyond its keep-alive, ti
   assert.deepEqual([await secondsUntilEnd(pinging), await pinging.closeReason()], [30, 0x8d]);
   assert.equal(await unlimited.publish("a", "1"), 0);
 });
+
+for (const [maxPayload, announced] of [["1024", 768], ["300", 150], ["512MB", 268_435_455]] as const) {
+  siteTest(`with max_payload ${maxPayload}, CONNACK announces ${announced} bytes`, {
+    config: `max_payload: ${maxPayload}, max_pending: 1GB`,
+  }, async (site) => assert.equal((await site.connect("a")).connack.properties?.maximumPacketSize, announced));
+}
+
+siteTest("no packet of the announced size ends the connection", { config: "max_payload: 1024" }, async (site) => {
+  const client = await site.connect("a");
+  const publish = (properties: object) => {
+    const packet = { cmd: "publish", topic: "a", payload: "x".repeat(200), qos: 2, messageId: 1, properties };
+    const { length } = mqttPacket.generate(packet as Packet, { protocolVersion: 5 });
+    return client.publish("a", "x".repeat(200 + 768 - length), 2, { properties });
+  };
+  const usual = { correlationData: Buffer.alloc(256), contentType: "t", payloadFormatIndicator: true };
+  assert.deepEqual([await publish(usual), await publish({ userProperties: { [" ".repeat(400)]: "" } })], [0, 0x83]);
+});
+
+siteTest("a packet may have 10,000 properties or filters", {}, async (site) => {
+  for (const [count, reason] of [[10_000, undefined], [10_001, 0x97]] as const) {
+    const properties = { userProperties: { a: Array(count).fill("b") } };
+    const packets = [
+      { cmd: "publish", topic: "a", payload: "", properties },
+      { cmd: "unsubscribe", messageId: 1, unsubscriptions: Array(count).fill("a") },
+    ];
+    for (const packet of packets) {
+      const client = await site.connect("a");
+      client.send(packet);
+      await client.disconnect();
+      assert.equal(await client.closeReason(), reason);
+    }
+  }
+});
+
+siteTest("the oldest incomplete CONNECTs are closed, and others log in", { memory: 2 ** 26 }, async (site) => {
+  const strangers: MqttWire[] = [];
+  for (let i = 0; i < 6; i++, await site.sleep(10)) {
+    strangers.push(new MqttWire(await site.nodes[0]!.dial(1883)));
+    strangers[i]!.sendBytes(Buffer.concat([Buffer.from([0x10, 0xc0, 0x84, 0x3d]), Buffer.alloc(999_999)]));
+  }
+  assert.deepEqual(strangers.map(({ isEnded }) => isEnded), [true, true, false, false, false, false]);
+  const large = await site.connect("a", { will: { topic: "w", payload: "x".repeat(65_535) } });
+  assert.equal(await large.publish("a", new Uint8Array(1_000_000)), 0);
+  assert.equal(strangers[2]!.isEnded, false);
+});
+
+siteTest(
+  "the subjects of streams and the filters of consumers share a memory limit",
+  { memory: 2 ** 26 },
+  async (site) => {
+    const nats = await site.nodes[0]!.nats();
+    const patterns = (name: string) => Array.from({ length: 10 }, (_, i) => `${name}.${i}${".a".repeat(2_000)}`);
+    const create = async (name: string, subjects = patterns(name)) =>
+      (await nats.api(`STREAM.CREATE.${name}`, { name, subjects })).error?.err_code;
+    assert.deepEqual([await create("A"), await create("A"), await create("B"), await create("C", ["C.>"])], [
+      undefined,
+      undefined,
+      10023,
+      undefined,
+    ]);
+    const request = { stream_name: "C", config: { durable_name: "d", filter_subjects: patterns("C") } };
+    assert.match((await nats.api("CONSUMER.CREATE.C.d", request)).error.description, /more than 32768 tokens/);
+    await nats.api("STREAM.DELETE.A");
+    assert.equal((await nats.api("CONSUMER.CREATE.C.d", request)).error, undefined);
+    assert.equal(await create("B"), 10023);
+  },
+);

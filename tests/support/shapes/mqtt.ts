@@ -3,35 +3,35 @@ import type { Shape, Target, Wire } from "./target.ts";
 import { deep, headerBlocks, MAX_PAYLOAD, near, overlapping, times, withHeaders } from "./texts.ts";
 
 const short = (value: number) => String.fromCharCode(value >> 8, value & 0xff);
-const field = (text: string) => short(text.length) + text;
+export const field = (text: string) => short(text.length) + text;
 const varint = (n: number): string =>
   n < 128 ? String.fromCharCode(n) : String.fromCharCode(n & 127 | 128) + varint(n >> 7);
-const sized = (text: string) => varint(text.length) + text;
+export const sized = (text: string) => varint(text.length) + text;
 const LOGIN = field("a") + field("a");
 /** Its reply follows those of all earlier requests. */
 const BARRIER = `\xa2${sized(`\x7e\x7e\0${field("none")}`)}`;
-const AN_HOUR = "\0\0\x0e\x10";
+export const AN_HOUR = "\0\0\x0e\x10";
 
 export function connect(id: string, { properties = "", will = "" } = {}): string {
   const flags = will === "" ? "\xc2" : "\xee";
   return `\x10${sized(`${field("MQTT")}\x05${flags}\0\0${sized(properties)}${field(id)}${will}${LOGIN}`)}`;
 }
 
-function subscribe(filters: readonly string[], properties = ""): string {
+export function subscribe(filters: readonly string[], properties = ""): string {
   return `\x82${sized(`\0\x01${sized(properties)}${filters.map((filter) => `${field(filter)}\x01`).join("")}`)}`;
 }
 
-function publish(topic: string, properties = "", first = "\x32"): string {
+export function publish(topic: string, properties = "", first = "\x32"): string {
   return first + sized(`${field(topic)}\0\x02${sized(properties)}x`);
 }
 
-function settle(wire: Wire, ...packets: string[]): Promise<Wire> {
+export function settle(wire: Wire, ...packets: string[]): Promise<Wire> {
   return wire.ask("\xb0\x04\x7e\x7e", ...packets, BARRIER);
 }
 
 let lastId = 0;
 
-function device(target: Target, ...packets: string[]): Promise<Wire> {
+export function device(target: Target, ...packets: string[]): Promise<Wire> {
   return settle(target.dial("mqtt"), connect(`d${++lastId}`), ...packets);
 }
 

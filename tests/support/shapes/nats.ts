@@ -84,7 +84,7 @@ export const NATS_SHAPES: Record<string, Shape> = {
     return Promise.all(times(30, async () => (await webSocket(target)).send(frameHead(0x82, bytes.length + 1), bytes)));
   },
   "WebSocket: compressed fragments before the login": async (target) => {
-    for (const size of [MAX_PAYLOAD, 16 * MAX_PAYLOAD]) {
+    for (const size of [300_000, 16 * MAX_PAYLOAD]) {
       const block = deflateRawSync(new Uint8Array(size), { finishFlush: 2 });
       // The reply to a ping frame shows that the fragment has been inflated.
       const frames = [frameHead(0x42, block.length), block, Buffer.from([0x89, 0x80, 0, 0, 0, 0])];
@@ -122,6 +122,7 @@ export const NATS_SHAPES: Record<string, Shape> = {
   "routes: deep interest, many queue names and many headers": async (target) => {
     const wire = await route(target);
     await wire.flush(`RS+ A ${deep(0, 100_000)}\r\n`, `RMSG A ${deep(0, 100_000)} 0\r\n\r\n`);
+    await (await target.nats()).flush(...times(10_000, (i) => `SUB a q${i} ${i}\r\n`));
     await wire.flush(`RMSG A a | ${"q ".repeat(500_000)}0\r\n\r\n`);
     for (const block of headerBlocks(MAX_PAYLOAD)) await wire.flush(withHeaders("HMSG A a", block));
     await wire.flush(peerInfo({ connect_urls: times(50_000, (i) => `127.0.0.1:${i}`) }));

@@ -1,4 +1,4 @@
-/** A server process with every port and 128 MB of memory, and the connections that send it extreme input. */
+/** A server process with every port and little memory, and the connections that send it extreme input. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import net from "node:net";
@@ -7,7 +7,6 @@ import { deadline } from "../deadline.ts";
 import type { SeededRandom } from "../seeded_random.ts";
 import { serverCommand, ServerProcess } from "../server_process.ts";
 
-const MEMORY_MB = 128;
 const LISTENING = {
   nats: /Listening for client connections on .*:(\d+)$/,
   mqtt: /Listening for MQTT clients on .*:(\d+)$/,
@@ -102,12 +101,12 @@ export class Target {
   readonly server: ServerProcess;
 
   /** Without the right to make a cgroup, only the JavaScript heap is limited. */
-  constructor(readonly maxControlLine: number) {
+  constructor(readonly maxControlLine: number, megabytes = 128) {
     Deno.writeTextFileSync(`${this.#directory}/s.conf`, configOf(maxControlLine));
     this.server = new ServerProcess(["-c", "s.conf"], {
       cwd: this.#directory,
-      command: canLimitMemory ? limited(serverCommand(), MEMORY_MB * 2 ** 20) : serverCommand(),
-      env: canLimitMemory ? { DENO_USE_CGROUPS: "1" } : { DENO_V8_FLAGS: `--max-old-space-size=${MEMORY_MB}` },
+      command: canLimitMemory ? limited(serverCommand(), megabytes * 2 ** 20) : serverCommand(),
+      env: canLimitMemory ? { DENO_USE_CGROUPS: "1" } : { DENO_V8_FLAGS: `--max-old-space-size=${megabytes}` },
     });
   }
 
@@ -130,7 +129,7 @@ export class Target {
   }
 
   /** In milliseconds: the CPU time of the server's main thread, which other load does not change. Only Linux tells it. */
-  get #time(): number {
+  get time(): number {
     if (Deno.build.os !== "linux" || !this.server.running) return performance.now();
     return parseInt(Deno.readTextFileSync(`/proc/${this.server.pid}/schedstat`)) / 1e6;
   }
@@ -142,10 +141,10 @@ export class Target {
     const sent = shape(this, random).finally(() => isDone = true);
     const watched = (async () => {
       for (let isLast = false; !isLast && !other.isClosed; await new Promise((resolve) => setTimeout(resolve, 10))) {
-        const begun = this.#time;
+        const begun = this.time;
         isLast = isDone;
         await other.flush();
-        longest = Math.max(longest, this.#time - begun);
+        longest = Math.max(longest, this.time - begun);
       }
     })();
     await Promise.all([sent, watched]);

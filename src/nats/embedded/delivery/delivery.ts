@@ -14,6 +14,9 @@ export interface Guard {
   narrow(account: string, interested: Interested, message: Message, from?: Origin): Interested;
 }
 
+/** For a message with more queue groups, a search for each would take quadratic time. */
+const SEARCHED_QUEUES = 16;
+
 export class Delivery {
   /** Set in a cluster that stores the streams of several accounts. */
   guard: Guard | undefined;
@@ -63,8 +66,11 @@ export class Delivery {
       const remote = remotes[i]!;
       if (passes(from, remote) && remote.active && !remote.route.closed) this.#link(remote.route);
     }
-    for (let i = 0; i < queues.length; i++) {
-      const group = interested.groups.find((candidate) => candidate.name === queues[i]);
+    const byName = queues.length > SEARCHED_QUEUES
+      ? new Map(interested.groups.map((each) => [each.name, each]))
+      : undefined;
+    for (const name of queues) {
+      const group = byName === undefined ? interested.groups.find((each) => each.name === name) : byName.get(name);
       if (group !== undefined && this.#toGroup(group, message, from)) delivered = true;
     }
     return this.#sendOn(account, message) || delivered;
