@@ -21,4 +21,10 @@ export {
 } from "./registry.ts";
 export { connectAsUser, type UserLogin } from "./user_connection.ts";
 export { type Host, type RunningServer, serve, VERSION } from "./serve.ts";
+export { ineffectiveNats } from "./plugins/unsupported_nats.ts";
 export { loginWarnings } from "./plugins/login_warnings.ts";
+
+/** Only `-check` loads it. */
+export function loadDeclarationTrial(): Promise<typeof import("./declaration_trial.ts")> {
+  return import("./declaration_trial.ts");
+}

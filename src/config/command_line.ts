@@ -6,7 +6,7 @@ import {
   applyOverridableFlags,
   applyPlainFlags,
 } from "./flag_effects.ts";
-import { checkBeforeLogging, unusedFolder, unusedKey } from "./start_checks.ts";
+import { checkBeforeLogging, topicFilters, unusedFolder, unusedKey } from "./start_checks.ts";
 import { defaultOptions } from "./defaults.ts";
 import { effectiveOptions } from "./effective_options.ts";
 import { ConfigError, type ConfigIo, type ConfigMap, quoted } from "./language/mod.ts";
@@ -66,6 +66,9 @@ export function needsFileReader(args: readonly string[]): boolean {
     flags.given.some(({ row }) => row.kind === "size" || FILE_SETTINGS.includes(settingOf(row)));
 }
 
+const RESTORE_MODE = "-restore_mode: declared streams, MQTT, WebSocket and leaf connections are off. " +
+  "Run restore, then start the server without this flag";
+
 const FILE_SETTINGS = ["process.configFile", "process.streamingConfigFile"];
 
 /** Reads a command line with its files. Never throws: every mistake is a result with the exact texts and exit code. */
@@ -99,7 +102,8 @@ export function interpretCommandLine(
     const ignored = [...parsed.warnings, ...options.process.securityErrors ?? []].map((line) => `${line}\n`).join("");
     if (refusal !== undefined) return refuse(1, `${refusal}\n`, ignored);
     const unused = [...unusedFolder(options, io.stores), ...unusedKey(options, io.env, io.stores)];
-    const warnings = [...parsed.warnings, ...unused];
+    const warnings = [...parsed.warnings, ...unused, ...topicFilters(options)];
+    if (options.process.restoreMode === true) warnings.push(RESTORE_MODE);
     const isCheck = givenValue(flags, "flag.check") === true;
     return { kind: "run", options, warnings, stderr: parsed.stderr, ...(isCheck && { isCheck }) };
   } catch (cause) {
@@ -167,6 +171,7 @@ export function parseOptions(flags: ParsedFlags, io: CommandLineIo, into: Parsed
   applyClusterFlag(options, flags);
   applyLastFlags(options, flags, (text) => files().parseText(text, "", io));
   applyJetStreamKey(options);
+  if (givenValue(flags, "flag.restore_mode") === true) options.process.restoreMode = true;
 }
 
 /** Channels and streams share one store, so the key of the jetstream block is the key of that store. */

@@ -346,7 +346,7 @@ streaming {
   assert.deepEqual(result.kind === "run" ? result.warnings : [], [
     'a.conf:1:0: unknown option "store" is ignored; it belongs into the streaming block',
     'a.conf:2:1: unknown option "max_msgs" is ignored; it belongs into the streaming block, into its store_limits group',
-    'a.conf:3:1: unknown option "prot" is ignored',
+    'a.conf:3:1: unknown option "prot" is ignored; did you mean "port"?',
     'a.conf:4:1: unknown option "store_limits" is ignored; it belongs into the streaming block',
     `a.conf:6:3: unknown streaming option "port" is ignored; it belongs ${top}`,
     `a.conf:7:3: unknown streaming option "http" is ignored; it belongs ${top}`,

@@ -136,7 +136,6 @@ const commandLines: readonly (readonly [from: string, args: string, outcome: Out
     "nats.httpHost": "127.0.0.1",
   }],
   ["TLS by the scheme", "-ns tls://localhost:4222", { "streaming.natsServer": "tls://localhost:4222" }],
-  ["the folder of JetStream, mistaken for a debug flag", "-sd data", { "nats.storeDir": "data" }],
   ["a flag of older versions", "--ack_subs 2", "flag provided but not defined: -ack_subs"],
   ["a key of the file as a flag", "--max_payload 2097152", "flag provided but not defined: -max_payload"],
   ["a boolean with its value after a space", "-D false", 'unrecognized command: "false"'],
@@ -167,10 +166,6 @@ const commandLines: readonly (readonly [from: string, args: string, outcome: Out
     "nats.storeDir": "data",
     "streaming.store": "FILE",
     "streaming.dir": "own",
-  }],
-  ["JetStream, and nothing to be kept", "-js -sd data -store memory", {
-    "nats.jetstream": true,
-    "nats.storeDir": "data",
   }],
   ["the version", "--version", "nats-streaming-server version 0.25.6, nats-server: v2.9.24"],
 ];
@@ -452,7 +447,8 @@ sd: true`,
     args: "-c server.conf",
     file: `mqtt { port: 1883 }
 streaming { cluster_id: x }`,
-    outcome: "STREAM: Failed to start: no NATS Server object returned",
+    outcome:
+      "STREAM: Failed to start: mqtt requires JetStream, which stores its sessions: add -js, or a jetstream block",
   },
   "a database": {
     args: "-sc stan.conf",

@@ -43,6 +43,7 @@ export function effectiveOptions(options: Options, env: Environment): Options {
   becomeLeaf(effective);
   fillNats(effective.nats);
   fillStreaming(effective, env);
+  if (effective.process.restoreMode === true) isolate(effective.nats);
   return effective;
 }
 
@@ -58,6 +59,14 @@ function becomeLeaf({ streaming, nats }: Options): void {
   const tls = hasTls ? { tls: { ...emptyTls(), certFile, keyFile, caFile, insecure } } : {};
   nats.leafNodes.remotes.push({ ...emptyRemote(), ...tls, urls, credentials: streaming.credentials });
   streaming.natsServer = streaming.credentials = "";
+}
+
+/** A device or an origin would get acks for messages that a missing stream does not store, or that prevent its restore. */
+function isolate(nats: NatsOptions): void {
+  nats.declaredStreams = [];
+  nats.mqtt = mqttDefaults();
+  nats.webSocket.port = nats.leafNodes.port = 0;
+  nats.leafNodes.remotes = [];
 }
 
 function fillNats(nats: NatsOptions): void {

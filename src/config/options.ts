@@ -17,6 +17,8 @@ export interface ProcessOptions {
   streamingConfigFile: string;
   /** `-t`: warnings of the configuration are errors. The server starts all the same. */
   strict: boolean;
+  /** `-restore_mode`: nothing but a restore can put messages into the declared streams. */
+  restoreMode?: boolean;
   /** Security settings of the files that are ignored because a key is misspelled or misplaced. Absent: none. */
   securityErrors?: readonly string[];
 }

@@ -6,6 +6,7 @@
 import { ConfigMap, type Entry, type Node } from "./language/mod.ts";
 import { type KeyGroup, OPTION_ROWS, rowOfKey, UNSUPPORTED_NATS_KEYS } from "./rows/mod.ts";
 import { nestedGroupOf } from "./streaming_binder.ts";
+import { plainKey, similarKey } from "./similar_keys.ts";
 
 /** Keys that restrict access or protect data, wherever they belong. */
 const SECURITY_KEYS: readonly string[] = [
@@ -82,27 +83,6 @@ function securityKeyWithin({ value }: Node): string | undefined {
   return undefined;
 }
 
-/** Returns the closest security key: one edit away at most, or two for long keys. Case and separators do not count. */
 function securityKeyLike(key: string): string | undefined {
-  const plain = (name: string) => name.toLowerCase().replaceAll(/[-_. ]/g, "");
-  const typed = plain(key);
-  const near = SECURITY_KEYS.map((name) => ({ name, edits: editDistance(typed, plain(name)) }))
-    .filter(({ name, edits }) => edits <= (name.length >= 8 ? 2 : 1));
-  return SYNONYMS.get(typed) ?? near.sort((a, b) => a.edits - b.edits)[0]?.name;
-}
-
-/** Counts insertions, deletions, substitutions and swaps of neighbours (optimal string alignment). */
-function editDistance(a: string, b: string): number {
-  if (Math.abs(a.length - b.length) > 2) return Infinity;
-  const rows = [Array.from({ length: b.length + 1 }, (_, j) => j)];
-  for (let i = 1; i <= a.length; i++) {
-    const [above, row] = [rows[i - 1]!, [i]];
-    for (let j = 1; j <= b.length; j++) {
-      row[j] = Math.min(above[j]! + 1, row[j - 1]! + 1, above[j - 1]! + (a[i - 1] === b[j - 1] ? 0 : 1));
-      const isSwap = i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1];
-      if (isSwap) row[j] = Math.min(row[j]!, rows[i - 2]![j - 2]! + 1);
-    }
-    rows.push(row);
-  }
-  return rows[a.length]![b.length]!;
+  return SYNONYMS.get(plainKey(key)) ?? similarKey(key, SECURITY_KEYS);
 }

@@ -32,9 +32,29 @@ export function checkBeforeLogging({ streaming }: Options, stores: readonly Stor
 }
 
 /** Warns of an unused directory: the operator expects messages to survive a restart. */
-export function unusedFolder({ streaming: { store, dir } }: Options, stores: readonly StoreType[] = []): string[] {
-  if (dir === "" || !forgets(store, stores)) return [];
-  return [`messages are kept only in memory, not in ${JSON.stringify(dir)}: the option -store file is missing`];
+export function unusedFolder(
+  { streaming: { store, dir }, nats }: Options,
+  stores: readonly StoreType[] = [],
+): string[] {
+  if ((dir || nats.storeDir) === "" || !forgets(store, stores)) return [];
+  const cause = dir === "" && !nats.jetstream
+    ? "-sd needs -js, and -dir needs -store file"
+    : "the option -store file is missing";
+  return [`messages are kept only in memory, not in ${JSON.stringify(dir || nats.storeDir)}: ${cause}`];
+}
+
+/** Warns of MQTT wildcards in declared subjects: devices would get their acks while the stream stays empty. */
+export function topicFilters({ nats: { declaredStreams = [] } }: Options): string[] {
+  return declaredStreams.flatMap(({ label, config, consumers }) => {
+    const fields = [config, ...consumers.map((each) => each.config)] as readonly Record<string, unknown>[];
+    const subjects = fields.flatMap((each) => [each.subjects, each.filter_subject, each.filter_subjects].flat());
+    return subjects.filter((each) => typeof each === "string").filter((each) => /(^|[/.])(#$|\+([/.]|$))/.test(each))
+      .map((subject) => {
+        const meant = subject.split(/[/.]/).map((level) => level === "#" ? ">" : level === "+" ? "*" : level).join(".");
+        return `${label}: ${JSON.stringify(subject)} is an MQTT topic filter, which matches nothing as a subject: ` +
+          `write ${JSON.stringify(meant)}`;
+      });
+  });
 }
 
 /** Warns of an unused key: the operator expects messages to be encrypted. */
@@ -176,6 +196,12 @@ function checkTimeouts(cluster: Cluster): string | undefined {
 
 /** The embedded server's own checks. */
 function checkNats(streaming: StreamingOptions, nats: NatsOptions): StartRefusal | undefined {
+  if ((nats.mqtt?.port ?? 0) !== 0 && !nats.jetstream) {
+    return {
+      line:
+        "STREAM: Failed to start: mqtt requires JetStream, which stores its sessions: add -js, or a jetstream block",
+    };
+  }
   const hint = natsHint(nats);
   if (hint !== undefined) return { line: "STREAM: Failed to start: no NATS Server object returned", hint };
   const obstacle = nats.jetstream ? obstacleToJetStream(streaming, nats) : undefined;
@@ -301,7 +327,6 @@ function portLoginFault(name: string, nats: NatsOptions, { user, token, noAuthUs
 function mqttFault(nats: NatsOptions): string | undefined {
   if (nats.mqtt === undefined || nats.mqtt.port === 0) return undefined;
   const { domain } = nats.mqtt;
-  if (!nats.jetstream) return "mqtt requires JetStream, which stores its sessions: add -js, or a jetstream block";
   if (domain !== "" && domain !== nats.jetstreamDomain) {
     return `mqtt js_domain ${
       JSON.stringify(domain)

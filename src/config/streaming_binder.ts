@@ -19,6 +19,7 @@ import {
   type ValueKind,
 } from "./rows/mod.ts";
 import type { ChannelLimitsEntry, Options } from "./options.ts";
+import { keysOf, suggestionFor } from "./similar_keys.ts";
 import type { StoreType } from "./store_type.ts";
 
 /** Keys that distinguish a NATS `cluster` block from a streaming one in a file without a `streaming` block. */
@@ -78,7 +79,11 @@ class StreamingBinder {
   /** Warns of a key outside the streaming block, unless it is a NATS key or a variable. */
   outside(entry: Entry): void {
     if (entry.used || isNatsKey("streaming", entry.key)) return;
-    this.#ignored(entry, `option "${entry.key}"`, placeInStreaming(entry.key.toLowerCase()));
+    this.#ignored(
+      entry,
+      `option "${entry.key}"`,
+      placeInStreaming(entry.key.toLowerCase()) || suggestionFor(entry.key, keysOf((group) => group === "nats")),
+    );
   }
 
   #plain(row: OptionRow, entry: Entry): void {
@@ -144,7 +149,9 @@ class StreamingBinder {
 
   #unknown(group: KeyGroup, entry: Entry): void {
     if (entry.used || (this.#flat && isNatsKey(group, entry.key))) return;
-    this.#ignored(entry, `streaming option "${entry.key}"`, suggestion(group, entry.key));
+    const keys = keysOf((each) => each === group || (this.#flat && group === "streaming" && each === "nats"));
+    const meant = suggestionFor(entry.key, group === "streaming" ? [...keys, ...NESTED_GROUPS.keys()] : keys);
+    this.#ignored(entry, `streaming option "${entry.key}"`, suggestion(group, entry.key) || meant);
   }
 
   #ignored({ file, at }: Entry, what: string, remedy: string): void {

@@ -301,4 +301,6 @@ export interface ServerFlags {
   readonly sc?: string | undefined;
   /** Treat NATS configuration warnings and ignored security keys as errors, and start if there are none; requires `-c`. */
   readonly t?: boolean | undefined;
+  /** Start for a `restore`: without declared streams, MQTT, WebSocket and leaf connections. */
+  readonly restore_mode?: boolean | undefined;
 }

@@ -1,7 +1,10 @@
 /** `-check`: validates a configuration without opening a port or the store. */
-import { choiceOf, loadPlugins, loginWarnings, STORES } from "../compose/mod.ts";
+import { choiceOf, ineffectiveNats, loadDeclarationTrial, loadPlugins, loginWarnings, STORES } from "../compose/mod.ts";
 import { checkFiles, checkStart, type Options, type RunRequest } from "../config/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
+import { isCurrentRuntime, needsCurrentRuntime, systemFiles } from "../system/mod.ts";
+import { systemWith } from "./host.ts";
+import { settingsForCurrentRuntime } from "./runtime_needs.ts";
 
 /**
  * Returns the problems of a configuration, which include everything that a start would only warn of. `read` behaves like
@@ -15,13 +18,15 @@ export async function configurationProblems(
     ...stderr.split("\n").filter((line) => line !== ""),
     ...options.process.securityErrors ?? [],
     ...warnings,
+    ...isCurrentRuntime ? [] : settingsForCurrentRuntime(options).map((name) => needsCurrentRuntime(name).message),
     ...await refusalsOf(options, read),
   ];
 }
 
 /** Returns the warnings of settings that may be intended, and so do not fail the check. */
 export function configurationWarnings({ options: { nats, streaming } }: RunRequest): string[] {
-  return streaming.natsServer === "" ? loginWarnings(nats).map((warning) => `warning: ${warning}`) : [];
+  const warnings = streaming.natsServer === "" ? [...ineffectiveNats(nats), ...loginWarnings(nats)] : [];
+  return warnings.map((warning) => `warning: ${warning}`);
 }
 
 async function refusalsOf(options: Options, read: (path: string) => string): Promise<string[]> {
@@ -34,9 +39,12 @@ async function refusalsOf(options: Options, read: (path: string) => string): Pro
   const registry = await loadPlugins(choice);
   try {
     registry.get("journal", choice.journal).check(options);
-    return [];
   } catch (error) {
     if (!(error instanceof StartFailed)) throw error;
     return [error.message];
   }
+  if (!options.nats.jetstream || (options.nats.declaredStreams ?? []).length === 0) return [];
+  const { refusedDeclarations } = await loadDeclarationTrial();
+  const system = systemWith(systemFiles());
+  return await refusedDeclarations(options, system).finally(() => system.passwords.close());
 }

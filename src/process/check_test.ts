@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { STORES } from "../compose/mod.ts";
+import { defaultOptions, type NatsTlsOptions } from "../config/mod.ts";
 import { parseCommandLine } from "../config/with_files.ts";
 import { configurationProblems } from "./check.ts";
+import { settingsForCurrentRuntime } from "./runtime_needs.ts";
 
 /** Returns what `-check` reports for a file and further flags. */
 async function check(text: string, ...flags: string[]): Promise<string> {
@@ -38,4 +40,68 @@ Deno.test("-check reports what stops a start, and what a start only warns of", a
 Deno.test("-t still starts the server", () => {
   const parsed = parseCommandLine(["-t", "-c", "x.conf"], { read: () => "port: 4222", env: () => undefined });
   assert.ok(parsed.kind === "run" && parsed.isCheck === undefined);
+});
+
+const declaring = (streams: string, limits = "") => `jetstream { store_dir: d, ${limits}\nstreams { ${streams} } }`;
+
+Deno.test("-check reports the declarations that a new server would refuse", async () => {
+  const [limit, large] = ["max_file_store: 3GB", "A { max_bytes: 2GB }"];
+  assert.equal(await check(declaring(large, limit)), "");
+  assert.match(
+    await check(declaring(`${large}, B { max_bytes: 2GB }`, limit)),
+    /^.*stream "B".*insufficient storage.*$/,
+  );
+  assert.match(await check(declaring("A { num_replicas: 3 }")), /stream "A".*replicas/);
+  assert.match(await check(declaring("A { retention: workqueue, consumers { x {}, y {} } }")), /consumer "y"/);
+  const accounts = "accounts { APP { jetstream { max_streams: 1 }, users: [{ user: u, password: p }] } }\n";
+  assert.match(await check(accounts + declaring("A {}, B {}")), /^.*stream "B".*maximum number of streams.*$/);
+  const cluster = 'streaming { cluster { node_id: a, peers: ["b", "c"] } }\n';
+  assert.equal(await check(cluster + declaring("A { num_replicas: 3, consumers { x { num_replicas: 3 } } }")), "");
+});
+
+Deno.test("-check reports MQTT topic filters that are given as subjects", async () => {
+  assert.match(await check(declaring('A { subjects: ["sensors/+/heat/#"] }')), /write "sensors\.\*\.heat\.>"/);
+  assert.match(await check(declaring('A { subjects: ["a.>"], consumers { x { filter_subject: "a.#" } } }')), /"a\.>"/);
+  assert.equal(await check(declaring('A { subjects: ["c#.a/b", "c++.>"] }')), "");
+});
+
+Deno.test("-check suggests the key that was meant", async () => {
+  const cases = {
+    "prot: 1": "port",
+    "jetsream {}\nstreaming { id: a }": "jetstream",
+    "jetstream { stor_dir: d }": "store_dir",
+    "streaming { store_limits { max_msg: 1 } }": "max_msgs",
+    "tls { certfile: a }": "cert_file",
+    "jetstream { buckets { b { histroy: 2 } } }": "history",
+    [declaring("A { max_byte: 1 }")]: "max_bytes",
+    [declaring('A { consumers { x { ackwait: "1s" } } }')]: "ack_wait",
+  };
+  for (const [text, key] of Object.entries(cases)) assert.match(await check(text), new RegExp(`did you mean "${key}"`));
+  assert.doesNotMatch(await check("jetstream { colour: 1 }"), /did you mean/);
+});
+
+Deno.test("-check reports flags that need -js", async () => {
+  assert.match(await check("port: 4222", "-sd", "data"), /only in memory, not in "data": -sd needs -js/);
+  assert.match(await check("jetstream { store_dir: data }", "-store", "memory"), /only in memory, not in "data"/);
+  assert.match(await check("port: 4222", "-mqtt", "1883"), /^mqtt requires JetStream[^\n]*$/);
+});
+
+Deno.test("the settings that an older runtime lacks are named", () => {
+  const options = defaultOptions();
+  const { nats } = options;
+  nats.tls = nats.cluster.tls = { verify: false } as NatsTlsOptions;
+  assert.deepEqual(settingsForCurrentRuntime(options), []);
+  [nats.tls.verify, nats.cluster.port] = [true, 6222];
+  assert.deepEqual(settingsForCurrentRuntime(options), ['"verify" of "tls"', '"tls" of "cluster"']);
+});
+
+Deno.test("-restore_mode leaves out whatever could fill a declared stream", () => {
+  const text = `${declaring("A {}")}
+    mqtt { port: 1883 }, websocket { port: 80, no_tls: true }
+    leafnodes { port: 7422, remotes: [{ url: "nats-leaf://hub" }] }`;
+  const parsed = parseCommandLine(["-c", "x.conf", "-restore_mode"], { read: () => text, env: () => undefined });
+  assert.ok(parsed.kind === "run");
+  const { declaredStreams, mqtt, webSocket, leafNodes: { port, remotes } } = parsed.options.nats;
+  assert.deepEqual([declaredStreams, mqtt?.port, webSocket.port, port, remotes], [[], 0, 0, 0, []]);
+  assert.match(parsed.warnings.join(), /start the server without this flag/);
 });

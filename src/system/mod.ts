@@ -26,3 +26,4 @@ export { startOwnProgram } from "./own_program.ts";
 export { endWithWrapper } from "./wrapper_process.ts";
 export { platformProtections, type Protections } from "./protections.ts";
 export { promoteStartupObjects, returnIdleMemory } from "./idle_memory.ts";
+export { isCurrentRuntime, needsCurrentRuntime } from "./runtime_version.ts";

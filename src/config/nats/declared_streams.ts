@@ -8,6 +8,7 @@ import {
 } from "../../protocol/jetstream/mod.ts";
 import { overlap } from "../../protocol/subjects.ts";
 import { ConfigDate, ConfigError, ConfigMap, type Entry, type Node, parseDuration } from "../language/mod.ts";
+import { suggestionFor } from "../similar_keys.ts";
 import type { NatsProblems } from "./problems.ts";
 
 /** The fields that the API takes in nanoseconds. */
@@ -17,6 +18,16 @@ const DURATIONS: ReadonlySet<string> = new Set([
 ]);
 /** The size of the cluster is unknown here; the server checks the replica count when it applies the declaration. */
 const ANY_CLUSTER = { replicas: Infinity, isClustered: true };
+/** The common fields, which are suggested for a misspelled one. */
+const STREAM_FIELDS = [
+  ...["subjects", "description", "retention", "storage", "discard", "num_replicas", "consumers", "sources", "mirror"],
+  ...["max_age", "max_bytes", "max_msgs", "max_msg_size", "max_msgs_per_subject", "max_consumers", "duplicate_window"],
+  ...["compression", "republish", "subject_transform", "allow_direct", "allow_msg_ttl", "deny_delete", "deny_purge"],
+];
+const CONSUMER_FIELDS = [
+  ...["filter_subject", "filter_subjects", "description", "deliver_policy", "deliver_subject", "deliver_group"],
+  ...["ack_policy", "ack_wait", "backoff", "max_deliver", "max_ack_pending", "max_waiting", "inactive_threshold"],
+];
 const HISTORY_MAX = 64;
 
 type Fields = Record<string, unknown>;
@@ -42,7 +53,7 @@ export function readDeclaredStreams(sections: ReadonlyMap<string, Entry>, proble
       const label = `${noun} ${JSON.stringify(entry.key)}`;
       attempt(entry, label, problems, () => {
         const request = streamOf(entry.key, fieldsOf(entry, "name"));
-        const config = accepted(readStreamConfig(request, ANY_CLUSTER));
+        const config = accepted(readStreamConfig(request, ANY_CLUSTER), STREAM_FIELDS);
         const rival = found.find((other) => clashes(config, other.config));
         if (rival !== undefined) throw new ConfigError(`its name or subjects overlap with ${rival.declared.label}`);
         const consumers = readConsumers((entry.value as ConfigMap).find("consumers"), config, problems);
@@ -62,7 +73,7 @@ function readConsumers(
     attempt(entry, `consumer ${JSON.stringify(entry.key)}`, problems, () => {
       // The API's default is "none", which loses messages; the clients' default is "explicit".
       const config = { ack_policy: "explicit", ...fieldsOf(entry, "name", "durable_name"), durable_name: entry.key };
-      accepted(readConsumerConfig(config, stream, true));
+      accepted(readConsumerConfig(config, stream, true), CONSUMER_FIELDS);
       return { name: entry.key, config };
     }) ?? []
   );
@@ -92,11 +103,14 @@ function objectStream(bucket: string, fields: Fields): ReturnType<Kind["streamOf
 }
 
 const COMMON_FIELDS = ["description", "max_bytes", "storage", "num_replicas", "placement", "metadata"];
+const BUCKET_FIELDS = ["history", "ttl", "compression", "max_value_size", "limit_marker_ttl", "republish"];
 
 function commonStream(bucket: string, { ttl = 0, compression = false, ...rest }: Fields): ApiConfig {
   if (!/^[\w-]+$/.test(bucket)) throw new ConfigError("the name may contain only letters, digits, - and _");
   const unknown = Object.keys(rest).find((field) => !COMMON_FIELDS.includes(field));
-  if (unknown !== undefined) throw new ConfigError(`unknown field "${unknown}"`);
+  if (unknown !== undefined) {
+    throw new ConfigError(`unknown field "${unknown}"${suggestionFor(unknown, [...COMMON_FIELDS, ...BUCKET_FIELDS])}`);
+  }
   if (typeof compression !== "boolean") throw new ConfigError("compression must be true or false");
   const stream = { ...rest, max_age: ttl, discard: "new", allow_rollup_hdrs: true, allow_direct: true };
   return compression ? { ...stream, compression: "s2" } : stream;
@@ -148,9 +162,10 @@ function durationOf(key: string, value: unknown): number {
   throw new ConfigError(`${key} must be a duration in quotes, such as "30s", "10m" or "24h"`);
 }
 
-function accepted<T extends object>(result: T | ApiError): T {
-  if ("err_code" in result) throw new ConfigError(result.description);
-  return result;
+function accepted<T extends object>(result: T | ApiError, fields: readonly string[]): T {
+  if (!("err_code" in result)) return result;
+  const [, unknown] = /option "(.*)"$/.exec(result.description) ?? [];
+  throw new ConfigError(result.description + (unknown === undefined ? "" : suggestionFor(unknown, fields)));
 }
 
 function attempt<T>(entry: Entry, label: string, problems: NatsProblems, read: () => T): T | undefined {

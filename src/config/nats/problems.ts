@@ -1,5 +1,6 @@
 /** Collects the errors and warnings of the NATS part of a file, each with its position. */
 import { type Entry, natsKind, type Node, withoutLogins } from "../language/mod.ts";
+import { keysOf, suggestionFor } from "../similar_keys.ts";
 
 /** Strings that would have the expected type without their quotes. */
 const QUOTED: ReadonlyMap<string, RegExp> = new Map([
@@ -21,7 +22,7 @@ export class NatsProblems {
 
   /** Unknown keys of blocks are errors, unless a variable refers to them. */
   unknownField(entry: Entry): void {
-    if (!entry.used) this.error(entry, `unknown field "${entry.key}"`);
+    if (!entry.used) this.error(entry, `unknown field "${entry.key}"${suggestionFor(entry.key, natsKeys())}`);
   }
 
   wrongType(at: Node, want: string, value: Node = at): undefined {
@@ -48,6 +49,10 @@ export class NatsProblems {
   text(): string {
     return withoutLogins([...this.warnings, ...this.errors].map((line) => `${line}\n`).join(""));
   }
+}
+
+function natsKeys(): string[] {
+  return keysOf((group) => group.startsWith("nats"));
 }
 
 function placeOf(node: Node): string {

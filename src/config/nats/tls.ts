@@ -8,6 +8,7 @@ import {
   type Node,
   parseDuration,
 } from "../language/mod.ts";
+import { keysOf, suggestionFor } from "../similar_keys.ts";
 import type { NatsProblems } from "./problems.ts";
 import type { NatsTlsOptions } from "../nats_options.ts";
 import { canonicalKey } from "../rows/mod.ts";
@@ -130,7 +131,9 @@ function readSetting(tls: NatsTlsOptions, entry: Entry, routes: boolean): Fault 
       if (CERTIFICATE_STORE_KEYS.includes(entry.key.toLowerCase())) {
         return fault(`"${entry.key}" is not supported by this server: ${WITHOUT_STORE}`);
       }
-      return fault(`unknown field ["${entry.key}"]`);
+      return fault(
+        `unknown field ["${entry.key}"]${suggestionFor(entry.key, keysOf((group) => group === "nats.tls"))}`,
+      );
   }
 }
 

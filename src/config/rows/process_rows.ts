@@ -26,6 +26,13 @@ export const processRows: readonly OptionRow[] = [
   },
   {
     kind: "bool",
+    flags: ["restore_mode"],
+    help: "Start for a `restore`: without declared streams, MQTT, WebSocket and leaf connections",
+    section: "Common Options",
+    defaultText: "false",
+  },
+  {
+    kind: "bool",
     section: "Common Options",
     flags: ["check"],
     help: "Validate the flags and the configuration file, and exit; any warning is an error",

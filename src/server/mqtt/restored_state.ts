@@ -143,7 +143,9 @@ class Merge {
     for (let sequence = body + 1; sequence <= Math.min(body + count, this.#backup.next - 1); sequence++) {
       const session = this.#owners.get(this.#backup.index.subjectAt(sequence)?.name ?? "");
       const entry = session && (await this.#backup.read<Entry>(sequence))?.fields;
-      if (session && entry) recipients.push({ ...entry, session, group: parseFilter(entry.shared)?.group ?? "" });
+      if (session === undefined || entry === undefined) continue;
+      const group = parseFilter(entry.shared)?.group ?? "";
+      recipients.push({ ...entry, identifiers: [...entry.identifiers], session, group });
     }
     return recipients;
   }

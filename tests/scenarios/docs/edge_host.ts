@@ -1,4 +1,4 @@
-/** Follows docs/edge.md, and then puts the shop through the outages that the page describes. */
+/** Follows docs/edge.md, and then puts the shop through the outages and the losses that the page describes. */
 import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
@@ -20,21 +20,52 @@ export function edgeHostWalkthrough() {
     await reader.type(blocksOf("docs/production.md").find(({ section }) => section === "Certificates")!.text);
     reader.copyToHosts("ca.pem", "cert.pem", "key.pem");
   };
-  const end = async (reader: Reader) => {
+  let orders: string[] = [];
+  const outages = async (reader: Reader) => {
     await assertForwarded(reader, ["one book"]);
     assert.deepEqual(new Set(proxy.targets), new Set([`127.0.0.1:${reader.port(8443, "host1")}`]));
     await assertPermissions(reader);
-    const orders = ["one book", ...await publishThroughOutage(reader, proxy)];
+    orders = ["one book", ...await publishThroughOutage(reader, proxy)];
     await assertForwarded(reader, orders);
 
     await reader.stop(({ store }) => store.startsWith("host1/"));
     await using till = await connectTill(reader);
     await jetstream(till).publish("orders.new", "while the hub is down");
     await start(reader, "The hub");
-    await assertForwarded(reader, [...orders, "while the hub is down"]);
+    orders.push("while the hub is down");
+    await assertForwarded(reader, orders);
   };
-  const sections = ["The hub", "The edge host", "The application"];
-  return { page: PAGE, sections, hosts: ["host1", "host2"], setUp, end };
+  const order = async (reader: Reader, text: string) => {
+    await using till = await connectTill(reader);
+    await jetstream(till).publish("orders.new", text);
+    orders.push(text);
+  };
+  const loseHub = async (reader: Reader) => {
+    await outages(reader);
+    await reader.type("nats-streaming-server backup hub.backup -c hub.conf", "host1");
+    await reader.lose("host1/data/streaming");
+    await order(reader, "while the hub is rebuilt");
+  };
+  const replaceEdge = async (reader: Reader) => {
+    await assertForwarded(reader, orders);
+    await reader.lose("host2/data/streaming");
+    await start(reader, "The edge host");
+    await order(reader, "from the new edge host");
+    await assertForwarded(reader, orders);
+  };
+  const end = async (reader: Reader) => {
+    await order(reader, "after the reset");
+    await assertForwarded(reader, orders);
+  };
+  return {
+    page: PAGE,
+    sections: ["The hub", "The edge host", "The application", "Recovery"],
+    hosts: ["host1", "host2"],
+    setUp,
+    begin: { Recovery: loseHub },
+    before: { "nats-streaming-server source reset": replaceEdge },
+    end,
+  };
 }
 
 /** Cuts the line and kills the shop while the till publishes. Returns the orders, all of them acknowledged. */

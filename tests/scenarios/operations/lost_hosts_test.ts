@@ -14,7 +14,19 @@ async function collecting(site: MqttSite) {
   return { hub, edge };
 }
 
-siteTest("a rebuilt hub replaces its predecessor's consumer", { config: HUB }, async (site) => {
+/** Starts a further server that reaches the edge host through the hub, and collects from it too. */
+async function otherCollector(site: MqttSite, domain: string) {
+  const config = `jetstream { store_dir: "/data", domain: "${domain}" }, streaming { id: other }
+    leafnodes { remotes: [{ url: "nats-leaf://shop:right@10.1.0.1:7422" }] }`;
+  const other = await site.startOther("other", config);
+  await ask(other, "$JS.API.STREAM.CREATE.ALL", ALL);
+  await site.sleep(RECONNECT);
+  return other;
+}
+
+const IN_DOMAIN = { config: `${HUB}\njetstream { store_dir: "/data", domain: hub }` };
+
+siteTest("a rebuilt hub collects, and deletes its predecessor's consumer", IN_DOMAIN, async (site) => {
   const { hub, edge } = await collecting(site);
   await replaceDisk(hub);
   await order(edge, "de");
@@ -23,30 +35,23 @@ siteTest("a rebuilt hub replaces its predecessor's consumer", { config: HUB }, a
   assert.equal(await payloadsOf(hub, "ALL"), "de");
   assert.equal(await payloadsOf(edge, "OUTBOX"), "");
   assert.equal(hub.log.count(/deleted consumer JS_SRC_\w+ of "OUTBOX"/), 1);
-  assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
+  for (const node of [hub, edge]) assert.deepEqual((await admin(node, "doctor.info")).findings, []);
 });
 
-siteTest("a stream of another name does not take the work queue of an absent hub", { config: HUB }, async (site) => {
-  const { hub, edge } = await collecting(site);
-  await replaceDisk(hub);
-  await order(edge, "de");
-  await ask(hub, "$JS.API.STREAM.CREATE.OTHER", { ...ALL, name: "OTHER" });
-  await site.sleep(2 * RECONNECT);
-  assert.equal(await payloadsOf(edge, "OUTBOX"), "de");
-  assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /nats consumer rm/);
-});
-
-siteTest("a stream of the same name does not take the work queue of a live one", { config: HUB }, async (site) => {
-  const { hub, edge } = await collecting(site);
-  const remote = `leafnodes { remotes: [{ url: "nats-leaf://shop:right@10.1.0.1:7422" }] }\nstreaming { id: rival }`;
-  const rival = await site.startOther("rival", remote);
-  await ask(rival, "$JS.API.STREAM.CREATE.ALL", ALL);
-  await site.sleep(2 * RECONNECT);
-  assert.match((await admin(rival, "doctor.info")).findings[0].cause, /workqueue/);
-  await order(edge, "d");
-  await site.sleep(1_000);
-  assert.equal(await payloadsOf(hub, "ALL"), "abcd");
-});
+for (const [domain, options] of [["other", IN_DOMAIN], ["", { config: HUB }]] as const) {
+  siteTest(`an absent stream of the same name in the domain "${domain}" keeps its messages`, options, async (site) => {
+    const { hub, edge } = await collecting(site);
+    const other = await otherCollector(site, domain);
+    other.kill();
+    await order(edge, "de");
+    await hub.restart();
+    await site.sleep(RECONNECT);
+    assert.match((await admin(edge, "doctor.info")).findings[0].remedy, /"nats consumer rm"/);
+    await replaceDisk(other, other.files);
+    await site.sleep(RECONNECT);
+    assert.equal(await payloadsOf(other, "ALL"), "de");
+  });
+}
 
 siteTest("the hub follows a replaced edge host by itself", { config: HUB }, async (site) => {
   const { hub, edge } = await collecting(site);
@@ -55,6 +60,25 @@ siteTest("the hub follows a replaced edge host by itself", { config: HUB }, asyn
   await order(edge, "de");
   await site.sleep(RECONNECT);
   assert.equal(await payloadsOf(hub, "ALL"), "abcde");
+});
+
+siteTest("a replaced edge host whose clock is behind needs one command", { config: HUB }, async (site) => {
+  const { hub, edge } = await collecting(site);
+  edge.setClockError(-3_600_000_000_000n);
+  await replaceDisk(edge);
+  await createOutbox(edge);
+  await order(edge, "de");
+  await site.sleep(RECONNECT);
+  assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /"source reset"/);
+  const request = { stream: "ALL", source: "OUTBOX", id: "once" };
+  assert.match((await admin(hub, "source.reset", { ...request, domain: "other" })).error, /has no source "OUTBOX" at/);
+  assert.equal((await admin(hub, "source.reset", request)).error, undefined);
+  await site.sleep(RECONNECT);
+  assert.equal(await payloadsOf(hub, "ALL"), "abcde");
+  assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
+  edge.kill();
+  assert.equal((await admin(hub, "source.reset", request)).error, undefined, "a repeated request has no effect");
+  assert.match((await admin(hub, "source.reset", { ...request, id: "again" })).error, /origin does not reply/);
 });
 
 siteTest("an edge host that returns with an older disk loses no new message", { config: HUB }, async (site) => {

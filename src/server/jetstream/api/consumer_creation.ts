@@ -135,7 +135,7 @@ async function withHistory(
   const reply = await create();
   return reply === undefined || isApiError(reply)
     ? reply
-    : { ...reply, stream_history: { since: apiTime(since), first_seq: first } };
+    : { ...reply, stream_history: { since: apiTime(since), first_seq: first, last_seq: channel.last } };
 }
 
 /** Handles a mirror or source that connects to an interest stream or a work queue. */

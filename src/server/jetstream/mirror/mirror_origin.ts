@@ -24,14 +24,12 @@ import {
   type Reply,
 } from "./mirror_protocol.ts";
 import { isRecreated } from "./origin_history.ts";
-import { isQueueConflict, predecessorIn, TAKEOVER_DELAY } from "./predecessors.ts";
+import { Predecessors } from "./predecessors.ts";
 
 /** The time that an origin has to handle a request, without the time on the link. */
 const TIMEOUT: Millis = 5_000;
 /** For a request whose failure does not stop the copy. */
 const CHECK_TIMEOUT: Millis = 2_000;
-/** The consumers of an origin that are searched for a predecessor. */
-const CONSUMERS_MAX = 100_000;
 const NO_MESSAGE_FOUND = 10037;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -86,13 +84,16 @@ export class OriginApi {
   /** Which of the {@link createSubjects} is tried first. */
   #form = 0;
   #roundTrip: Millis = 0;
-  /** The predecessor that every attempt has found without a reader, and since when. */
-  #idle: { readonly name: string; readonly since: Millis } | undefined;
+  readonly predecessors: Predecessors;
 
   constructor(deps: OriginDependencies, origin: StreamSource, identity: ConsumerIdentity) {
     this.#deps = deps;
     this.#origin = origin;
     this.#identity = identity;
+    const request = async (subject: string, body?: object) =>
+      parsed(subject, await deps.bus.request(subject, payloadOf(body), TIMEOUT));
+    const own = { clock: deps.clock, request, deleted: deps.replaced };
+    this.predecessors = new Predecessors(own, origin, identity.name, identity.metadata);
   }
 
   /** Creates or resets a consumer whose next delivery has the consumer sequence 1. */
@@ -119,44 +120,14 @@ export class OriginApi {
 
   async #createAfter({ position, wasRestarted }: CopyProgress, inbox: string): Promise<OriginConsumer | ApiError> {
     const request = { ...this.#identity, origin: this.#origin, position, wasRestarted, inbox, sourcing: true };
-    let named = await this.#create(request);
-    if (!("err_code" in named) || !isQueueConflict(named)) this.#idle = undefined;
-    else if (await this.#removePredecessor()) named = await this.#create(request);
+    const named = await this.#create(request);
+    if ("err_code" in named) this.predecessors.refused(named);
+    else if (named.isDurable) this.predecessors.connected();
     if (!("err_code" in named)) {
       return named.isDurable || named.number === 0 ? named : this.#create({ ...request, name: undefined });
     }
     if (rejectsSourcing(named)) return this.#create({ ...request, name: undefined, sourcing: false });
     return isNameConflict(named) ? this.#create({ ...request, name: undefined }) : named;
-  }
-
-  /** Returns whether it has removed one. A work queue keeps the messages of a consumer that is deleted. */
-  async #removePredecessor(): Promise<boolean> {
-    const name = await this.#findPredecessor();
-    const now = this.#deps.clock.now();
-    if (name !== this.#idle?.name) this.#idle = name === undefined ? undefined : { name, since: now };
-    if (this.#idle === undefined || now - this.#idle.since < TAKEOVER_DELAY) return false;
-    const reply = await this.#request(`${apiSubject(this.#origin, "CONSUMER.DELETE")}.${this.#idle.name}`);
-    if (errorIn(reply) !== undefined) return false;
-    this.#deps.replaced(this.#idle.name);
-    return true;
-  }
-
-  async #findPredecessor(): Promise<string | undefined> {
-    const filters = originFilters(this.#origin);
-    for (let offset = 0; offset < CONSUMERS_MAX;) {
-      const { consumers, total } = await this.#request(
-        apiSubject(this.#origin, "CONSUMER.LIST"),
-        { offset },
-        CHECK_TIMEOUT,
-      );
-      if (!Array.isArray(consumers) || consumers.length === 0) break;
-      for (const info of consumers) {
-        const name = predecessorIn(objectIn(info), this.#identity.metadata, filters);
-        if (name !== undefined) return name;
-      }
-      if ((offset += consumers.length) >= countIn(total)) break;
-    }
-    return undefined;
   }
 
   /** Returns whether the origin has decided: the consumer is gone, or it cannot be deleted. */

@@ -240,6 +240,12 @@ export class MirrorReader {
     });
   }
 
+  /** Stops permanently. */
+  close(): void {
+    this.stop();
+    this.#api.predecessors.stop();
+  }
+
   stop(): void {
     this.#epoch++;
     this.#timer?.();
@@ -269,7 +275,7 @@ export class MirrorReader {
    */
   retire(done: () => void): void {
     const isEphemeral = this.#session?.consumer.isDurable === false;
-    this.stop();
+    this.close();
     if (isEphemeral || this.#origin.consumer !== undefined || !this.#isAddressable) done();
     else this.#throttled(() => this.#deleteConsumer(done));
   }

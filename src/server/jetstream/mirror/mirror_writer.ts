@@ -98,7 +98,7 @@ export class MirrorWriter implements MessageSink {
 
   stop(): void {
     this.#isStopped = true;
-    this.#reader.stop();
+    this.#reader.close();
   }
 
   /** Stops, and deletes the consumer on the origin. */

@@ -1,36 +1,118 @@
 /**
- * Finds the consumer that an earlier stream of the same name has left on a work queue. After the loss of its disk, a server
- * creates its streams again, and their consumers have new names. The old one would exclude them for ever.
+ * Deletes the durable consumer that an earlier stream of the same name has left on the origin. After the loss of its disk, a
+ * server creates its streams again, and their consumers have new names. The old one would retain every message for ever.
  */
-import { type ApiError, ApiErrors } from "../../../protocol/jetstream/mod.ts";
+import type { Cancel, Clock } from "../../../ports/clock.ts";
+import { type ApiError, ApiErrors, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import { type ConsumerRequest, objectIn, type Reply } from "./mirror_protocol.ts";
+import {
+  apiSubject,
+  type ConsumerRequest,
+  countIn,
+  errorIn,
+  objectIn,
+  originFilters,
+  type Reply,
+} from "./mirror_protocol.ts";
 
 /** Longer than a live stream waits between two attempts to connect. */
-export const TAKEOVER_DELAY: Millis = 12_000;
+const IDLE_TIME: Millis = 12_000;
+/** The consumers of an origin that are searched. */
+const CONSUMERS_MAX = 100_000;
 
-export function isQueueConflict({ err_code: code }: ApiError): boolean {
-  return code === ApiErrors.consumerWorkQueueUnfiltered.err_code ||
-    code === ApiErrors.consumerWorkQueueNotUnique.err_code;
+export interface PredecessorDependencies {
+  readonly clock: Clock;
+  request(subject: string, body?: object): Promise<Reply>;
+  deleted(consumer: string): void;
 }
 
-/**
- * Returns the name of the consumer, if it was made for this stream name, domain and filters, and nothing reads from it.
- * `info` is an entry of the origin's consumer list.
- */
-export function predecessorIn(
-  info: Reply,
-  metadata: ConsumerRequest["metadata"],
-  filters: readonly string[],
-): string | undefined {
-  const config = objectIn(info.config);
-  const theirs = objectIn(config.metadata);
-  const keys = Object.keys(theirs).filter((key) => /^_nats\.(src|mirror)\.(stream|domain)$/.test(key));
-  const isSameStream = keys.length === Object.keys(metadata).length &&
-    keys.every((key) => theirs[key] === metadata[key]);
-  const theirFilters = config.filter_subjects ?? (config.filter_subject ? [config.filter_subject] : []);
-  const isMatch = isSameStream && JSON.stringify(theirFilters) === JSON.stringify(filters) &&
-    config.sourcing === true && info.push_bound !== true;
-  // The name becomes a token of a subject.
-  return isMatch && typeof info.name === "string" && /^JS_[\w-]+$/.test(info.name) ? info.name : undefined;
+export class Predecessors {
+  readonly #deps: PredecessorDependencies;
+  readonly #origin: StreamSource;
+  readonly #name: string;
+  readonly #metadata: ConsumerRequest["metadata"];
+  #cancel: Cancel | undefined;
+  /** Identifies the search in progress. */
+  #search: object | undefined;
+  #isDone = false;
+
+  /** `name` and `metadata` are those of this stream's own consumer. */
+  constructor(
+    deps: PredecessorDependencies,
+    origin: StreamSource,
+    name: string,
+    metadata: ConsumerRequest["metadata"],
+  ) {
+    this.#deps = deps;
+    this.#origin = origin;
+    this.#name = name;
+    this.#metadata = metadata;
+  }
+
+  /**
+   * The origin has created this stream's durable consumer. A predecessor's messages are lost with it, so its name must
+   * identify it: without a domain, another server may have a stream of the same name.
+   */
+  connected(): void {
+    const hasDomain = Object.keys(this.#metadata).some((key) => key.endsWith(".domain"));
+    if (hasDomain && !this.#isDone && /^\$JS\.[^.]+\.API$/.test(this.#origin.external?.api ?? "")) this.#begin();
+  }
+
+  /** A work queue that admits one consumer keeps the messages of a deleted one. */
+  refused({ err_code: code }: ApiError): void {
+    const { consumerWorkQueueUnfiltered: unfiltered, consumerWorkQueueNotUnique: notUnique } = ApiErrors;
+    if (code === unfiltered.err_code || code === notUnique.err_code) this.#begin();
+    else this.stop();
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#search = undefined;
+  }
+
+  #begin(): void {
+    if (this.#search !== undefined) return;
+    const search = this.#search = {};
+    void this.#run(() => this.#search === search).then(() => this.#search === search && this.stop());
+  }
+
+  async #run(isCurrent: () => boolean): Promise<void> {
+    const { clock, request, deleted } = this.#deps;
+    const before = await this.#findIdle();
+    this.#isDone = before?.length === 0;
+    if (!isCurrent() || before === undefined || this.#isDone) return;
+    await new Promise<void>((resolve) => this.#cancel = clock.wakeAt(clock.now() + IDLE_TIME, resolve));
+    for (const name of await this.#findIdle() ?? []) {
+      if (!isCurrent() || !before.includes(name)) continue;
+      const reply = await request(`${apiSubject(this.#origin, "CONSUMER.DELETE")}.${name}`);
+      if (errorIn(reply) === undefined) deleted(name);
+    }
+  }
+
+  /** Returns `undefined` if the origin does not list its consumers. */
+  async #findIdle(): Promise<string[] | undefined> {
+    const names: string[] = [];
+    for (let offset = 0; offset < CONSUMERS_MAX;) {
+      const reply = await this.#deps.request(apiSubject(this.#origin, "CONSUMER.LIST"), { offset });
+      if (errorIn(reply) !== undefined) return undefined;
+      const consumers: readonly unknown[] = Array.isArray(reply.consumers) ? reply.consumers : [];
+      for (const info of consumers.map(objectIn)) if (this.#isIdle(info)) names.push(String(info.name));
+      if (consumers.length === 0 || (offset += consumers.length) >= countIn(reply.total)) break;
+    }
+    return names;
+  }
+
+  /** Whether the consumer was made for this stream name, domain and filters, and nothing reads from it. */
+  #isIdle({ name, config: given, push_bound: isBound }: Reply): boolean {
+    const config = objectIn(given);
+    const theirs = Object.entries(objectIn(config.metadata)).filter(([key]) =>
+      /^_nats\.\w+\.(stream|domain)$/.test(key)
+    );
+    const isSameStream = theirs.length === Object.keys(this.#metadata).length &&
+      theirs.every(([key, value]) => value === this.#metadata[key]);
+    const filters = config.filter_subjects ?? (config.filter_subject ? [config.filter_subject] : []);
+    // The name becomes a token of a subject.
+    return isSameStream && JSON.stringify(filters) === JSON.stringify(originFilters(this.#origin)) &&
+      config.sourcing === true && isBound !== true && name !== this.#name && /^JS_[\w-]+$/.test(String(name));
+  }
 }
