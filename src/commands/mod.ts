@@ -24,6 +24,8 @@ const commands: ReadonlyMap<string, () => Promise<Command>> = new Map<string, ()
   ["cluster", async () => (await import("./operator/mod.ts")).cluster],
   ["client", async () => (await import("./operator/mod.ts")).client],
   ["source", async () => (await import("./operator/mod.ts")).source],
+  ["session", async () => (await import("./operator/mod.ts")).session],
+  ["retained", async () => (await import("./operator/mod.ts")).retained],
   ["bench", async () => (await import("./operator/mod.ts")).bench],
   ["jetstream", async () => (await import("./operator/mod.ts")).jetstream],
   ["completion", async () => (await import("./completion.ts")).completionOf(loadAll)],

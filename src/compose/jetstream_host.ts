@@ -1,5 +1,5 @@
 /** What runs around JetStream in one server: loading it, the declared streams, and the watch for a second JetStream. */
-import type { NatsOptions } from "../config/mod.ts";
+import { type NatsOptions, RELEASE } from "../config/mod.ts";
 import type { Nuid } from "../protocol/nuid.ts";
 import { accountMemory } from "../protocol/buffer_sizes.ts";
 import type { ServerDependencies, StartupProblem } from "../server/mod.ts";
@@ -127,5 +127,5 @@ async function loadBroker(
 ): Promise<Pick<ServerDependencies, "mqtt">> {
   if (host === undefined || accounts === undefined) return {};
   const { Broker } = await import("../server/mqtt/mod.ts");
-  return { mqtt: (deps) => new Broker({ ...deps, host, accounts }) };
+  return { mqtt: (deps) => new Broker({ ...deps, host, accounts, release: RELEASE }) };
 }

@@ -26,6 +26,8 @@ export interface NodeLink {
   readonly node: string;
   /** Whether messages with QoS 0 should be dropped instead of sent. */
   readonly isCongested: boolean;
+  /** About how many bytes wait to be sent. */
+  readonly backlog: number;
   send(event: BrokerEvent): void;
 }
 
@@ -77,6 +79,14 @@ export interface AccountTap {
   close(): void;
 }
 
+/** The reply to a NATS publisher: the sessions that have queued the message, and those whose queue was full. */
+export type NatsPublishResult =
+  | { readonly queued: number; readonly missed: number }
+  | { readonly error: { readonly code: number; readonly description: string } };
+
+/** `done` is not called if the outcome is unknown. */
+export type NatsPublishHandler = (message: MqttMessage, done: (result: NatsPublishResult) => void) => void;
+
 export interface MqttHost {
   /** A reload can change them. */
   readonly limits: BrokerLimits;
@@ -90,6 +100,8 @@ export interface MqttHost {
   disconnectAll(): Promise<void>;
   /** Announces a broker to all nodes until it is cancelled. They prefer the highest `term`. */
   serve(term: number, listener: NodeListener): Cancel;
+  /** Receives the messages for which the account's NATS clients and consumers ask for QoS 1. */
+  servePublishes(account: string, handler: NatsPublishHandler): Cancel;
   tap(account: string, handler: (message: MqttMessage) => void): AccountTap;
 }
 

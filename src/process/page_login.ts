@@ -13,6 +13,7 @@ import { StartFailed } from "../protocol/errors.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import { shownJson } from "../protocol/message_json.ts";
 import type { Millis } from "../protocol/units.ts";
+import { base64Of } from "../protocol/bytes.ts";
 import type { HttpRequest, HttpResponse } from "../system/http.ts";
 import { PageSessions, SESSION_SECONDS } from "./page_sessions.ts";
 import { UserCommands } from "./user_commands.ts";
@@ -26,8 +27,15 @@ const GUARD_MEMORY: Millis = 600_000;
 /** The admin commands that the page uses. Other tools may use more. */
 const OFFERED: ReadonlySet<AdminCommand> = new Set<AdminCommand>([
   ...["channel.info", "channel.messages", "channel.purge", "channel.requeue", "sub.reset", "client.evict"] as const,
+  ...["session.info", "session.rm", "retained.ls", "retained.message", "retained.rm"] as const,
 ]);
-const LOOKS: ReadonlySet<AdminCommand> = new Set<AdminCommand>(["channel.info", "channel.messages"]);
+const LOOKS: ReadonlySet<AdminCommand> = new Set<AdminCommand>([
+  "channel.info",
+  "channel.messages",
+  "session.info",
+  "retained.ls",
+  "retained.message",
+]);
 
 interface LoginDependencies {
   readonly options: Options;
@@ -139,6 +147,7 @@ export class PageLogin {
       const text = JSON.stringify(request);
       this.#deps.system.log.notice(`Status page: user ${JSON.stringify(session.user)} ran ${name} ${text}`);
     }
+    if (name === "retained.message") return json(200, { ...what, data: base64Of(bytes) });
     if (name !== "channel.messages") return json(200, what);
     return json(200, {
       ...what,

@@ -59,6 +59,8 @@ export const Feature = {
   /** Turning `allow_batched` off ends the open fast batches. */
   fastBatchesEnd: 4,
   // Release 1.6.0.
+  /** An MQTT delivery can have another packet identifier than the one that follows from its sequence. */
+  substituteIds: 5,
   /** The consumer of a mirror or source does not count towards `max_consumers`, and may overlap a worker. */
   uncountedCopies: 5,
   /** A leader records a step-down request before it transfers the leadership. */

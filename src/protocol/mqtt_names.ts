@@ -12,3 +12,8 @@ export const BROKER_STREAM = "$MQTT_broker";
 
 /** Holds that stream from a backup until the broker has merged it. No client can create a name with a dot. */
 export const RESTORED_BROKER_STREAM = "$MQTT_broker.restored";
+
+/** A NATS request to this prefix and a subject publishes to the MQTT subscribers of that subject, with QoS 1. */
+export const MQTT_PUBLISH_PREFIX = "$MQTT.publish.";
+/** A push consumer with this deliver subject does the same with each message of its stream. */
+export const MQTT_FEED = "$MQTT.feed";

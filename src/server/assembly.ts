@@ -127,6 +127,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     {
       ...commands,
       diagnose: deps.diagnose,
+      mqtt,
       resetSource: jetstream?.resetSource.bind(jetstream),
       servesMqtt: mqtt !== undefined,
       restoreEnded: deps.restoreEnded,

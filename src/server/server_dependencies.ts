@@ -54,7 +54,7 @@ export interface ServerDependencies {
     | ((deps: Omit<JetStreamDependencies, "domain" | "clusterName">) => JetStream | undefined)
     | undefined;
   /** Creates the MQTT broker; absent without an MQTT port. */
-  readonly mqtt?: (deps: Omit<BrokerDependencies, "host" | "accounts">) => Broker;
+  readonly mqtt?: (deps: Omit<BrokerDependencies, "host" | "accounts" | "release">) => Broker;
   /**
    * Called once the store is read, before anything is served. Returns the NATS account that owns the data from now on, or
    * `undefined` if that is unknown. Rejects with StartFailed if the data would reach another account.

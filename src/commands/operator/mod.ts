@@ -10,6 +10,7 @@ export { client } from "./client.ts";
 export { cluster } from "./cluster.ts";
 export { doctor } from "./doctor.ts";
 export { jetstream } from "./migrate.ts";
+export { retained, session } from "./mqtt.ts";
 export { pub } from "./pub.ts";
 export { read } from "./read.ts";
 export { restore } from "./restore.ts";

@@ -10,5 +10,6 @@ export { fromNats, type NatsParts, REPLY_MAX, responseSubjectOf, toNats, without
 export { retainedOfNatsServer } from "./nats_server_retained.ts";
 export * from "./packets.ts";
 export { checkProperties, Property, type PropertyList } from "./properties.ts";
+export { requestedMessage } from "./requested_message.ts";
 export * from "./requests.ts";
 export * from "./topics.ts";

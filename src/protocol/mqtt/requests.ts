@@ -36,6 +36,8 @@ export interface Claim {
   readonly window: number;
   /** No further message is sent while the unacknowledged ones have this size. */
   readonly windowBytes: number;
+  /** The bytes of retained messages with QoS 0 that may be sent before a `drain`. A node of release 1.5.0 has none. */
+  readonly pacedBytes?: number | undefined;
   /** Whether an ack can refuse a publish. Otherwise a refusal closes the connection. */
   readonly takesRefusals: boolean;
 }
@@ -84,6 +86,8 @@ export type ConnectionRequest =
   | Claim & { readonly kind: "attach" }
   /** A message with QoS 0. */
   | { readonly kind: "cast"; readonly message: MqttMessage }
+  /** The reply to `drain`. It is not repeated, because a new broker continues from the last one. */
+  | { readonly kind: "drained" }
   /** PUBREC, and the end of a delivery. They are not repeated: a new broker sends the delivery again. */
   | { readonly kind: "received" | "completed"; readonly sequence: Sequence };
 
@@ -121,21 +125,27 @@ export interface Delivery {
   readonly group: string;
   /** The position in the session's queue; 0 at QoS 0. The deliveries to a connection ascend. */
   readonly sequence: Sequence;
+  /** The packet identifier, if it is not {@link packetIdOf} the sequence. */
+  readonly id?: number | undefined;
   /** An earlier connection may have received it. */
   readonly isDuplicate: boolean;
+  /** It counts towards {@link Claim.pacedBytes}, and is not dropped for a slow client. */
+  readonly isPaced?: boolean;
 }
 
 export type BrokerEvent =
   | Reply
   | Delivery
   /** The PUBREC is durable, so PUBREL may be sent. */
-  | { readonly kind: "release"; readonly connection: number; readonly sequence: Sequence }
+  | Pick<Delivery, "connection" | "sequence" | "id"> & { readonly kind: "release" }
+  /** Asks for `drained`, once the client has read most of the deliveries so far. */
+  | { readonly kind: "drain"; readonly connection: number }
   /** The connection must close. With `text` the broker knows nothing of it, and will not reply. */
   | { readonly kind: "evicted"; readonly connection: number; readonly reason: number; readonly text?: string }
   /** The broker has forgotten the connection, which must attach again. */
   | { readonly kind: "detached"; readonly connection: number };
 
-/** A delivery's packet identifier follows from its position, so every broker chooses the same without storing it. */
+/** A delivery's usual packet identifier follows from its position, so every broker chooses the same without storing it. */
 export function packetIdOf(sequence: Sequence): number {
   return sequence % PACKET_ID_MAX + 1;
 }

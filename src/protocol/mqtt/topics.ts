@@ -44,6 +44,16 @@ export function isReservedSubject(subject: string): boolean {
   return RESERVED.test(subject);
 }
 
+/** Whether a filter's pattern may match the broker's own topics, which are the only ones below `$SYS` that it delivers. */
+export function isBrokerPattern(pattern: string): boolean {
+  return /^\$SYS\.(broker|[*>])(\.|$)/.test(pattern);
+}
+
+/** Whether a Mosquitto bridge reports its state on the subject. No other subject below `$SYS` can be published. */
+export function isBridgeState(subject: string): boolean {
+  return subject.startsWith("$SYS.") && /^\$SYS\.broker\.connection\.[^.]+\.state$/.test(subject);
+}
+
 export interface TopicFilter {
   /** A final `>` also matches the level before it. */
   readonly pattern: string;

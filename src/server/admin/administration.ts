@@ -19,6 +19,7 @@ import { doctorCommands, type DoctorDependencies } from "./doctor.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
 import { deadLetterCommands } from "./letters.ts";
 import { moveCommands } from "./moves.ts";
+import { mqttCommands, type MqttDependencies } from "./mqtt.ts";
 import { restoreCommands } from "./restorations.ts";
 import { type RestoreDependencies, StreamRestores } from "./stream_restores.ts";
 import { sourceCommands, type SourceDependencies } from "./sources.ts";
@@ -29,7 +30,7 @@ import { allSupport, Feature } from "../../protocol/features.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 
 export interface AdministrationDependencies
-  extends AdminDependencies, DoctorDependencies, RestoreDependencies, SourceDependencies {
+  extends AdminDependencies, DoctorDependencies, MqttDependencies, RestoreDependencies, SourceDependencies {
   readonly log: Log;
   readonly serverId: string;
   /** Whether another server can take over when this one cannot commit. */
@@ -48,7 +49,7 @@ export interface AdminCaller {
 const HEAD_BYTES = 1024;
 /** The maximum size of a reply part, even if `max_payload` is larger. */
 const PART_BYTES = 256 * 1024;
-const READ_ONLY = /^(backup|cluster)\.|\.(ls|info)$|^channel\.messages$/;
+const READ_ONLY = /^(backup|cluster)\.|\.(ls|info)$|^channel\.messages$|^retained\.message$/;
 const encoder = new TextEncoder();
 
 export class Administration {
@@ -71,6 +72,7 @@ export class Administration {
       ...clientCommands(deps),
       ...clusterCommands(deps),
       ...doctorCommands(deps),
+      ...mqttCommands(deps),
       ...sourceCommands(deps),
       ...backupCommands(deps, this.#snapshots),
       "restore.job": (request) => this.#job(request),

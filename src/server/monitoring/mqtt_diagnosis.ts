@@ -19,7 +19,9 @@ function queueFinding(account: string, queue: FullQueue): Finding {
   const { clientId, isConnected, messages, bytes, limit, isFull, missed } = queue;
   const contents = `${counted(messages, "message", "messages")} (${formatBytes(bytes)})`;
   const loss = missed === 0 ? "" : ` It has missed ${counted(missed, "message", "messages")}.`;
-  const step = isConnected ? "Make the client acknowledge its messages" : "Connect the client, remove its session";
+  const step = isConnected
+    ? "Make the client acknowledge its messages"
+    : 'Connect the client, remove its session with "session rm"';
   return {
     code: isFull ? "queue_full" : "limit_near",
     level: "warning",

@@ -13,6 +13,7 @@ import type { StartupProblem } from "./startup_problems.ts";
 import type { JetStreamState } from "./status_streams.ts";
 import { findSubscriptions } from "./subscription_list.ts";
 import type { MqttStatus } from "../../ports/mqtt.ts";
+import type { SessionView } from "../../protocol/mqtt_views.ts";
 
 /** The input of all monitoring pages. */
 export interface Monitored {
@@ -63,7 +64,7 @@ export interface Monitored {
   /** Absent when JetStream is disabled. */
   readonly jetstream?: JetStreamState | undefined;
   /** Absent without an MQTT port. Reading `status` visits every session. */
-  readonly mqtt?: { readonly status: MqttStatus } | undefined;
+  readonly mqtt?: { readonly status: MqttStatus; readonly sessions: readonly SessionView[] } | undefined;
   /** Absent with an external NATS server. */
   readonly leaves?: Omit<LeafLinks, "pingRemotes"> | undefined;
   /** Returns the parsed `/connz` page, or `undefined` with an external NATS server. */

@@ -8,6 +8,7 @@ import type { RateOf, Rates } from "./rates.ts";
 import { reportedProblems } from "./server_diagnosis.ts";
 import { leafRows } from "./status_leaves.ts";
 import { channelRow, channelRows, clientRows, connectionRows, subscriptionRows } from "./status_lists.ts";
+import { mqttTabs, retainedRows, sessionRows } from "./status_mqtt.ts";
 import type { ListPage, ListQuery } from "./status_query.ts";
 import { STREAM_KINDS, streamDetails, streamRows } from "./status_streams.ts";
 import { deliveryProblems, headlineOf, summarize, type Summary } from "./status_summary.ts";
@@ -53,7 +54,7 @@ export async function statusPage(query: URLSearchParams, server: Monitored, memo
   const page = await listPage(server, list, { ...listQuery, stream: text("stream") }, rateOf, memory.times);
   const connections = list === "connections" ? page : connectionRows(server, { ...listQuery, sort: "", limit: 1 });
   const leaves = leafRows(server, { ...listQuery, search: "", limit: 1 }).total || undefined;
-  const tabs = { ...summary.tabs, connections: connections?.total, leaves };
+  const tabs = { ...summary.tabs, connections: connections?.total, leaves, ...mqttTabs(server) };
   return jsonPage(
     { ...overview(server, summary, rateOf), tabs, list, offset, about, stream, total: 0, rows: [], ...page },
     null,
@@ -88,6 +89,10 @@ async function listPage(
       return connectionRows(server, query);
     case "leaves":
       return leafRows(server, query);
+    case "sessions":
+      return sessionRows(server, query);
+    case "retained":
+      return retainedRows(server, query);
     case "subscriptions":
       return await subscriptionRows(server, query, times);
     case "clients":

@@ -25,6 +25,7 @@ const files = new Map<string, readonly [type: string, read: () => Promise<{ read
     "/streaming/status_problems.js",
     ["text/javascript", () => import("./page/status_problems.js", { with: { type: "text" } })],
   ],
+  ["/streaming/status_mqtt.js", ["text/javascript", () => import("./page/status_mqtt.js", { with: { type: "text" } })]],
   ["/streaming/status_text.js", ["text/javascript", () => import("./page/status_text.js", { with: { type: "text" } })]],
 ]);
 

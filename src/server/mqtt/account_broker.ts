@@ -3,9 +3,12 @@
  * tasks, one after the other.
  */
 import { sleep } from "../../ports/clock.ts";
+import { NotCommitted } from "../../ports/journal.ts";
 import type { AccountStatus, AccountTap } from "../../ports/mqtt.ts";
+import { StoreFailed } from "../../ports/store.ts";
 import { Pauses, SLICE_TIME, yieldToInput } from "../../ports/time_slices.ts";
 import { type ConnectionRequest, type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
+import type { SessionView } from "../../protocol/mqtt_views.ts";
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
 import { Accepted } from "./accepted.ts";
 import type { AccountParts } from "./account_parts.ts";
@@ -13,6 +16,8 @@ import { openStream } from "./broker_stream.ts";
 import { Captures } from "./captures.ts";
 import type { AccountDependencies } from "./dependencies.ts";
 import { fullQueuesOf } from "./full_queues.ts";
+import { type Run, viewOf } from "./inspection.ts";
+import { NatsPublishes } from "./nats_publishes.ts";
 import { Publications } from "./publications.ts";
 import { recover } from "./recovery.ts";
 import { isMergeDue, mergeRestored } from "./restored_state.ts";
@@ -21,6 +26,7 @@ import { Router } from "./router.ts";
 import type { Peer, Session, Will } from "./session.ts";
 import { SessionLog, STEPS_PER_CHECK } from "./session_log.ts";
 import { Sessions } from "./sessions.ts";
+import { Statistics } from "./statistics.ts";
 import { restrict, subscribe, unsubscribe } from "./subscribing.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { resumeWill } from "./wills.ts";
@@ -29,6 +35,8 @@ import { adoptRetained, isAdoptionDue } from "./adoption.ts";
 
 /** After a commit that found the disk full, requests that need space are refused for this time. */
 const FULL_TIME: Millis = 3_000;
+
+const ACKS: ReadonlySet<ConnectionRequest["kind"]> = new Set(["received", "completed", "drained"]);
 
 /** How an account's broker begins. */
 export interface Beginning {
@@ -44,9 +52,13 @@ interface Handlers {
   readonly parts: AccountParts;
   readonly sessions: Sessions;
   readonly publications: Publications;
+  readonly statistics: Statistics;
 }
 
 export class AccountBroker {
+  readonly natsPublishes: NatsPublishes = new NatsPublishes((task) => this.#schedule(() => task(this.#ready.parts)));
+  /** Each rejects one call of {@link run}. */
+  readonly #aborts = new Set<(error: unknown) => void>();
   readonly #deps: AccountDependencies;
   readonly #failed: Beginning["failed"];
   #tasks: (() => Awaitable<void>)[] = [];
@@ -80,6 +92,26 @@ export class AccountBroker {
     };
   }
 
+  get sessions(): SessionView[] {
+    return [...this.#handlers?.sessions.all.values() ?? []].map((session) => viewOf(this.#deps.account, session));
+  }
+
+  readonly run: Run = (task) =>
+    new Promise((resolve, reject) => {
+      this.#aborts.add(reject);
+      this.#schedule(async () => {
+        const { parts, sessions } = this.#ready;
+        try {
+          const result = await task(parts, sessions);
+          parts.log.afterQuorum(() => (this.#aborts.delete(reject), resolve(result)));
+        } catch (error) {
+          if (!(error instanceof StoreFailed)) throw error;
+          this.#aborts.delete(reject);
+          reject(error);
+        }
+      });
+    });
+
   receive(peer: Peer, request: ConnectionRequest): void {
     this.#schedule(() => this.#handleOrHold(peer, request));
   }
@@ -98,7 +130,10 @@ export class AccountBroker {
   maintain(): void {
     const parts = this.#handlers?.parts;
     parts?.log.check();
-    if (this.#isRecovered) parts?.accepted.maintain();
+    if (this.#isRecovered) {
+      parts?.accepted.maintain();
+      this.#handlers?.statistics.maintain();
+    }
     if (parts !== undefined && isAdoptionDue(parts)) this.#schedule(() => adoptRetained(parts));
     if (parts !== undefined && isMergeDue(parts)) this.#schedule(() => mergeRestored(parts, this.#ready.sessions));
     if (this.#dueWills.length > 0) this.#schedule(() => this.#resumeWills());
@@ -107,6 +142,7 @@ export class AccountBroker {
   close(): void {
     this.#isClosed = true;
     this.#tasks = [];
+    for (const abort of this.#aborts) abort(new NotCommitted("busy", "the MQTT broker restarts"));
     this.#tap?.close();
     this.#handlers?.parts.log.close();
     this.#handlers?.parts.captures.close();
@@ -135,7 +171,12 @@ export class AccountBroker {
       accepted: new Accepted(log, deps.clock),
     };
     const sessions = new Sessions(parts);
-    this.#handlers = { parts, sessions, publications: new Publications(parts) };
+    this.#handlers = {
+      parts,
+      sessions,
+      publications: new Publications(parts),
+      statistics: new Statistics(parts, sessions.all),
+    };
     const recovered = await recover(parts);
     await parts.accepted.recover();
     if (this.#isClosed) return;
@@ -161,7 +202,7 @@ export class AccountBroker {
   /** A SUBSCRIBE can take long. Only its own connection waits for it, and still acknowledges deliveries. */
   #handleOrHold(peer: Peer, request: ConnectionRequest): Awaitable<void> {
     const { kind } = request;
-    const mayPass = peer.held === undefined ? kind !== "subscribe" : kind === "received" || kind === "completed";
+    const mayPass = peer.held === undefined ? kind !== "subscribe" : ACKS.has(kind);
     if (mayPass) return this.#handle(peer, request);
     if (kind === "close") peer.isGone = true;
     // A takeover may end the connection before its DISCONNECT has its turn.
@@ -176,12 +217,12 @@ export class AccountBroker {
 
   /** Yields where other tasks may run. */
   async *#handleHeld(peer: Peer, held: ConnectionRequest[]): AsyncIterableIterator<void> {
-    const { parts } = this.#ready;
+    const { parts, statistics } = this.#ready;
     while (held.length > 0) {
       let pauses = new Pauses(parts.clock);
       for (const request of held.splice(0)) {
         if (request.kind !== "subscribe") await this.#handle(peer, request);
-        else if (peer.session !== undefined) yield* subscribe(parts, peer, peer.session, request);
+        else if (peer.session !== undefined) yield* subscribe(parts, statistics, peer, peer.session, request);
         if (!pauses.isDue && !this.#isClosed) continue;
         yield;
         pauses = new Pauses(parts.clock);
@@ -204,6 +245,10 @@ export class AccountBroker {
 
   #handleInSession(peer: Peer, session: Session, request: ConnectionRequest): Awaitable<void> {
     const { publications, sessions, parts } = this.#ready;
+    if (request.kind === "cast" || request.kind === "publish") {
+      parts.traffic.received++;
+      parts.traffic.receivedBytes += request.message.payload.length;
+    }
     switch (request.kind) {
       case "cast":
         return publications.cast(session, request.message);
@@ -223,6 +268,8 @@ export class AccountBroker {
         return session.queue.received(request.sequence);
       case "completed":
         return session.queue.completed(request.sequence);
+      case "drained":
+        return peer.feed?.confirmed();
       case "unsubscribe":
         return unsubscribe(parts, peer, session, request);
       case "restrict":

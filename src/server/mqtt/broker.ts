@@ -6,12 +6,16 @@ import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import { type Counters, type MqttStatus, NODE_TIMEOUT, type NodeLink } from "../../ports/mqtt.ts";
 import { StoreFailed } from "../../ports/store.ts";
+import type { AccountInspector, MqttInspector } from "../../ports/mqtt_inspection.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { type NodeRequest, Reason } from "../../protocol/mqtt/mod.ts";
+import type { SessionView } from "../../protocol/mqtt_views.ts";
+import type { Refusal } from "../../protocol/outcomes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { AccountBroker } from "./account_broker.ts";
 import { StreamUnusable } from "./broker_stream.ts";
-import type { AccountDependencies } from "./dependencies.ts";
+import type { AccountDependencies, Traffic } from "./dependencies.ts";
+import { inspectorOf } from "./inspection.ts";
 import { RecordInvalid, STREAM_NAME } from "./records.ts";
 import { Peer } from "./session.ts";
 import { StreamOutcomes } from "./stream_outcomes.ts";
@@ -22,11 +26,21 @@ const RECOVERY_INTERVAL: Millis = 1_000;
 const REPEAT_TIME: Millis = 5_000;
 const REPEATED_FAILURE = "the broker fails repeatedly after a request: see the server's log";
 
-type Provided = "account" | "problems" | "notice" | "counters" | "streamIn" | "outcomes" | "held";
+type Provided =
+  | "account"
+  | "problems"
+  | "notice"
+  | "counters"
+  | "traffic"
+  | "server"
+  | "streamIn"
+  | "outcomes"
+  | "held";
 
 export interface BrokerDependencies extends Omit<AccountDependencies, Provided> {
   readonly log: Log;
-  readonly accounts: Pick<JetStreamAccounts, "streaming" | "limitsOf">;
+  readonly accounts: Pick<JetStreamAccounts, "streaming" | "names" | "limitsOf">;
+  readonly release: string;
   /** Resolves when the streams can be read. */
   readonly ready: Promise<void>;
 }
@@ -43,7 +57,7 @@ interface Served {
   suspects?: { readonly peers: Set<Peer>; until: Millis } | undefined;
 }
 
-export class Broker {
+export class Broker implements MqttInspector {
   readonly #deps: BrokerDependencies;
   readonly #problems: LimitedLog;
   readonly #counters: Counters = { overflowed: 0, refused: 0, uncaptured: 0, dropped: 0, wills: 0 };
@@ -51,10 +65,15 @@ export class Broker {
   /** By the account's name in NATS. */
   readonly #accounts = new Map<string, Served>();
   readonly #links = new Map<NodeLink, Map<number, { readonly peer: Peer; readonly account: Served }>>();
+  /** By the account's name in NATS. They outlive the recoveries of its broker. */
+  readonly #traffic = new Map<string, Traffic>();
+  readonly #services = new Map<string, Cancel>();
+  readonly #server: AccountDependencies["server"];
   #stopServing: Cancel | undefined;
 
   constructor(deps: BrokerDependencies) {
     this.#deps = deps;
+    this.#server = { release: deps.release, startedAt: deps.clock.now() };
     this.#problems = new LimitedLog(deps.log, deps.clock, "MQTT problems");
     deps.publisher.observer = this.#outcomes;
   }
@@ -65,9 +84,30 @@ export class Broker {
     return { ...this.#counters, connections, dropped: dropped + this.#counters.dropped, limits, accounts };
   }
 
+  /** Of all accounts. They may include changes that are not committed yet. */
+  get sessions(): SessionView[] {
+    return [...this.#accounts.values()].flatMap(({ broker }) => broker.sessions);
+  }
+
+  get streamingAccount(): string {
+    return this.#deps.accounts.streaming;
+  }
+
+  inspect(account: string): AccountInspector | Refusal | undefined {
+    if (this.#stopServing === undefined) throw new NotCommitted("busy", "this server does not lead");
+    if (!this.#isEnabled(account)) {
+      return { kind: "refused", text: `there is no account ${JSON.stringify(account)} with JetStream` };
+    }
+    this.#openStoredAccounts();
+    const served = this.#accounts.get(account);
+    const cause = served && this.#outageOf(served);
+    return cause === undefined ? served && inspectorOf(served.broker.run) : { kind: "refused", text: cause };
+  }
+
   lead(): void {
     const { host, journal } = this.#deps;
     this.#openStoredAccounts();
+    this.#servePublishes();
     this.#stopServing = host.serve(journal.describe?.().term ?? 0, {
       received: (link, request) => this.#receive(link, request),
       closed: (link, isLost) => this.#closed(link, isLost),
@@ -78,6 +118,8 @@ export class Broker {
     this.#stopServing?.();
     this.#stopServing = undefined;
     for (const { broker } of this.#accounts.values()) broker.close();
+    for (const stop of this.#services.values()) stop();
+    this.#services.clear();
     this.#accounts.clear();
     this.#links.clear();
     this.#problems.close();
@@ -95,6 +137,33 @@ export class Broker {
       else this.#drop(name);
     }
     this.#openStoredAccounts();
+    this.#servePublishes();
+  }
+
+  /** A NATS client may publish a retained message before any MQTT client has connected. */
+  #servePublishes(): void {
+    const { accounts, host } = this.#deps;
+    for (const [name, stop] of this.#services) if (!this.#isEnabled(name) && this.#services.delete(name)) stop();
+    for (const name of accounts.names()) {
+      if (this.#services.has(name)) continue;
+      const stop = host.servePublishes(name, (message, done) => {
+        if (!this.#isEnabled(name)) return;
+        (this.#accounts.get(name) ?? this.#open(name, 0, false)).broker.natsPublishes.receive(message, done);
+      });
+      this.#services.set(name, stop);
+    }
+  }
+
+  #trafficOf(account: string): Traffic {
+    const traffic = this.#traffic.get(account) ?? { received: 0, receivedBytes: 0, sent: 0, sentBytes: 0, missed: 0 };
+    this.#traffic.set(account, traffic);
+    return traffic;
+  }
+
+  /** Returns why the account's broker has not been recovered for a long time. */
+  #outageOf({ broker, outage }: Served): string | undefined {
+    if (outage === undefined || broker.isRecovered || this.#deps.clock.now() - outage.since <= NODE_TIMEOUT) return;
+    return `the stream "${STREAM_NAME}" cannot be used: ${outage.cause}`;
   }
 
   /** Wills and expiry are due in an account even if no client connects. */
@@ -123,7 +192,16 @@ export class Broker {
     const streamIn = (name: string, stream: string) =>
       machine.state.accounts.get(this.#keyOf(name))?.streams.get(stream);
     const failed = (error: unknown) => this.#recoverFrom(error, account, served);
-    const deps = { ...this.#deps, ...own, notice, streamIn, outcomes: this.#outcomes, held: { sessionBytes: 0 } };
+    const deps = {
+      ...this.#deps,
+      ...own,
+      notice,
+      streamIn,
+      traffic: this.#trafficOf(account),
+      server: this.#server,
+      outcomes: this.#outcomes,
+      held: { sessionBytes: 0 },
+    };
     const broker = new AccountBroker(deps, { ready, delay, wasFull, failed });
     const served: Served = { broker, key, since: clock.now() + delay, peers: new Set() };
     this.#accounts.set(account, served);
@@ -186,14 +264,10 @@ export class Broker {
       return refuse(`account ${JSON.stringify(name)} has no JetStream, which MQTT needs: enable it in the account`);
     }
     const account = this.#accounts.get(name) ?? this.#open(name, 0, false);
-    const { broker, outage } = account;
     // A node keeps each connection until its close is recorded, so those that have timed out would accumulate.
-    if (
-      claim.kind === "connect" && outage && !broker.isRecovered && this.#deps.clock.now() - outage.since > NODE_TIMEOUT
-    ) {
-      return refuse(`the stream "${STREAM_NAME}" cannot be used: ${outage.cause}`);
-    }
-    const peer = new Peer(link, connection, claim);
+    const cause = claim.kind === "connect" ? this.#outageOf(account) : undefined;
+    if (cause !== undefined) return refuse(cause);
+    const peer = new Peer(link, connection, claim, this.#trafficOf(name));
     account.peers.add(peer);
     this.#links.get(link)?.set(connection, { peer, account });
   }

@@ -7,7 +7,7 @@ import type { Cancel } from "../../ports/clock.ts";
 import type { AccountTap, StreamWatch } from "../../ports/mqtt.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { readPublishConditions } from "../../protocol/jetstream/mod.ts";
-import { type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
+import { isBridgeState, type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
 import { streamSeed } from "../../protocol/request_keys.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { IDS_MAX, type StreamChannel } from "../../streaming/mod.ts";
@@ -212,6 +212,8 @@ export class Captures {
   /** The uninvited ones are last, because the first entry counts for a stream that several imports reach. */
   #capturesOf(subject: string): Capture[] {
     const { machine: { state: { subjects, streams } }, streamIn } = this.#deps;
+    // The state of a bridge does not reach NATS.
+    if (isBridgeState(subject)) return [];
     const name = streams.size > 1 ? subjects.findCovering(subject)?.value : undefined;
     const own = name === undefined ? undefined : streams.get(name);
     const captures: Capture[] = own === undefined ? [] : [{ channel: own }];

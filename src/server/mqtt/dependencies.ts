@@ -3,7 +3,7 @@ import type { ClusterClock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Counters, MqttHost } from "../../ports/mqtt.ts";
-import type { Awaitable } from "../../protocol/units.ts";
+import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine, StreamChannel } from "../../streaming/mod.ts";
 import type { Publisher } from "../publish/mod.ts";
 import type { MessageReader, Recorder } from "../replica/mod.ts";
@@ -28,6 +28,19 @@ export interface AccountDependencies {
   readonly counters: Counters;
   /** The estimated memory of the sessions with their wills. */
   readonly held: { sessionBytes: number };
+  readonly traffic: Traffic;
+  /** `startedAt` is on the monotonic clock. */
+  readonly server: { readonly release: string; readonly startedAt: Millis };
+}
+
+/** An account's messages and their payload bytes, while this server has led. */
+export interface Traffic {
+  received: number;
+  receivedBytes: number;
+  sent: number;
+  sentBytes: number;
+  /** Those that a full queue has missed. */
+  missed: number;
 }
 
 /** Runs a task after all earlier ones of the account. No other starts until it has finished. */

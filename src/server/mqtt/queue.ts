@@ -3,9 +3,12 @@
  * index; this object has only totals, and what is in flight to the present connection.
  */
 import type { Clock } from "../../ports/clock.ts";
+import type { Journal } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import { type BrokerEvent, type MqttMessage, PACKET_ID_MAX, parseFilter } from "../../protocol/mqtt/mod.ts";
+import { allSupport, Feature } from "../../protocol/features.ts";
+import { type BrokerEvent, type MqttMessage, packetIdOf, parseFilter } from "../../protocol/mqtt/mod.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import { holderOfId, substituteId, type Substitutes, substituteSubjectOf } from "./packet_ids.ts";
 import { type Entry, Kind } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
 
@@ -14,6 +17,7 @@ const READ_RETRY: Millis = 1_000;
 export interface QueueDependencies {
   readonly log: SessionLog;
   readonly clock: Clock;
+  readonly journal: Pick<Journal, "operationsVersion">;
   /** Reports an error that is not the store's. */
   readonly failed: (error: unknown) => void;
 }
@@ -43,6 +47,8 @@ interface Flow {
   bytes: number;
   /** Whether a read or a commit will continue the delivery. */
   isWaiting: boolean;
+  /** Whether a timer will try again to record a packet identifier. */
+  isRetrying?: boolean;
 }
 
 export class Queue {
@@ -57,12 +63,15 @@ export class Queue {
   sent: Sequence = 0;
   /** No later entry is committed. */
   committed: Sequence = 0;
+  substitutes: Substitutes | undefined;
+  /** Called once when an entry has been removed. */
+  onShorter: (() => void) | undefined;
   readonly entrySubject: string;
   readonly completionSubject: string;
   readonly #deps: QueueDependencies;
   #flow: Flow | undefined;
 
-  constructor(deps: QueueDependencies, session: number) {
+  constructor(deps: QueueDependencies, readonly session: number) {
     this.#deps = deps;
     this.entrySubject = `${Kind.entry}.${session}`;
     this.completionSubject = `${Kind.completion}.${session}`;
@@ -105,7 +114,7 @@ export class Queue {
   }
 
   stop(): void {
-    this.#flow = undefined;
+    this.#flow = this.onShorter = undefined;
   }
 
   /** PUBREC. PUBREL follows the commit, because the client forgets the message then. */
@@ -123,6 +132,7 @@ export class Queue {
     if (flow === undefined || delivery === undefined) return;
     this.#removeEntry(flow, sequence);
     if (delivery.qos === 2) this.#deps.log.discard(sequence + 1);
+    this.#discardSubstitute(sequence);
     flow.inFlight.delete(sequence);
     this.#continue(flow);
   }
@@ -130,7 +140,7 @@ export class Queue {
   /** Removes all committed records. */
   clear(): void {
     const { log } = this.#deps;
-    for (const subject of [this.entrySubject, this.completionSubject]) {
+    for (const subject of [this.entrySubject, this.completionSubject, substituteSubjectOf(this)]) {
       for (const sequence of log.sequencesOf(subject)) log.discard(sequence);
     }
   }
@@ -148,7 +158,8 @@ export class Queue {
   #release(flow: Flow, sequence: Sequence): void {
     const { log } = this.#deps;
     if (log.isRemoving(sequence)) log.commitRemovals();
-    log.after(() => flow.receiver.send({ kind: "release", connection: flow.receiver.id, sequence }));
+    const id = this.substitutes?.get(sequence)?.id;
+    log.after(() => flow.receiver.send({ kind: "release", connection: flow.receiver.id, sequence, id }));
   }
 
   #removeEntry(flow: Flow, sequence: Sequence): void {
@@ -164,6 +175,13 @@ export class Queue {
     this.missedSize = 0;
     this.count--;
     this.bytes -= size;
+    this.onShorter?.();
+    this.onShorter = undefined;
+  }
+
+  #discardSubstitute(sequence: Sequence): void {
+    const substitute = this.substitutes?.get(sequence);
+    if (substitute !== undefined) this.#deps.log.discard(substitute.record);
   }
 
   /** Returns the entry that may be sent now, or 0. */
@@ -175,27 +193,23 @@ export class Queue {
     let next = index.has(cursor) ? index.nextTo(cursor) : index.subject(this.entrySubject)?.firstFrom(cursor) ?? 0;
     while (next > 0 && log.isRemoving(next)) next = index.nextTo(flow.cursor = next);
     if (next === 0 || next > this.committed) return 0;
-    const holder = this.#holderOfId(next);
+    const holder = this.substitutes?.has(next) === true ? 0 : holderOfId(log, this, packetIdOf(next), next);
     if (holder === 0) return next;
-    if (log.isRemoving(holder)) {
-      flow.isWaiting = true;
-      log.commitRemovals();
-      log.after(() => this.#resume(flow));
-    }
+    this.#awaitId(flow, next, holder);
     return 0;
   }
 
-  /** Returns an earlier record that has the entry's packet identifier, or 0. A new broker would send it again. */
-  #holderOfId(sequence: Sequence): Sequence {
-    const { index } = this.#deps.log;
-    if (sequence <= PACKET_ID_MAX) return 0;
-    const [entries, completions] = [index.subject(this.entrySubject), index.subject(this.completionSubject)];
-    const first = Math.min(entries?.first ?? Infinity, (completions?.first ?? Infinity) - 1);
-    for (let each = sequence - PACKET_ID_MAX; each >= first; each -= PACKET_ID_MAX) {
-      if (completions !== undefined && index.subjectAt(each + 1)?.id === completions.id) return each + 1;
-      if (entries !== undefined && index.subjectAt(each)?.id === entries.id) return each;
+  /** Continues when the holder of the entry's packet identifier is removed, or a substitute is committed. */
+  #awaitId(flow: Flow, sequence: Sequence, holder: Sequence): void {
+    const { log, journal, clock } = this.#deps;
+    if (log.isRemoving(holder)) log.commitRemovals();
+    else if (!log.isWritable || !allSupport(journal, Feature.substituteIds) || !substituteId(log, this, sequence)) {
+      if (flow.isRetrying === true) return;
+      flow.isRetrying = true;
+      return void clock.wakeAt(clock.now() + READ_RETRY, () => (flow.isRetrying = false, this.#continue(flow)));
     }
-    return 0;
+    flow.isWaiting = true;
+    log.after(() => this.#resume(flow));
   }
 
   #resume(flow: Flow): void {
@@ -226,6 +240,7 @@ export class Queue {
     const { log } = this.#deps;
     flow.cursor = sequence;
     this.#discard(sequence, size);
+    this.#discardSubstitute(sequence);
     if (log.index.subjectAt(sequence + 1)?.name === this.completionSubject) log.discard(sequence + 1);
   }
 
@@ -246,6 +261,7 @@ export class Queue {
       identifiers,
       group,
       sequence,
+      id: this.substitutes?.get(sequence)?.id,
       isDuplicate,
     });
   }

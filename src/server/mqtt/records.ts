@@ -29,6 +29,8 @@ export const Kind = {
   entry: "q",
   /** `p.<session>`: follows an entry with QoS 2, and is empty. PUBCOMP removes it. */
   completion: "p",
+  /** `n.<session>`: a {@link SubstituteRecord}. The end of that delivery removes it. */
+  substitute: "n",
   /** `r.<subject>`: a retained message. The last one counts, and an empty payload means none. */
   retained: "r",
   /** `w`: a will and a {@link WillRecord}. The last one per token counts. */
@@ -61,6 +63,22 @@ export interface SessionRecord {
 export interface SubscriptionRecord extends SubscriptionRequest {
   /** Identifies the request, so that its repetition does not queue the retained messages again. */
   readonly request: string;
+  readonly owed?: Owed | undefined;
+}
+
+/** The retained messages that a subscription has yet to get, by the sequences of their records. */
+export interface Owed {
+  /** The first that may not have reached the client with QoS 0, and the first that is not in its queue. */
+  readonly unconfirmed: Sequence;
+  readonly unqueued: Sequence;
+  /** The subscription has got the messages from this one on when they were published. */
+  readonly end: Sequence;
+}
+
+/** The packet identifier of an entry, in place of the one that follows from its sequence. */
+export interface SubstituteRecord {
+  readonly entry: Sequence;
+  readonly id: number;
 }
 
 /** An offer to the capturing streams, each of which may or may not have stored the message. */
@@ -168,6 +186,8 @@ const ATTEMPT: Shape<Attempt> = {
   imported: optional((value) => isObject(value) && Object.values(value).every(isSequence)),
 };
 
+const OWED: Shape<Owed> = { unconfirmed: isSequence, unqueued: isSequence, end: isSequence };
+
 const MESSAGE = { subject: isText, qos: isUpTo(2), retain: isFlag, lifetime: isLifetime };
 
 /** By kind. Timers and the nodes use these fields without expecting an error. */
@@ -191,8 +211,10 @@ const SHAPES = new Map(Object.entries<Record<string, Check>>({
     identifier: isUpTo(IDENTIFIER_MAX),
     denied: optional(isListOf(isText)),
     request: isText,
+    owed: optional((value) => isObject(value) && invalidField(OWED, value) === undefined),
   } satisfies Shape<SubscriptionRecord>,
   [Kind.receipt]: { id: isUpTo(PACKET_ID_MAX), attempt: isAttempt } satisfies Shape<ReceiptRecord>,
+  [Kind.substitute]: { entry: isSequence, id: isUpTo(PACKET_ID_MAX) } satisfies Shape<SubstituteRecord>,
   [Kind.body]: { count: isSequence } satisfies Shape<BodyRecord>,
   [Kind.entry]: {
     qos: isUpTo(2),

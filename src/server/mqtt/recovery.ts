@@ -3,6 +3,7 @@ import { Pauses } from "../../ports/time_slices.ts";
 import { parseFilter } from "../../protocol/mqtt/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
+import { substituteSubjectOf } from "./packet_ids.ts";
 import { Queue } from "./queue.ts";
 import {
   type BodyRecord,
@@ -11,6 +12,7 @@ import {
   type ReceiptRecord,
   type SessionRecord,
   type SubscriptionRecord,
+  type SubstituteRecord,
   type Tombstone,
 } from "./records.ts";
 import { newSession, type Session, type Will } from "./session.ts";
@@ -103,6 +105,12 @@ class Recovery {
       if (replaced !== undefined) log.discard(replaced.sequence);
       session.receipts.set(fields.id, { sequence, attempt: fields.attempt });
     }
+    const { queue } = session;
+    for await (const [record, { fields: { entry, id } }] of this.#read<SubstituteRecord>(substituteSubjectOf(queue))) {
+      const isOpen = log.index.has(entry) || log.index.subjectAt(entry + 1)?.name === queue.completionSubject;
+      if (isOpen) (queue.substitutes ??= new Map()).set(entry, { id, record });
+      else log.discard(record);
+    }
   }
 
   async readWills(): Promise<Will[]> {
@@ -161,7 +169,7 @@ class Recovery {
 
 /** The subjects of the records that belong to a session. */
 const OWNED = new RegExp(
-  `^[${Kind.session}${Kind.subscription}${Kind.receipt}${Kind.entry}${Kind.completion}]\\.\\d+$`,
+  `^[${Kind.session}${Kind.subscription}${Kind.receipt}${Kind.entry}${Kind.completion}${Kind.substitute}]\\.\\d+$`,
 );
 
 function ownerOf(subject: string): string {

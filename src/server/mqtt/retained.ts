@@ -9,6 +9,8 @@ const PREFIX = `${Kind.retained}.`;
 export class Retained {
   /** Recovery sets it. */
   count = 0;
+  /** The bytes that have been read for new subscriptions, and wait for a commit to be sent with QoS 0. */
+  unsentBytes = 0;
   readonly #log: SessionLog;
   /** The records that are not committed yet, by subject. */
   readonly #appended = new Map<string, Sequence>();

@@ -107,6 +107,7 @@ export class Router {
     const isFull = queue.count >= limits.maxQueuedMessages;
     if (!isFull && queue.bytes + payload.length <= limits.maxQueuedBytes) return true;
     counters.overflowed++;
+    this.#deps.traffic.missed++;
     queue.missed++;
     queue.missedSize = payload.length;
     problems.error(() =>

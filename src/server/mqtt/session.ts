@@ -3,7 +3,9 @@ import type { Cancel } from "../../ports/clock.ts";
 import type { NodeLink } from "../../ports/mqtt.ts";
 import type { BrokerEvent, Claim, ConnectionRequest, MqttMessage, TopicFilter } from "../../protocol/mqtt/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
+import type { Traffic } from "./dependencies.ts";
 import type { Queue } from "./queue.ts";
+import type { RetainedFeed } from "./retained_feed.ts";
 import type { Attempt, SessionRecord, SubscriptionRecord, WillRecord } from "./records.ts";
 
 /** A client's connection on some node, for as long as one link to that node lasts. */
@@ -17,20 +19,44 @@ export class Peer {
   acceptedFrom = Infinity;
   /** Set while a SUBSCRIBE takes turns with other connections: the requests that wait for it. */
   held: ConnectionRequest[] | undefined;
+  /** Set once the connection has wanted retained messages. */
+  feed: RetainedFeed | undefined;
   readonly token: string;
+  readonly pacedBytes: number | undefined;
   readonly window: number;
   readonly windowBytes: number;
   readonly takesRefusals: boolean;
 
-  constructor(readonly link: NodeLink, readonly id: number, claim: Claim) {
+  constructor(readonly link: NodeLink, readonly id: number, claim: Claim, readonly traffic: Traffic) {
     this.token = claim.token;
+    this.pacedBytes = claim.pacedBytes;
     this.window = claim.window;
     this.windowBytes = claim.windowBytes;
     this.takesRefusals = claim.takesRefusals;
   }
 
   send(event: BrokerEvent): void {
+    if (event.kind === "deliver") {
+      this.traffic.sent++;
+      this.traffic.sentBytes += event.message.payload.length;
+    }
     this.link.send(event);
+  }
+
+  /** With QoS 0. The node does not drop it, so the caller limits how many it sends. */
+  sendRetained(message: MqttMessage, identifiers: readonly number[]): void {
+    this.send({
+      kind: "deliver",
+      connection: this.id,
+      message,
+      qos: 0,
+      retain: true,
+      identifiers,
+      group: "",
+      sequence: 0,
+      isDuplicate: false,
+      isPaced: true,
+    });
   }
 
   reply(number: number, reasons: readonly number[], text?: string, filters?: readonly string[]): void {

@@ -5,6 +5,7 @@ import { type Awaitable, type Millis, millisFromNanos, nanosFromMillis } from ".
 import type { AccountParts } from "./account_parts.ts";
 import { Queue } from "./queue.ts";
 import { encodeRecord, Kind } from "./records.ts";
+import { RetainedFeed } from "./retained_feed.ts";
 import { newSession, type Peer, type Session } from "./session.ts";
 import { type Admitted, SessionAdmission } from "./session_admission.ts";
 import { handOver } from "./subscribing.ts";
@@ -80,6 +81,21 @@ export class Sessions {
     return this.#doWhatIsDue(session);
   }
 
+  refusalToRemove(session: Session): string | undefined {
+    if (this.#parts.log.isWritable || !hasSharedMessages(session)) return undefined;
+    return "the store has no space to move the session's messages to the other members of its shared subscriptions";
+  }
+
+  /** Ends a session at an operator's request. A full disk cancels its will. */
+  remove(session: Session): Awaitable<void> {
+    if (session.peer !== undefined) this.#evict(session.peer, Reason.administrativeAction);
+    this.#unbind(session);
+    if (this.#parts.log.isWritable) this.#publishWill(session);
+    else this.revokeWill(session);
+    for (const retry of session.waiting?.splice(0) ?? []) retry();
+    return this.#end(session);
+  }
+
   revokeWill(session: Session): void {
     if (session.will !== undefined) this.#parts.log.remove(session.will.sequence);
     session.will = undefined;
@@ -97,7 +113,8 @@ export class Sessions {
     for (const session of this.all.values()) {
       if (session.record.node !== node) continue;
       const { token } = session.record;
-      const isUnattached = () => session.record.closedAt === 0 && !session.peer && session.record.token === token;
+      const isUnattached = () =>
+        !session.hasEnded && session.record.closedAt === 0 && !session.peer && session.record.token === token;
       if (isUnattached()) this.#parts.schedule(() => isUnattached() ? this.close(session, true) : undefined);
     }
   }
@@ -163,6 +180,7 @@ export class Sessions {
       if (number !== undefined) peer.reply(number, [Reason.success], undefined, filters);
       if (session.peer === peer) session.queue.start(peer);
     });
+    RetainedFeed.resume(this.#parts, peer, session);
     if (session.waiting !== undefined) this.#evict(peer, Reason.takenOver);
   }
 

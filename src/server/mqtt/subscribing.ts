@@ -1,25 +1,18 @@
 /** SUBSCRIBE and UNSUBSCRIBE, and the messages that a session gets or gives up because of them. */
 import { StoreFailed } from "../../ports/store.ts";
 import { Pauses } from "../../ports/time_slices.ts";
-import {
-  type MqttMessage,
-  parseFilter,
-  Reason,
-  type SubscriptionRequest,
-  type TopicFilter,
-} from "../../protocol/mqtt/mod.ts";
+import { parseFilter, Reason, type SubscriptionRequest, type TopicFilter } from "../../protocol/mqtt/mod.ts";
 import { refusalOfMemory } from "./account_memory.ts";
 import type { AccountParts } from "./account_parts.ts";
-import { encodeRecord, Kind, RECORD_BYTES, type SubscriptionRecord } from "./records.ts";
+import { RECORD_BYTES } from "./records.ts";
+import { RetainedFeed } from "./retained_feed.ts";
 import type { Peer, Session, Subscription } from "./session.ts";
 import { SessionLog } from "./session_log.ts";
-import { memoryOf, recipientOf } from "./subscriptions.ts";
+import type { Statistics } from "./statistics.ts";
+import { removeSubscription, storeSubscription, updateSubscription } from "./subscription_records.ts";
+import { memoryOf } from "./subscriptions.ts";
 
-/** Retained messages are read in chunks of this size. A subscription is committed together with its last chunk. */
-const CHUNK_BYTES = 256 * 1024;
-/** What a retained message counts for besides its bytes. */
-const MESSAGE_BYTES = 512;
-/** The `request` of a subscription that has not got all its retained messages. */
+/** The `request` of a subscription to which release 1.5.0 has not sent all retained messages. */
 const UNFINISHED = "";
 
 interface SubscribeRequest {
@@ -28,9 +21,13 @@ interface SubscribeRequest {
   readonly limit: number;
 }
 
-/** Yields after each filter and each chunk of retained messages, so that other tasks run. */
+/**
+ * Yields after each filter and each chunk of retained messages, so that other tasks run. It ends when the connection
+ * takes no more of those at once.
+ */
 export async function* subscribe(
   parts: AccountParts,
+  statistics: Statistics,
   peer: Peer,
   session: Session,
   { number, subscriptions, limit }: SubscribeRequest,
@@ -49,23 +46,21 @@ export async function* subscribe(
     if (filter !== undefined && refusal === undefined) {
       const request = `${peer.token}.${number}.${place + 1}`;
       try {
-        finish = yield* add(parts, peer, { ...options, ...filter, request, session, sequence: 0 });
-        if (finish === undefined) return;
+        finish = await add(parts, statistics, peer, { ...options, ...filter, request, session, sequence: 0 });
       } catch (error) {
         if (!(error instanceof StoreFailed)) throw error;
-        const begun = session.subscriptions.get(options.filter);
-        if (begun?.request === UNFINISHED) remove(parts, begun);
         reasons[place] = Reason.unspecified;
         text ??= `a retained message cannot be read now: ${error.message}`;
       }
     }
-    // Callbacks run in order after the whole batch, so the reply precedes the last deliveries and follows the record.
+    // Callbacks run in order after the whole batch, so the reply precedes the deliveries and follows the record.
     if (finish !== undefined) log.reserve();
     if (reasons.length === subscriptions.length) log.afterQuorum(() => peer.reply(number, reasons, text));
     finish?.();
     yield;
   }
   if (subscriptions.length === 0) log.afterQuorum(() => peer.reply(number, reasons));
+  while (await peer.feed?.step()) yield;
 }
 
 /** A subscription that replaces another takes no further space. Clients repeat theirs when they connect. */
@@ -83,72 +78,30 @@ function refusalToSubscribe(
   return refusalOfMemory(parts, memoryOf(wanted)) ?? log.refusalToGrow(2 * RECORD_BYTES + wanted.filter.length);
 }
 
-/**
- * Sends all chunks of retained messages but the last. Returns what sends that and stores the subscription, or `undefined`
- * if the connection has ended meanwhile. Throws StoreFailed.
- */
-async function* add(
+/** Returns what stores the subscription and sends its first retained messages. Rejects with StoreFailed. */
+async function add(
   parts: AccountParts,
+  statistics: Statistics,
   peer: Peer,
   subscription: Subscription,
-): AsyncGenerator<void, (() => void) | undefined> {
-  const { log, retained, router } = parts;
+): Promise<() => void> {
+  const { log, retained } = parts;
   const { session, filter, group, retainHandling, request } = subscription;
   const present = session.subscriptions.get(filter);
   const isRepeated = present?.request === request;
   const isNew = present === undefined || isRepeated || present.request === UNFINISHED;
   const wantsRetained = group === "" && (retainHandling === 0 || (retainHandling === 1 && isNew));
-  if (wantsRetained && retained.hasUncommitted) await log.settled();
-  const chunk: MqttMessage[] = [];
-  const send = () => {
-    for (const message of chunk.splice(0)) {
-      const recipient = { ...recipientOf(subscription, message), retain: true };
-      if (recipient.qos > 0 && isRepeated) continue;
-      const isAdmitted = recipient.qos === 0 ||
-        router.refusalOf({ ...message, retain: false }, [recipient]) === undefined;
-      router.route(message, [isAdmitted ? recipient : { ...recipient, qos: 0 }]);
-    }
-  };
-  let bytes = 0;
-  for (const sequence of wantsRetained ? retained.matching(subscription.pattern) : []) {
-    if (bytes >= CHUNK_BYTES) {
-      // From now on the subscription gets the messages that replace those which it has yet to get.
-      if (!isRepeated && session.subscriptions.get(filter) === present) {
-        store(parts, { ...subscription, request: UNFINISHED });
-      }
-      send();
-      bytes = 0;
-      yield;
-      if (peer.isGone || peer.session !== session) return undefined;
-    }
-    const message = await retained.read(sequence);
-    bytes += MESSAGE_BYTES;
-    if (message === undefined) continue;
-    chunk.push(message);
-    bytes += message.subject.length + message.properties.length + message.payload.length;
-  }
+  if (!wantsRetained) return () => storeSubscription(parts, { ...subscription, owed: present?.owed });
+  if (retained.hasUncommitted) await log.settled();
+  // The first copy of the request has queued some, but those with QoS 0 may have been lost with its reply.
+  const first = isRepeated ? present.owed ?? { unqueued: log.next, end: log.next } : { unqueued: 0, end: log.next };
+  const finish = retained.count === 0
+    ? () => storeSubscription(parts, subscription)
+    : await RetainedFeed.of(parts, peer, session).begin(subscription, { ...first, unconfirmed: 0 });
   return () => {
-    send();
-    store(parts, subscription);
+    finish();
+    statistics.sendTo(peer, subscription);
   };
-}
-
-function store({ log, subscriptions }: AccountParts, subscription: Subscription): void {
-  const { session, filter, qos, noLocal, retainAsPublished, retainHandling, identifier, request, denied } =
-    subscription;
-  const record: SubscriptionRecord = {
-    filter,
-    qos,
-    noLocal,
-    retainAsPublished,
-    retainHandling,
-    identifier,
-    request,
-    denied,
-  };
-  const sequence = log.append(`${Kind.subscription}.${session.id}`, encodeRecord(record));
-  const replaced = subscriptions.add({ ...subscription, sequence });
-  if (replaced !== undefined) log.discard(replaced.sequence);
 }
 
 /** A connection repeats this whenever it resumes the session, so a full disk may leave the record as it is. */
@@ -160,8 +113,7 @@ export function restrict(
   for (const { filter, denied } of groups) {
     const present = session.subscriptions.get(filter);
     if (present === undefined || JSON.stringify(present.denied) === JSON.stringify(denied)) continue;
-    if (parts.log.isWritable) store(parts, { ...present, denied });
-    else parts.subscriptions.add({ ...present, denied });
+    updateSubscription(parts, { ...present, denied });
   }
 }
 
@@ -175,15 +127,10 @@ export function unsubscribe(
   const reasons = filters.map((filter) => {
     const subscription = session.subscriptions.get(filter);
     if (subscription === undefined) return Reason.noSubscription;
-    remove(parts, subscription);
+    removeSubscription(parts, subscription);
     return Reason.success;
   });
   parts.log.afterQuorum(() => peer.reply(number, reasons));
-}
-
-function remove({ log, subscriptions }: AccountParts, subscription: Subscription): void {
-  subscriptions.remove(subscription);
-  log.remove(subscription.sequence);
 }
 
 /**

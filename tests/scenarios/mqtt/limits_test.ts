@@ -35,8 +35,9 @@ siteTest("QoS 0 that a slow client misses is reported", {
 }, async (site) => {
   const node = site.nodes[0]!;
   const reader = await site.connect("sub");
-  for (let i = 0; i < 5; i++) await reader.publish(`r/${i}`, "x".repeat(900), 1, { retain: true });
   await reader.subscribe("r/#", 0);
+  const { connection } = await node.nats();
+  await connection.write(new TextEncoder().encode(`PUB r.a 900\r\n${"x".repeat(900)}\r\n`.repeat(5)));
   const missed = 5 - (await reader.drain()).length;
   assert.ok(missed > 0);
   assert.deepEqual([await node.metric("nss_mqtt_dropped_total"), node.log.count(/misses QoS 0/)], [missed, 1]);

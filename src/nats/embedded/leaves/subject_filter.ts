@@ -3,6 +3,7 @@ import { readable } from "../../wire/frames.ts";
 import type { ByteText } from "../../../protocol/byte_text.ts";
 import { hasWildcard, matches, overlap } from "../../../protocol/subjects.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
+import { MQTT_FEED, MQTT_PUBLISH_PREFIX } from "../../../protocol/mqtt_names.ts";
 import type { SubjectRules } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
 import type { ClusterView } from "../cluster_view.ts";
@@ -17,6 +18,8 @@ const LETTER_S = 0x53;
 
 /** Each side uses these subjects for its own JetStream, and addresses the other's by its domain. */
 export const OWN_JETSTREAM: readonly string[] = ["$JS.API.>", "$KV.>", "$OBJ.>"];
+/** Each side's MQTT broker takes its own requests. Both would otherwise reply to one. */
+const OWN_BROKER: readonly string[] = [`${MQTT_PUBLISH_PREFIX}>`, MQTT_FEED];
 /** The Raft subjects of a streaming cluster. The members of a NATS cluster exchange them over routes. */
 const OWN_NODES: readonly string[] = ["n.>", "who", "join", "bootstrap"].map((each) => `_STAN.raft.*.${each}`);
 
@@ -25,7 +28,7 @@ const OWN_NODES: readonly string[] = ["n.>", "who", "join", "bootstrap"].map((ea
  * otherwise merge or refuse each other.
  */
 export function ownSubjects({ name }: Pick<ClusterView, "name">, sharesJetStream = false): readonly string[] {
-  return [...sharesJetStream ? [] : OWN_JETSTREAM, ...name === undefined ? [] : OWN_NODES];
+  return [...sharesJetStream ? [] : [...OWN_JETSTREAM, ...OWN_BROKER], ...name === undefined ? [] : OWN_NODES];
 }
 
 /**

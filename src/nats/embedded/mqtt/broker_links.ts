@@ -20,7 +20,11 @@ class RemoteNode implements NodeLink {
   }
 
   get isCongested(): boolean {
-    return this.end.link.backlog > CONGESTED_BYTES;
+    return this.backlog > CONGESTED_BYTES;
+  }
+
+  get backlog(): number {
+    return this.end.link.backlog;
   }
 
   send(event: BrokerEvent): void {

@@ -88,6 +88,10 @@ export class BrokerRequests implements Attachment {
     this.#uplink.send({ kind, connection: this.#owner.id, sequence });
   }
 
+  drained(): void {
+    this.#uplink.send({ kind: "drained", connection: this.#owner.id });
+  }
+
   /** Returns a promise if the connection must not be read now. */
   whenReady(): Promise<void> | undefined {
     return this.#bytes < WINDOW_BYTES ? undefined : new Promise((resolve) => this.#onSpace = resolve);

@@ -32,7 +32,14 @@ interface InFlight {
   resend?: { readonly delivery: Delivery; at: Millis } | undefined;
 }
 
+/** New messages with QoS 0 are dropped at four times this size, so retained ones leave space for them. */
+export function pacedBytesOf({ server }: Pick<Established["client"], "server">): number {
+  return server.limits.maxPending / 8;
+}
+
 export class Deliveries {
+  /** Whether the session had an earlier connection. */
+  isResumed = true;
   readonly #shared: Established;
   /** By packet identifier. */
   readonly #inFlight = new Map<number, InFlight>();
@@ -49,11 +56,12 @@ export class Deliveries {
     const { qos, sequence } = delivery;
     if (qos === 0) {
       // The other half is left for acks and queued messages, which must not make the client a slow consumer.
-      if (client.outbox.pending > client.server.limits.maxPending / 2) this.#drop(TOO_SLOW);
-      else this.#write(delivery, 0);
+      if (delivery.isPaced !== true && client.outbox.pending > client.server.limits.maxPending / 2) {
+        this.#drop(TOO_SLOW);
+      } else this.#write(delivery, 0);
       return;
     }
-    const id = packetIdOf(sequence);
+    const id = delivery.id ?? packetIdOf(sequence);
     const known = this.#inFlight.get(id);
     if (known?.sequence === sequence) {
       if (known.awaits === PacketType.pubrel) requests.acknowledge("received", sequence);
@@ -77,9 +85,8 @@ export class Deliveries {
   }
 
   /** The broker has committed the PUBREC. */
-  release(sequence: Sequence): void {
+  release(sequence: Sequence, id = packetIdOf(sequence)): void {
     const { client, terms } = this.#shared;
-    const id = packetIdOf(sequence);
     if (this.#inFlight.get(id)?.awaits === PacketType.pubcomp) return;
     this.#inFlight.set(id, { sequence, awaits: PacketType.pubcomp });
     client.write(encodeAck(terms.version, PacketType.pubrel, id, Reason.success));
@@ -88,11 +95,27 @@ export class Deliveries {
   /** An ack for an earlier connection's delivery is ignored, because that delivery is about to be repeated. */
   acknowledged({ type, id, reason }: AckPacket): void {
     const known = this.#inFlight.get(id);
+    if (type === PacketType.pubrec && !isFailure(reason)) this.#releaseAgain(id, known);
     if (known?.awaits !== type) return;
     const isEnd = type !== PacketType.pubrec || isFailure(reason);
     if (isEnd) this.#inFlight.delete(id);
     else Object.assign(known, { awaits: PacketType.pubrel, resend: undefined });
     this.#shared.requests.acknowledge(isEnd ? "completed" : "received", known.sequence);
+  }
+
+  /** A repeated PUBREC gets its PUBREL again. */
+  #releaseAgain(id: number, known: InFlight | undefined): void {
+    const { client, terms } = this.#shared;
+    if (known === undefined ? this.isResumed : known.awaits !== PacketType.pubcomp) return;
+    const reason = known === undefined ? Reason.unknownPacketId : Reason.success;
+    client.write(encodeAck(terms.version, PacketType.pubrel, id, reason));
+  }
+
+  /** Tells the broker when the client has read most of the retained messages that it may be sent at once. */
+  async drain(): Promise<void> {
+    const { client, requests } = this.#shared;
+    await client.outbox.drained(pacedBytesOf(client) / 2);
+    if (!client.closed) requests.drained();
   }
 
   stop(): void {

@@ -19,7 +19,7 @@ export interface Established {
     report(refusal: Refusal): void;
     writePublish(packet: OutgoingPublish): void;
   };
-  readonly terms: Pick<ConnectPacket, "version" | "maxPacketSize" | "topicAliasMaximum">;
+  readonly terms: Pick<ConnectPacket, "version" | "isBridge" | "maxPacketSize" | "topicAliasMaximum">;
   readonly requests: BrokerRequests;
   readonly port: {
     readonly options: MqttOptions;

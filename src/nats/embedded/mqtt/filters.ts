@@ -37,12 +37,13 @@ export class Filters {
   }
 
   subscribe({ id, subscriptions: wanted }: SubscribePacket): void {
-    const { client, requests, terms: { version }, port: { options } } = this.#shared;
+    const { client, requests, terms: { version, isBridge }, port: { options } } = this.#shared;
     const subscriptions: SubscriptionRequest[] = [];
     const refusals = wanted.map((each) => {
       const refusal = filterRefusal(client, each.filter);
       const qos = each.qos === 2 && options.downgradesQos2 ? 1 : each.qos;
-      if (refusal === undefined) subscriptions.push({ ...each, qos, denied: deniedIn(client, each.filter) });
+      const asked = isBridge ? { ...each, noLocal: true, retainAsPublished: true } : each;
+      if (refusal === undefined) subscriptions.push({ ...asked, qos, denied: deniedIn(client, each.filter) });
       else client.report(refusal);
       return refusal?.reason;
     });

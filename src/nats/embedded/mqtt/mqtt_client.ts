@@ -4,6 +4,7 @@ import {
   type ConnectPacket,
   type DisconnectPacket,
   encodeConnack,
+  isBridgeState,
   isFailure,
   type MqttMessage,
   type Packet,
@@ -17,7 +18,7 @@ import type { Admission } from "../security/mod.ts";
 import { type BufferSizes, CLIENT_BUFFERS } from "../sessions/mod.ts";
 import { BrokerRequests, type RequestOwner } from "./broker_requests.ts";
 import { connackProperties, connectRefusal, keepAliveOf, sessionExpiryOf } from "./connect.ts";
-import { Deliveries } from "./deliveries.ts";
+import { Deliveries, pacedBytesOf } from "./deliveries.ts";
 import type { Established } from "./established.ts";
 import { Filters } from "./filters.ts";
 import type { Logins } from "./logins.ts";
@@ -59,7 +60,8 @@ export class MqttClient extends MqttTransport implements RequestOwner {
   told(event: Parameters<RequestOwner["told"]>[0]): void {
     if (this.closed || this.#hasDisconnected) return;
     if (event.kind === "deliver") return this.#handlers?.deliveries.deliver(event);
-    if (event.kind === "release") return this.#handlers?.deliveries.release(event.sequence);
+    if (event.kind === "release") return this.#handlers?.deliveries.release(event.sequence, event.id);
+    if (event.kind === "drain") return void this.#handlers?.deliveries.drain();
     const { reason, text = reason === Reason.takenOver ? TAKEN_OVER : "its session has ended" } = event;
     // DISCONNECT has no code for an unavailable server.
     this.disconnect({ reason: this.isAccepted && reason === Reason.unavailable ? Reason.busy : reason, text });
@@ -144,7 +146,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
 
   #claimSession(packet: ConnectPacket): void {
     const port = this.#port;
-    const { version, maxPacketSize, topicAliasMaximum, cleanStart } = packet;
+    const { version, isBridge, maxPacketSize, topicAliasMaximum, cleanStart } = packet;
     const will = this.#willOf(packet);
     if (will !== undefined && "reason" in will) return this.disconnect(will);
     this.#willSubject = will?.subject;
@@ -155,9 +157,10 @@ export class MqttClient extends MqttTransport implements RequestOwner {
       token: port.uniqueId(),
       window: Math.min(packet.receiveMaximum, port.options.maxAckPending),
       windowBytes: Math.min(WINDOW_BYTES, this.server.limits.maxPending / 4),
+      pacedBytes: pacedBytesOf(this),
       takesRefusals: version === 5,
     });
-    const shared = { client: this, terms: { version, maxPacketSize, topicAliasMaximum }, requests, port };
+    const shared = { client: this, terms: { version, isBridge, maxPacketSize, topicAliasMaximum }, requests, port };
     const [publishes, deliveries, filters] = [new Publishes(shared), new Deliveries(shared), new Filters(shared)];
     this.#handlers = { requests, publishes, deliveries, filters };
     this.expectBroker();
@@ -169,8 +172,12 @@ export class MqttClient extends MqttTransport implements RequestOwner {
   #willOf({ will }: ConnectPacket): MqttMessage | Refusal | undefined {
     if (will === undefined) return undefined;
     const name = this.#port.names.ofTopic(will.topic);
-    if (name !== undefined) return admitMessage(this, this.#port.names, name, will);
-    return { reason: Reason.invalidTopic, text: "the will's topic is empty, has a wildcard, or is not UTF-8" };
+    if (name === undefined) {
+      return { reason: Reason.invalidTopic, text: "the will's topic is empty, has a wildcard, or is not UTF-8" };
+    }
+    const message = admitMessage(this, this.#port.names, name, will);
+    // A bridge has this will by default, and access rules seldom mention it.
+    return "reason" in message && isBridgeState(name.subject) ? void this.report(message) : message;
   }
 
   #accepted(packet: ConnectPacket, { reasons: [reason = Reason.success], text = "", filters }: Reply): void {
@@ -182,6 +189,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     this.isAccepted = true;
     this.#stopWaiting?.();
     this.#stopWaiting = undefined;
+    if (this.#handlers !== undefined) this.#handlers.deliveries.isResumed = filters !== undefined;
     this.#handlers?.filters.resumed(filters ?? []);
     this.#checkWill();
     this.expectPackets(keepAliveOf(packet, options));

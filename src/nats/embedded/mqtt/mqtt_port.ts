@@ -1,6 +1,6 @@
 /** The MQTT port of one server: it accepts connections, links them to the broker, and hosts the broker on the leader. */
 import { type Cancel, sleep } from "../../../ports/clock.ts";
-import type { AccountTap, MqttHost, NodeListener } from "../../../ports/mqtt.ts";
+import type { AccountTap, MqttHost, NatsPublishHandler, NodeListener } from "../../../ports/mqtt.ts";
 import type { SessionRights } from "../../../ports/mqtt_rights.ts";
 import type { Address, Connection, Listener } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
@@ -22,6 +22,7 @@ import { Logins } from "./logins.ts";
 import { type ClientPort, MqttClient } from "./mqtt_client.ts";
 import { Names } from "./names.ts";
 import { NodeChannel, TICK } from "./node_channel.ts";
+import { PublishService } from "./publish_service.ts";
 import { Tap } from "./tap.ts";
 import { Uplink } from "./uplink.ts";
 
@@ -153,6 +154,14 @@ export class MqttPort implements MqttHost, ClientPort {
       links?.close();
       withdraw();
     };
+  }
+
+  servePublishes(name: string, handler: NatsPublishHandler): Cancel {
+    const { server: { clock, delivery, violations } } = this.#deps;
+    const account = this.#deps.account(name);
+    const report = (text: string) => violations.error(() => `MQTT: in account ${JSON.stringify(name)}, ${text}`);
+    const service = new PublishService({ account, clock, delivery, names: this.names, handler, report });
+    return () => service.close();
   }
 
   tap(account: string, handler: (message: MqttMessage) => void): AccountTap {

@@ -4,6 +4,10 @@ import type { NatsParts } from "../../../protocol/mqtt/mod.ts";
 import type { Account, Delivery, Interested } from "../delivery/mod.ts";
 import { Message } from "../message.ts";
 
+/** In a header block, a status follows `NATS/1.0` after a space. */
+const STATUS_AT = 8;
+const SPACE = 32;
+
 const encoder = new TextEncoder();
 
 export interface Sender {
@@ -31,4 +35,8 @@ export function publishRaw(
   message.payloadEnd = payload.length;
   message.origin = sender;
   sender.delivery.fromClient(sender.account.name, recipients, message);
+}
+
+export function hasStatus({ headerSize, payload, payloadStart }: Message): boolean {
+  return headerSize > STATUS_AT && payload[payloadStart + STATUS_AT] === SPACE;
 }

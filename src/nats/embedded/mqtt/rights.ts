@@ -3,6 +3,8 @@ import { bytesOf, type ByteText, byteTextOf } from "../../../protocol/byte_text.
 import {
   type Content,
   type Delivery,
+  isBridgeState,
+  isBrokerPattern,
   isReservedSubject,
   type MqttMessage,
   parseFilter,
@@ -39,7 +41,9 @@ export function admitMessage(user: User, names: Names, name: Name, content: Cont
   if (mapped.bytes.length > subjectMaxOf(user)) {
     return refusal(Reason.invalidTopic, name, "is too long: raise max_control_line");
   }
-  if (isReservedSubject(mapped.subject)) return refusal(Reason.notAuthorized, name, "is reserved");
+  if (isReservedSubject(mapped.subject) && !isBridgeState(mapped.subject)) {
+    return refusal(Reason.notAuthorized, name, "is reserved");
+  }
   const { permissions } = user;
   if (permissions?.mayPublishTo(mapped.byteText) === false && !permissions.mayReply(mapped.byteText)) {
     return refusal(Reason.notAuthorized, name, "is not among the user's publish permissions");
@@ -75,7 +79,9 @@ export function filterRefusal(user: User, filter: string): Refusal | undefined {
   if (maxSubTokens > 0 && pattern.split(".").length > maxSubTokens) {
     return refuse(Reason.notAuthorized, "has too many levels: raise max_sub_tokens");
   }
-  if (isReservedSubject(parsed.pattern)) return refuse(Reason.notAuthorized, "is reserved");
+  if (isReservedSubject(parsed.pattern) && !isBrokerPattern(parsed.pattern)) {
+    return refuse(Reason.notAuthorized, "is reserved");
+  }
   return user.permissions?.maySubscribe(pattern, queueOf(parsed.group)) === false
     ? refuse(Reason.notAuthorized, "is not among the user's subscribe permissions")
     : undefined;

@@ -12,12 +12,8 @@ import type { Account, Delivery, Interested } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { NatsSubscription, type Target } from "../subjects/mod.ts";
 import type { Names } from "./names.ts";
-import { publishRaw, type Sender } from "./raw_messages.ts";
+import { hasStatus, publishRaw, type Sender } from "./raw_messages.ts";
 import { type Arrival, reachedStreams, watchingGuard } from "./reached_streams.ts";
-
-/** In a header block, a status follows `NATS/1.0` after a space. */
-const STATUS_AT = 8;
-const SPACE = 32;
 
 export interface TapDependencies extends Sender {
   readonly names: Names;
@@ -48,7 +44,7 @@ export class Tap implements AccountTap, Target {
 
   listen(pattern: string): Cancel {
     // A task of a closed broker may still finish, and nothing would remove its subscription.
-    if (this.#isClosed) return () => {};
+    if (this.#isClosed || isReservedSubject(pattern)) return () => {};
     const subscription = new NatsSubscription(this, byteTextOf(pattern), byteTextOf(this.#groupPrefix + this.#deps.id));
     this.#subscriptions.add(subscription);
     this.account.add(subscription);
@@ -109,8 +105,9 @@ export class Tap implements AccountTap, Target {
     const { buffer, payload, payloadStart, payloadEnd, headerSize } = message;
     const { names, handler } = this.#deps;
     const subject = names.ofSubjectBytes(buffer.subarray(message.subjectStart, message.subjectEnd))?.subject;
-    const isStatus = headerSize > STATUS_AT && payload[payloadStart + STATUS_AT] === SPACE;
-    if (subject === undefined || isStatus || isReservedSubject(subject) || subject.startsWith(this.inbox)) return false;
+    if (subject === undefined || hasStatus(message) || isReservedSubject(subject) || subject.startsWith(this.inbox)) {
+      return false;
+    }
     const body = payload.slice(payloadStart + headerSize, payloadEnd);
     const properties = fromNats({
       reply: message.hasReply ? textOf(buffer.subarray(message.replyStart, message.replyEnd)) : "",

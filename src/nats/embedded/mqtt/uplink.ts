@@ -98,6 +98,7 @@ export class Uplink {
     const link: NodeLink = {
       node: this.#identity.node,
       isCongested: false,
+      backlog: 0,
       send: (event) => this.#current === current && this.#dispatch(event),
     };
     const current: Current = {

@@ -1,5 +1,6 @@
 /** What one user may publish and subscribe to. */
-import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
+import { type ByteText, NO_BYTES, sliceBytes } from "../../../protocol/byte_text.ts";
+import { MQTT_PUBLISH_PREFIX } from "../../../protocol/mqtt_names.ts";
 import { matches } from "../../../protocol/subjects.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { covers, type NatsSubscription, splitEntry, wireEntries, withoutDomain } from "../subjects/mod.ts";
@@ -88,7 +89,10 @@ export class Permissions {
     const alias = withoutDomain(subject, domainPrefix);
     const applies = (entry: ByteText) => matches(entry, subject) || (alias !== undefined && matches(entry, alias));
     const isDenied = this.#publishDeny.denies(subject) || (alias !== undefined && this.#publishDeny.denies(alias));
+    // A request to the MQTT broker needs the permission for the subject that it publishes, too.
+    const inner = subject.startsWith(MQTT_PUBLISH_PREFIX) ? sliceBytes(subject, MQTT_PUBLISH_PREFIX.length) : undefined;
     const allowed = (this.#publishAllow?.some(applies) ?? true) && !isDenied &&
+      (inner === undefined || (!inner.startsWith(MQTT_PUBLISH_PREFIX) && this.mayPublishTo(inner))) &&
       this.#ordered?.permits("write", subject) !== false;
     if (this.#published.size >= MAX_REMEMBERED) this.#published.clear();
     this.#published.set(subject, allowed);

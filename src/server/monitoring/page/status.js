@@ -170,7 +170,7 @@ function showTabs({ tabs, stalled, jetstream, stream }, list) {
 }
 
 function emptyText({ stream, tabs }, list, query) {
-  const noun = { objects: "object stores", leaves: "leaf nodes" }[list] ?? list;
+  const noun = { objects: "object stores", leaves: "leaf nodes", retained: "retained messages" }[list] ?? list;
   if (list === "consumers" && query.has("stream")) {
     if (stream === undefined) return `Stream ${query.get("stream")} does not exist.`;
     if (stream.consumers === 0) return stream.kind === "streams" ? "This stream has no consumers." : "";
@@ -295,8 +295,8 @@ function render(status, query) {
   showShare("memory", status.memory, status.memory_limit);
   const { mqtt } = status;
   byId("mqtt").hidden = mqtt === undefined;
-  setText(byId("sessions"), mqtt ? count(mqtt.sessions) : "");
-  setText(byId("sessions-of"), mqtt ? `${count(mqtt.connected)} connected, ${count(mqtt.queued)} queued` : "");
+  setText(byId("mqtt-sessions"), mqtt ? count(mqtt.sessions) : "");
+  setText(byId("mqtt-sessions-of"), mqtt ? `${count(mqtt.connected)} connected, ${count(mqtt.queued)} queued` : "");
   showNodes(status);
   showHint(status);
   byId("out").parentElement.hidden = status.leader === "elsewhere";

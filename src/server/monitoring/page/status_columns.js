@@ -27,6 +27,11 @@ function stateCell({ state, reason, stalled, missed, findings, consumer, paused_
   return noted(name, note, isWarning ? "warning" : isHealthy ? "ok" : "");
 }
 
+function sessionState({ connected, closed_at: closedAt }, now) {
+  if (connected) return noted("connected", "", "ok");
+  return closedAt === undefined ? noted("attaching", "", "") : noted("absent", age(closedAt, now), "");
+}
+
 function subscriberName({ durable, group }) {
   if (group !== "") return `queue group ${group}`;
   return durable === "" ? "" : `durable ${durable}`;
@@ -168,6 +173,14 @@ export const COLUMNS = {
     ["Sources", "", (row) => count(row.sources ?? 0)],
     ["Lag", "lag", (row) => row.lag === undefined ? "" : count(row.lag)],
   ],
+  sessions: [
+    ["Client", "name", (row) => noted(row.client_id, row.account === "$G" ? "" : `account ${row.account}`), "name"],
+    ["State", "", sessionState, "text"],
+    ["Subscriptions", "subscriptions", (row) => count(row.subs_count)],
+    ["Queued", "queued", (row) => noted(count(row.queued), row.queued === 0 ? "" : size(row.queued_bytes))],
+    ["Missed", "missed", (row) => count(row.missed)],
+  ],
+  retained: [["Account", "name", (row) => row.account, "name"], ["Retained messages", "", (row) => count(row.msgs)]],
   channels: [
     ["Channel", "name", (row) => ({
       ...link(row.name, "subscriptions", { channel: row.name }),

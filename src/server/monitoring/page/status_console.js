@@ -1,7 +1,8 @@
-/** Sign-in and admin commands: purge, requeue, reset, evict. Data from the server is only ever set as text. */
+/** Sign-in and admin commands: purge, requeue, reset, evict, remove. Data from the server is only ever set as text. */
 
 import { COLUMNS, link } from "./status_columns.js";
 import { showMessages } from "./status_messages.js";
+import { browseRetained, inspectSession } from "./status_mqtt.js";
 import { button, byId, make } from "./status_text.js";
 
 /** The signed-in user: "" for none, `undefined` until the server has replied. */
@@ -83,6 +84,8 @@ const ACTIONS = {
     (row) => link("Reset", "subscriptions", { channel: row.channel, reset: row.id }),
   ],
   clients: ["Connection", "", (row) => link("Evict", "clients", { evict: row.id })],
+  sessions: ["Session", "", (row) => link("Inspect", "sessions", { account: row.account, inspect: row.client_id })],
+  retained: ["Topics", "", (row) => link("Browse", "retained", { browse: row.account })],
 };
 
 function showColumns() {
@@ -105,6 +108,9 @@ function takeParameter(query, name) {
 }
 
 function confirmLinkedCommand(query) {
+  const [inspected, browsed] = [takeParameter(query, "inspect"), takeParameter(query, "browse")];
+  if (inspected !== undefined) inspectSession({ command, ask }, takeParameter(query, "account"), inspected);
+  if (browsed !== undefined) browseRetained({ command, ask }, browsed);
   const client = takeParameter(query, "evict");
   if (client !== undefined) {
     ask(`Disconnect client ${client}?`, [], "Evict", () => command("client.evict", { client }));
@@ -174,7 +180,8 @@ export function refresh(status, query, redraw) {
   reload = redraw;
   if (user === undefined) return void requestSession();
   const target = browserTarget(status);
-  byId("sign-in-hint").hidden = user !== "" || target === undefined;
+  byId("sign-in-hint").hidden = user !== "" ||
+    (target === undefined && !["sessions", "retained"].includes(status.list));
   if (user === "") return;
   confirmLinkedCommand(query);
   showMessages(target);

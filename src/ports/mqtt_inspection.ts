@@ -1,0 +1,23 @@
+/** What admin commands need from the MQTT broker. */
+import type { RetainedDetails, RetainedList, SessionDetails, SessionView } from "../protocol/mqtt_views.ts";
+import type { Refusal } from "../protocol/outcomes.ts";
+
+/** Each call rejects with NotCommitted `busy` if the broker restarts first, and with StoreFailed. */
+export interface AccountInspector {
+  sessions(): Promise<SessionView[]>;
+  session(clientId: string): Promise<SessionDetails | undefined>;
+  /** Closes the connection, publishes the will and drops the queue. Resolves to whether the session existed. */
+  removeSession(clientId: string, id: number | undefined): Promise<boolean | Refusal>;
+  /** Without a filter it lists all, also those whose topic begins with `$`. */
+  retained(filter: string | undefined): Promise<RetainedList | Refusal>;
+  retainedMessage(topic: string): Promise<RetainedDetails | undefined>;
+  /** Resolves to the number of removed messages. Subscribers are not told. */
+  removeRetained(filter: string, before: number): Promise<number | Refusal>;
+}
+
+export interface MqttInspector {
+  /** The name of the account that has the STAN channels. */
+  readonly streamingAccount: string;
+  /** Returns `undefined` if MQTT has never been used in the account. */
+  inspect(account: string): AccountInspector | Refusal | undefined;
+}

@@ -1,0 +1,62 @@
+/** The admin commands for MQTT sessions and retained messages. */
+import type { AccountInspector, MqttInspector } from "../../ports/mqtt_inspection.ts";
+import { byBytes } from "../../protocol/text.ts";
+import type { AdminRequest } from "./admin_request.ts";
+import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
+
+export interface MqttDependencies {
+  /** Absent without an MQTT port. */
+  readonly mqtt?: MqttInspector | undefined;
+}
+
+/** `inspector` is `undefined` for an account that has never used MQTT. */
+type Handler = (inspector: AccountInspector | undefined, request: AdminRequest) => Promise<Result>;
+
+export function mqttCommands({ mqtt }: MqttDependencies): AdminHandlers {
+  const inAccount = (handler: Handler): AdminHandler => async (request) => {
+    if (mqtt === undefined) return refusal("this server has no MQTT port: start it with -mqtt 1883");
+    const account = request.has("account") ? request.text("account") : mqtt.streamingAccount;
+    if (account !== mqtt.streamingAccount && !request.isSystem) {
+      return refusal(`${JSON.stringify(account)} is another account: log in to the system account`);
+    }
+    const inspector = mqtt.inspect(account);
+    return inspector !== undefined && "kind" in inspector ? inspector : await handler(inspector, request);
+  };
+  return {
+    "session.ls": inAccount(async (inspector) => {
+      const sessions = await inspector?.sessions() ?? [];
+      return { kind: "list", name: "sessions", items: sessions.sort((a, b) => byBytes(a.client_id, b.client_id)) };
+    }),
+    "session.info": inAccount(async (inspector, request) => {
+      const details = await inspector?.session(request.text("client"));
+      if (details === undefined) return refusal(`client ${JSON.stringify(request.text("client"))} has no session`);
+      const { subscriptions, ...session } = details;
+      return { kind: "list", name: "subscriptions", items: subscriptions, what: { session } };
+    }),
+    "session.rm": inAccount(async (inspector, request) => {
+      const result = await inspector?.removeSession(request.text("client"), request.wholeIfAny("id")) ?? false;
+      return typeof result === "boolean" ? { kind: result ? "done" : "gone" } : result;
+    }),
+    "retained.ls": inAccount(async (inspector, request) => {
+      const filter = request.has("filter") ? request.text("filter") : undefined;
+      const list = await inspector?.retained(filter) ?? { messages: [], before: 0 };
+      if ("kind" in list) return list;
+      const items = list.messages.toSorted((a, b) => byBytes(a.topic, b.topic)).slice(0, request.wholeIfAny("limit"));
+      return { kind: "list", name: "messages", items, what: { total: list.messages.length, before: list.before } };
+    }),
+    "retained.message": inAccount(async (inspector, request) => {
+      const details = await inspector?.retainedMessage(request.text("topic"));
+      if (details === undefined) return refusal(`${JSON.stringify(request.text("topic"))} has no retained message`);
+      const { payload, ...message } = details;
+      return { kind: "bytes", what: { message }, bytes: payload };
+    }),
+    "retained.rm": inAccount(async (inspector, request) => {
+      const removed = await inspector?.removeRetained(request.text("filter"), request.whole("before")) ?? 0;
+      return typeof removed === "number" ? { kind: "done", what: { removed } } : removed;
+    }),
+  };
+}
+
+function refusal(text: string): Result {
+  return { kind: "refused", text };
+}

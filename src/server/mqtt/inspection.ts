@@ -1,0 +1,116 @@
+/** Lists, describes and removes an account's sessions and retained messages. Each call is one task of the account. */
+import type { AccountInspector } from "../../ports/mqtt_inspection.ts";
+import { Pauses } from "../../ports/time_slices.ts";
+import { NEVER_EXPIRES, NOTHING, parseFilter, subjectOfTopic, topicOfSubject } from "../../protocol/mqtt/mod.ts";
+import type { SessionDetails, SessionView } from "../../protocol/mqtt_views.ts";
+import type { Refusal } from "../../protocol/outcomes.ts";
+import type { Awaitable, Sequence } from "../../protocol/units.ts";
+import type { AccountParts } from "./account_parts.ts";
+import { Kind } from "./records.ts";
+import type { Session } from "./session.ts";
+import type { Sessions } from "./sessions.ts";
+
+/** Runs a task, and resolves to its result when everything that it has seen or changed is committed. */
+export type Run = <T>(task: (parts: AccountParts, sessions: Sessions) => Awaitable<T>) => Promise<T>;
+
+const PREFIX = `${Kind.retained}.`;
+
+export function inspectorOf(run: Run): AccountInspector {
+  return {
+    sessions: () => run(({ account }, { all }) => [...all.values()].map((session) => viewOf(account, session))),
+    session: (clientId) =>
+      run(({ account }, { all }) => {
+        const session = all.get(clientId);
+        return session && detailsOf(account, session);
+      }),
+    removeSession: (clientId, id) =>
+      run(async (_, sessions) => {
+        const session = sessions.all.get(clientId);
+        if (session === undefined || session.id !== (id ?? session.id)) return false;
+        const text = sessions.refusalToRemove(session);
+        if (text !== undefined) return { kind: "refused", text } as const;
+        await sessions.remove(session);
+        return true;
+      }),
+    retained: (filter) =>
+      run(async (parts) => {
+        const found = await recordsOf(parts, filter);
+        if (!Array.isArray(found)) return found;
+        const pauses = new Pauses(parts.clock);
+        const messages = [];
+        for (const [sequence, subject] of found) {
+          messages.push({ topic: topicOfSubject(subject) ?? subject, stored_bytes: parts.log.index.sizeAt(sequence) });
+          if (pauses.isDue) await pauses.pause();
+        }
+        return { messages, before: parts.log.next };
+      }),
+    retainedMessage: (topic) =>
+      run(async ({ log, retained }) => {
+        if (retained.hasUncommitted) await log.settled();
+        const subject = subjectOfTopic(topic);
+        const sequence = subject === undefined ? undefined : log.index.subject(PREFIX + subject)?.last;
+        const message = sequence === undefined ? undefined : await retained.read(sequence);
+        if (sequence === undefined || message === undefined) return undefined;
+        const { qos, lifetime, payload } = message;
+        return { topic, stored_bytes: log.index.sizeAt(sequence), qos, expires_in: lifetime, payload };
+      }),
+    removeRetained: (filter, before) =>
+      run(async (parts) => {
+        const found = await recordsOf(parts, filter);
+        if (!Array.isArray(found)) return found;
+        const doomed = found.filter(([sequence]) => sequence < before);
+        const pauses = new Pauses(parts.clock);
+        for (const [, subject] of doomed) {
+          parts.retained.set({
+            subject,
+            payload: NOTHING,
+            properties: NOTHING,
+            qos: 0,
+            retain: true,
+            lifetime: undefined,
+          });
+          await parts.log.whenReady();
+          if (pauses.isDue) await pauses.pause();
+        }
+        parts.log.commitRemovals();
+        return doomed.length;
+      }),
+  };
+}
+
+async function recordsOf(
+  { log, retained }: AccountParts,
+  filter: string | undefined,
+): Promise<[Sequence, subject: string][] | Refusal> {
+  const parsed = filter === undefined ? undefined : parseFilter(filter);
+  if (filter !== undefined && parsed?.group !== "") {
+    return { kind: "refused", text: `${JSON.stringify(filter)} is not a topic filter, e.g. home/+/state or home/#` };
+  }
+  if (retained.hasUncommitted) await log.settled();
+  const sequences = parsed === undefined
+    ? [...log.index.subjects(`${PREFIX}>`)].map(({ last }) => last).filter((last) => !log.isRemoving(last))
+    : retained.matching(parsed.pattern);
+  return sequences.map((sequence) => [sequence, log.index.subjectAt(sequence)?.name.slice(PREFIX.length) ?? ""]);
+}
+
+export function viewOf(account: string, { id, record, peer, subscriptions, queue }: Session): SessionView {
+  return {
+    account,
+    client_id: record.clientId,
+    id,
+    connected: peer !== undefined,
+    node: record.node,
+    closed_at: record.closedAt || undefined,
+    expiry: record.expiry === NEVER_EXPIRES ? undefined : record.expiry,
+    subs_count: subscriptions.size,
+    queued: queue.count,
+    queued_bytes: queue.bytes,
+    missed: queue.missed,
+  };
+}
+
+function detailsOf(account: string, session: Session): SessionDetails {
+  const subscriptions = [...session.subscriptions.values()].map(({ filter, qos }) => ({ filter, qos }));
+  const will = session.will && topicOfSubject(session.will.message.subject);
+  return { ...viewOf(account, session), subscriptions, will_topic: will };
+}

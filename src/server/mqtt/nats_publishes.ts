@@ -1,0 +1,57 @@
+/**
+ * The messages for which a NATS client or a consumer asks for QoS 1. Only MQTT sessions get them: a stream that feeds the
+ * broker would otherwise capture its own messages.
+ */
+import type { NatsPublishResult } from "../../ports/mqtt.ts";
+import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
+import type { AccountParts } from "./account_parts.ts";
+
+/** Further messages are refused while those that await their turn have this size. */
+const WAITING_BYTES = 32 * 1024 * 1024;
+/** What a message counts for besides its bytes. */
+const MESSAGE_BYTES = 256;
+
+type Done = (result: NatsPublishResult) => void;
+
+export class NatsPublishes {
+  readonly #run: (task: (parts: AccountParts) => void) => void;
+  #waitingBytes = 0;
+
+  /** `run` schedules a task of the account. */
+  constructor(run: (task: (parts: AccountParts) => void) => void) {
+    this.#run = run;
+  }
+
+  /** Calls `done` after the commit. */
+  receive(message: MqttMessage, done: Done): void {
+    const size = MESSAGE_BYTES + message.subject.length + message.properties.length + message.payload.length;
+    if (this.#waitingBytes > WAITING_BYTES) return done(refusal("too many publishes are waiting"));
+    this.#waitingBytes += size;
+    this.#run((parts) => {
+      this.#waitingBytes -= size;
+      publish(parts, message, done);
+    });
+  }
+}
+
+function publish(parts: AccountParts, message: MqttMessage, done: Done): void {
+  const { log, router, retained, subscriptions, counters, problems, traffic, account } = parts;
+  const recipients = subscriptions.recipientsOf(message, undefined);
+  const text = router.refusalOf(message, recipients);
+  if (text !== undefined) {
+    counters.refused++;
+    problems.error(() => `MQTT: a message from NATS in account ${JSON.stringify(account)} is not stored: ${text}`);
+    return log.after(() => done(refusal(text)));
+  }
+  traffic.received++;
+  traffic.receivedBytes += message.payload.length;
+  const missedBefore = traffic.missed;
+  if (message.retain) retained.set(message);
+  router.route(message, recipients);
+  const missed = traffic.missed - missedBefore;
+  log.afterQuorum(() => done({ queued: recipients.filter(({ qos }) => qos > 0).length - missed, missed }));
+}
+
+function refusal(description: string): NatsPublishResult {
+  return { error: { code: 503, description } };
+}
