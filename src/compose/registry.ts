@@ -1,6 +1,7 @@
 /**
  * The plugin interfaces, and a registry of plugins by kind. Two servers in one process can have different registries.
  */
+import type { MetaHandler } from "../protocol/meta_requests.ts";
 import type { Options } from "../config/mod.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Commands } from "../ports/commands.ts";
@@ -112,8 +113,8 @@ export interface Nats {
   pagePieces?(path: string, query: URLSearchParams): Iterable<string> | undefined;
   /** Sets the source of pages for system requests over NATS. Their paths omit `http_base_path`. */
   answerWith?(page: (path: string, query: URLSearchParams) => Awaitable<NatsPage | undefined>): void;
-  /** Sets the handler of JetStream's meta step-down request in the system account. */
-  onMetaStepDown?(handler: (request: string) => Awaitable<string> | undefined): void;
+  /** Sets the handler of the JetStream requests in the system account. */
+  onMetaRequest?(handler: MetaHandler): void;
   /** Serves the system request that reloads the configuration. `reload` rejects with the reason for a refusal. */
   onReloadRequest?(reload: () => Promise<void>): void;
   /** Logs the client addresses. Called once monitoring is up. Absent with an external server. */

@@ -85,8 +85,8 @@ class Serving implements RunningServer {
     if (nats.account !== undefined) first.report("store", "warning", storeWarnings(options, this.#host));
     nats.answerWith?.((path, query) => this.#streaming.monitoring.natsPage(path, query));
     if (!isForced) this.#monitor = await this.#host.monitor((path, query, address) => this.page(path, query, address));
-    nats.onMetaStepDown?.((request) =>
-      this.#streaming.lifecycle.server?.metaStepDown(options.nats.cluster.name, request)
+    nats.onMetaRequest?.((request) =>
+      this.#streaming.lifecycle.server?.metaRequest(options.nats.cluster.name, request)
     );
     if (this.#host.reload !== undefined) nats.onReloadRequest?.(this.#host.reload);
     nats.announce?.();

@@ -9,7 +9,8 @@ import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable, Millis, Nanos } from "../protocol/units.ts";
 import { type Leader, Machine } from "../streaming/mod.ts";
 import { assemble, type Assembled } from "./assembly.ts";
-import { metaStepDown } from "./failover/mod.ts";
+import type { MetaReply, MetaRequest } from "../protocol/meta_requests.ts";
+import { metaRequest } from "./failover/mod.ts";
 import {
   ClusterTime,
   Losses,
@@ -150,9 +151,9 @@ export class StreamingServer {
     await this.#updateInfo({ natsImport });
   }
 
-  /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */
-  metaStepDown(clusterName: string, request: string): Awaitable<string> | undefined {
-    return metaStepDown({ journal: this.journal, clock: this.#deps.clock, clusterName }, request);
+  /** Returns the reply to a JetStream request of the system account, or `undefined` if another node replies. */
+  metaRequest(clusterName: string, request: MetaRequest): Promise<MetaReply | undefined> {
+    return metaRequest({ journal: this.journal, clock: this.#deps.clock, clusterName }, request);
   }
 
   /** The leader, as far as this server knows; `unknown` if it cannot reach the others. */

@@ -101,7 +101,7 @@ export const embeddedNats: BusPlugin = {
       },
       serveOwner: (owner) => streaming.serveOwner(owner),
       onReloadRequest: (reload) => server.onReloadRequest(reload),
-      onMetaStepDown: (handler) => void (server.metaStepDown = handler),
+      onMetaRequest: (handler) => void (server.metaRequest = handler),
       answerWith: (page) => void (server.pages = page),
       page: (path, query) => monitoringPage(server, options.nats, path, query),
       pagePieces: (path, query) => server.monitoringPieces(belowBase(options.nats, path) ?? "", query),

@@ -38,7 +38,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
   closing = false;
   /** The monitoring pages that the system account serves. The owner may replace them with pages that know more. */
   pages: SystemHost["pages"] = (path, query) => this.monitoring(path, query);
-  metaStepDown: SystemHost["metaStepDown"];
+  metaRequest: SystemHost["metaRequest"];
   reloadConfiguration: SystemHost["reloadConfiguration"];
   readonly #accounts: AccountRegistry;
   readonly #authority: Authority;

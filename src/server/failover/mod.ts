@@ -7,7 +7,8 @@ export { ClusterLimits } from "./cluster_limits.ts";
 export type { Failover } from "./failover.ts";
 export type { TakeLate } from "./publish_replay.ts";
 export { repropose } from "./reproposal.ts";
-export { metaStepDown, type StepDown, stepDown } from "./step_down.ts";
+export { metaRequest } from "./meta_requests.ts";
+export { type StepDown, stepDown } from "./step_down.ts";
 export { RequestBuffer } from "./request_buffer.ts";
 
 export type FailoverModule = typeof import("./failover.ts");

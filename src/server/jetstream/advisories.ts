@@ -26,6 +26,13 @@ export interface Delivery {
   readonly reason?: string;
 }
 
+export type TransferStep = `${"snapshot" | "restore"}_${"create" | "complete"}`;
+
+export interface Leadership {
+  readonly leader: string;
+  readonly replicas: readonly object[];
+}
+
 export interface AdvisoryDependencies {
   readonly bus: MessageBus;
   readonly clock: Clock;
@@ -67,6 +74,11 @@ export class Advisories {
     this.#publish(`CONSUMER.PAUSE.${stream}.${consumer}`, "consumer_pause", content);
   }
 
+  /** A consumer's pause has begun with its creation, or has run out. */
+  ownPause({ name, config, sub }: Consumer, paused: boolean): void {
+    if (config.pause_until !== undefined) this.pause(sub.channel.stream.config.name, name, paused, config.pause_until);
+  }
+
   /** `delayNanos`: the time from the delivery to its ack. */
   ackSample({ name, sub }: Consumer, sample: Delivery & { readonly delayNanos: number }): void {
     const { sequence, deliveries, number, delayNanos } = sample;
@@ -83,6 +95,18 @@ export class Advisories {
 
   stream(stream: string, action: Action): void {
     this.#publish(`STREAM.${ACTION_SUBJECTS[action]}.${stream}`, "stream_action", { stream, action });
+  }
+
+  /** The start or the end of a backup or a restore. */
+  transfer(stream: string, step: TransferStep, facts: object): void {
+    this.#publish(`STREAM.${step.toUpperCase()}.${stream}`, step, { stream, client: {}, ...facts });
+  }
+
+  /** This server has begun to lead a stream, or one of its consumers. */
+  leaderElected(stream: string, consumer: string | undefined, leadership: Leadership): void {
+    const content = { stream, consumer, leader: leadership.leader, replicas: leadership.replicas };
+    if (consumer === undefined) this.#publish(`STREAM.LEADER_ELECTED.${stream}`, "stream_leader_elected", content);
+    else this.#publish(`CONSUMER.LEADER_ELECTED.${stream}.${consumer}`, "consumer_leader_elected", content);
   }
 
   batchAbandoned(stream: string, batch: string, reason: string): void {

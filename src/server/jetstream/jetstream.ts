@@ -20,6 +20,7 @@ import { Api } from "./api/api.ts";
 import { ConsumerServices, type ServicesDependencies } from "./consume/consumer_services.ts";
 import type { ConsumerDependencies } from "./api/consumer_commits.ts";
 import { consumerOperations, removeInactive } from "./api/consumers.ts";
+import { announceElection } from "./election_advisories.ts";
 import { KeyedQueue } from "./keyed_queue.ts";
 import { leadershipOperations } from "./api/leadership.ts";
 import { MessageExpirer } from "./proposers/message_ttl.ts";
@@ -44,7 +45,7 @@ import type { UncapturedDependencies } from "./publish/uncaptured_publishes.ts";
 
 export interface AccountDependencies
   extends
-    Omit<ServicesDependencies, "abandoned" | "pinChanged" | "ackProposer">,
+    Omit<ServicesDependencies, "abandoned" | "resumed" | "pinChanged" | "ackProposer">,
     Omit<CapacityDependencies, "machine">,
     Omit<PatternMemoryDependencies, "machine"> {
   readonly journal: Journal;
@@ -97,6 +98,7 @@ export class AccountJetStream {
       ...deps,
       ackProposer,
       abandoned: (consumer) => void this.#remove(consumer),
+      resumed: (consumer) => advisories.ownPause(consumer, false),
       pinChanged: (consumer, change) => advisories.pin(consumer, change),
     });
     this.#publishes = new StreamPublishes({ ...deps, advisories });
@@ -209,6 +211,7 @@ export class AccountJetStream {
     this.#mirrors.lead();
     this.#scheduler.lead();
     void this.#deps.outbound.whileLeading(this.#resumeStreams());
+    void this.#deps.outbound.whileLeading(announceElection(this.#common));
     void this.#times.watch();
   }
 

@@ -7,6 +7,8 @@ import type { Cancel } from "../../../ports/clock.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { parseGoJson } from "../../../protocol/go_json.ts";
 import type { Page } from "../../../protocol/json_page.ts";
+import type { MetaHandler } from "../../../protocol/meta_requests.ts";
+import { REFUSED_PAGES, unsupported } from "../../../protocol/refused_requests.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import { type Awaitable, isLater, type Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, utf8 } from "../../wire/frames.ts";
@@ -20,6 +22,7 @@ import type { Message } from "../message.ts";
 import { closeReasonOf } from "../security/mod.ts";
 import { textMessage } from "../text_message.ts";
 import { clientView, leafView, serverView } from "./event_texts.ts";
+import { serveJetStreamRequests } from "./jetstream_requests.ts";
 import { inOneLine, longReply } from "./long_reply.ts";
 import { ACCOUNT_PAGES, PAGES, parametersOf, PARTS } from "./page_requests.ts";
 import { type ControlledServer, SERVER_COMMANDS } from "./server_commands.ts";
@@ -34,8 +37,7 @@ export interface SystemHost extends ShownServer, Pick<ControlledServer, "reloadC
   readonly pages: (path: string, query: URLSearchParams) => Awaitable<Page | undefined>;
   uniqueId(): string;
   readonly measures: RemoteLatency;
-  /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */
-  readonly metaStepDown?: ((request: string) => Awaitable<string> | undefined) | undefined;
+  readonly metaRequest?: MetaHandler | undefined;
 }
 
 const encoder = new TextEncoder();
@@ -45,7 +47,7 @@ export class SystemAccount {
   readonly #server: SystemHost;
   readonly #bus: InProcessBus;
   #said = 0;
-  #servesStepDown = false;
+  #servesJetStream = false;
   #next: Cancel | undefined;
   readonly #connections: AccountConnections;
 
@@ -84,11 +86,11 @@ export class SystemAccount {
     this.#tellStatistics();
   }
 
-  /** Serves JetStream's request once the server has JetStream, which a reload can enable. */
+  /** Serves JetStream's requests once the server has JetStream, which a reload can enable. */
   followJetStream(): void {
-    if (this.#servesStepDown || this.#server.options.jetstream !== true) return;
-    this.#servesStepDown = true;
-    this.serve("$JS.API.META.LEADER.STEPDOWN", (text) => this.#server.metaStepDown?.(text) ?? []);
+    if (this.#servesJetStream || this.#server.options.jetstream !== true) return;
+    this.#servesJetStream = true;
+    serveJetStreamRequests(this, this.#server);
   }
 
   /** Subscribes to the requests for pages and statistics, and to the commands. */
@@ -104,7 +106,11 @@ export class SystemAccount {
       for (const [name, path] of PAGES) {
         this.respond(`$SYS.REQ.SERVER.${whom}.${name}`, (options) => this.#page(path, options));
       }
+      for (const [name, remedy] of REFUSED_PAGES) {
+        this.respond(`$SYS.REQ.SERVER.${whom}.${name}`, () => this.#refused(unsupported(name, remedy), 501));
+      }
     }
+    this.respond("$SYS.DEBUG.SUBSCRIBERS", (_, subject) => this.#refused(unsupported(subject, "read SUBSZ"), 501));
     this.followJetStream();
     for (const [name, command] of SERVER_COMMANDS) {
       this.respond(`$SYS.REQ.SERVER.${serverId}.${name}`, async (request) => {

@@ -26,6 +26,7 @@ import {
 } from "../../../protocol/jetstream/mod.ts";
 import { exceedsApiLevel } from "../../../protocol/jetstream_level.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
+import { refusalOfApiRequest } from "../../../protocol/refused_requests.ts";
 import { decodeText } from "../../../protocol/text.ts";
 import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
 import type { StepDown } from "../../failover/mod.ts";
@@ -231,7 +232,7 @@ export class Api {
     const request = { names: route?.names ?? [], text, reply, subject, client, isLenient: this.#deps.isLenient };
     const rejection = route?.isWellFormed === true
       ? payloadRejection(size, text) ?? levelRejection(message, route.operation, text)
-      : { error: badRequest(`this server does not support ${subject}`), status: "503" };
+      : { error: badRequest(refusalOfApiRequest(subject, subject.slice(prefix.length))), status: "503" };
     if (rejection !== undefined) {
       if (!this.#isLeading) return;
       this.total++;

@@ -13,6 +13,7 @@ import {
   JsonFields,
   ORDER_NEEDS_INDEX,
   parseApiTime,
+  pauseLeft,
   refusalToChangeConsumer,
 } from "../../../protocol/jetstream/mod.ts";
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
@@ -234,6 +235,7 @@ async function setConsumer(
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
+  if (present === undefined && pauseLeft(config, deps.clock.wall()) > 0n) deps.advisories.ownPause(consumer, true);
   return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
 }
 

@@ -45,6 +45,7 @@ export class RestoreTransfer {
   /** The chunks without a reply. The reader has the first one if `#isReading` is set. */
   readonly #queue: Chunk[] = [];
   #queuedBytes = 0;
+  #receivedBytes = 0;
   #isReading = false;
 
   constructor(deps: ConsumerDependencies & LoaderDependencies, loader: StreamLoader, config: StreamConfig) {
@@ -60,7 +61,7 @@ export class RestoreTransfer {
     this.#wait.abort(new TransferAborted(reason));
   }
 
-  async run(): Promise<void> {
+  async run(): Promise<{ readonly bytes: number; readonly error: string | undefined }> {
     const { log, bus } = this.#deps;
     const { name } = this.#config;
     let result: object;
@@ -76,6 +77,7 @@ export class RestoreTransfer {
     else log.warn(`Stream "${name}" was not restored: ${error.description}`);
     const response = JSON.stringify({ type: "io.nats.jetstream.api.v1.stream_create_response", ...result });
     for (const { reply } of this.#queue) bus.publish(reply, new TextEncoder().encode(response));
+    return { bytes: this.#receivedBytes, error: error?.description };
   }
 
   async #fill(load: StreamLoad): Promise<void> {
@@ -111,6 +113,7 @@ export class RestoreTransfer {
       return this.abort("the client does not wait for the replies to its chunks");
     }
     this.#queuedBytes += bytes.length;
+    this.#receivedBytes += bytes.length;
     this.#queue.push({ bytes, reply });
     this.#wait.notify();
   }

@@ -72,7 +72,7 @@ export class SnapshotTransfer {
     sendStatus(this.#deps.bus, this.#to, `500 ${reason}`);
   }
 
-  async run(): Promise<void> {
+  async run(): Promise<{ readonly error?: string }> {
     const { bus, log } = this.#deps;
     const { name } = this.#stream.config;
     const acks = bus.subscribe(`${this.#ackPrefix}.*.*`, () => {
@@ -83,12 +83,14 @@ export class SnapshotTransfer {
       await this.#awaitSubscriber();
       await this.#sendArchive();
       sendStatus(bus, this.#to, "204");
+      return {};
     } catch (error) {
       const isExpected = error instanceof TransferAborted || error instanceof StoreFailed;
       if (isExpected) log.warn(`The backup of stream "${name}" failed: ${error.message}`);
       else log.error(`A backup failed. This is a bug, please report it: ${(error as Error)?.stack ?? error}`);
       const reason = isExpected ? error.message.replace(/[^ -~]/g, "?") : "Internal Error";
       sendStatus(bus, this.#to, `${error instanceof TransferAborted ? error.status : 500} ${reason}`);
+      return { error: reason };
     } finally {
       acks.unsubscribe();
     }

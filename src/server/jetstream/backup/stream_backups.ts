@@ -9,6 +9,7 @@ import {
 import { isReservedDestination } from "../../../protocol/reserved_subjects.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "../api/api.ts";
 import type { ConsumerDependencies } from "../api/consumer_commits.ts";
+import { apiTime } from "../read/stored_copy.ts";
 import { RestoreTransfer } from "./restore_transfer.ts";
 import { snapshotConsumers } from "./snapshot_consumers.ts";
 import { SnapshotTransfer } from "./snapshot_transfer.ts";
@@ -23,8 +24,8 @@ const TOO_MANY = `${TRANSFERS_MAX} backups and restores are in progress: try aga
 const INVALID_DELIVER_SUBJECT: ApiError = { code: 400, err_code: 10015, description: "deliver subject not valid" };
 
 interface Transfer {
-  /** Never rejects. */
-  run(): Promise<void>;
+  /** Resolves with what the advisory of its end adds. Never rejects. */
+  run(): Promise<object>;
   abort(reason: string): void;
 }
 
@@ -73,7 +74,7 @@ export class StreamBackups {
     // Both take the stream's state in this turn.
     const transfer = new SnapshotTransfer(this.#deps, channel, { ...options, consumers });
     const { config, state } = await streamInfo(this.#deps, channel, undefined) as { config: object; state: object };
-    this.#start(transfer);
+    this.#start(transfer, "snapshot", channel.stream.config.name, { state });
     return { config, state };
   }
 
@@ -87,13 +88,19 @@ export class StreamBackups {
     if (refusal !== undefined) return refusal;
     if (this.#transfers.size >= TRANSFERS_MAX) return restoreFailed(TOO_MANY);
     const transfer = new RestoreTransfer(this.#deps, this.#loader, config);
-    this.#start(transfer);
+    this.#start(transfer, "restore", config.name);
     return { deliver_subject: transfer.subject };
   }
 
-  #start(transfer: Transfer): void {
+  #start(transfer: Transfer, kind: "snapshot" | "restore", stream: string, facts: object = {}): void {
+    const { advisories, clock } = this.#deps;
+    const start = apiTime(clock.wall());
     this.#transfers.add(transfer);
-    void transfer.run().finally(() => this.#transfers.delete(transfer));
+    advisories.transfer(stream, `${kind}_create`, facts);
+    void transfer.run().then((outcome) => {
+      this.#transfers.delete(transfer);
+      advisories.transfer(stream, `${kind}_complete`, { start, end: apiTime(clock.wall()), ...outcome });
+    });
   }
 }
 

@@ -24,7 +24,7 @@ const PLAIN_ACK = new TextEncoder().encode("+ACK");
 const TABLE_ENTRIES = 65_536;
 const BUFFER_BYTES = 16 * 1024 * 1024;
 
-export interface AckDependencies extends Omit<ServicesDependencies, "abandoned" | "pinChanged"> {
+export interface AckDependencies extends Omit<ServicesDependencies, "abandoned" | "resumed" | "pinChanged"> {
   readonly services: ConsumerServices;
   readonly advisories: Advisories;
 }

@@ -32,6 +32,8 @@ export interface ServiceDependencies extends PassDependencies, CommitDependencie
   readonly schedule: (service: ConsumerService) => void;
   /** The consumer has been inactive for its `inactive_threshold`. */
   readonly abandoned: (consumer: Consumer) => void;
+  /** The consumer's pause has run out. A request that ends a pause does not count. */
+  readonly resumed: (consumer: Consumer) => void;
 }
 
 /** The wait before a failed read is repeated. */
@@ -61,6 +63,8 @@ export class ConsumerService {
   #notBefore: Millis = -Infinity;
   /** The time that the timer is set to. */
   #wakeAt: Millis = Infinity;
+  /** The `pause_until` of the pause that the timer is set for. */
+  #pausedUntil: string | undefined;
   #isClosed = false;
 
   constructor(deps: ServiceDependencies, consumer: Consumer, receivers: Receivers) {
@@ -159,7 +163,10 @@ export class ConsumerService {
   }
 
   #arm(now: Millis): void {
-    const resumeAt = Math.max(this.#notBefore, now + Math.min(this.#pauseLeft(), PAUSE_CHECK_INTERVAL));
+    const [left, until] = [this.#pauseLeft(), this.consumer.config.pause_until];
+    if (left <= 0 && until !== undefined && until === this.#pausedUntil) this.#deps.resumed(this.consumer);
+    this.#pausedUntil = left > 0 ? until : undefined;
+    const resumeAt = Math.max(this.#notBefore, now + Math.min(left, PAUSE_CHECK_INTERVAL));
     const at = Math.min(this.receivers.wakeAt, this.#activityCheckAt(now), resumeAt > now ? resumeAt : Infinity);
     // A timer that fires early finds nothing to do.
     if (at >= this.#wakeAt) return;
