@@ -37,13 +37,13 @@ export function storeDelivered(context: Context, consumer: Consumer): void {
 /**
  * Recovery adds the distance that the cursor has moved to the stored consumer sequence. This function stores the
  * sequence again if that sum would be wrong: after a redelivery, or when the cursor passed messages that the receivers
- * did not get.
+ * did not get. With ordering by key, recovery may set the cursor back, so every delivery is stored.
  */
 export function keepDelivered(context: Context, consumer: Consumer): void {
-  const { delivered, group, storedDelivered } = consumer;
-  if (storedDelivered === undefined || storedDelivered.number + group.lastSent - storedDelivered.at !== delivered) {
-    storeDelivered(context, consumer);
-  }
+  const { delivered, group, config, storedDelivered: stored } = consumer;
+  const isDerivable = stored !== undefined && stored.number + group.lastSent - stored.at === delivered &&
+    (config.order_by === undefined || stored.number === delivered);
+  if (!isDerivable) storeDelivered(context, consumer);
 }
 
 /** Deletes the redelivery counts, which a later consumer of the same name must not inherit. */

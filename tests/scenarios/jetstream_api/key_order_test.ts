@@ -11,6 +11,22 @@ async function ordered(servers: VirtualJetStream, config: object = {}, stream: o
 }
 
 virtualTest(
+  "a restart repeats no consumer sequence after the cursor passed a held message",
+  standalone,
+  async (servers) => {
+    const consumer = await ordered(servers);
+    await publishTo(servers, "s.a", "s.a");
+    const [first] = await consumer.fetch();
+    await consumer.ack(first);
+    await publishTo(servers, "s.a");
+    assert.equal((await consumer.fetch())[0]?.number, 2);
+    await servers.clock.advance(1_000);
+    await servers.restart();
+    assert.equal((await consumer.api("INFO")).delivered.consumer_seq, 2);
+  },
+);
+
+virtualTest(
   "each key has one message in flight, and a NAK does not let the next one pass",
   standalone,
   async (servers) => {
