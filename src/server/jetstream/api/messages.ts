@@ -59,13 +59,16 @@ function base64(bytes: Uint8Array): string {
 }
 
 async function remove(deps: StreamDependencies, channel: StreamChannel, request: ApiRequest): Promise<ApiReply> {
-  const { sealed, deny_delete: isDenied } = channel.stream.config;
+  const { sealed, deny_delete: isDenied, storage } = channel.stream.config;
   if (request.text === "") return ApiErrors.badRequest;
   if (sealed) return ApiErrors.streamSealed;
   if (isDenied) return messageNotDeleted("message delete not permitted");
   const sequence = fieldsOf(request).sequence("seq") ?? 0;
-  if (sequence > channel.last) return messageNotDeleted("stream store EOF");
-  if (sequence < contentsOf(channel, messagesOf(deps, channel)).first) return messageNotDeleted("no message found");
+  if (sequence > channel.last || sequence < contentsOf(channel, messagesOf(deps, channel)).first) {
+    // Clients compare the code, and nats-server's two stores differ in it.
+    if (storage === "memory") return sequenceNotFound(sequence);
+    return messageNotDeleted(sequence > channel.last ? "stream store EOF" : "no message found");
+  }
   if (await readStored(deps, channel, sequence) === undefined) return sequenceNotFound(sequence);
   const { name, incarnation } = channel;
   const counter = await counterAfterDeletion(deps, channel, sequence);
