@@ -3,6 +3,7 @@ import type { ByteText } from "../protocol/byte_text.ts";
 import type { BrokerEvent, MqttMessage, NatsParts, NodeRequest } from "../protocol/mqtt/mod.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { Cancel } from "./clock.ts";
+import type { RightsSource } from "./mqtt_rights.ts";
 
 /** The limits of each account. The leader's apply. */
 export interface BrokerLimits {
@@ -87,7 +88,7 @@ export type NatsPublishResult =
 /** `done` is not called if the outcome is unknown. */
 export type NatsPublishHandler = (message: MqttMessage, done: (result: NatsPublishResult) => void) => void;
 
-export interface MqttHost {
+export interface MqttHost extends RightsSource {
   /** A reload can change them. */
   readonly limits: BrokerLimits;
   /** The bytes that the sessions, subscriptions and wills of one account may take. */
@@ -102,7 +103,8 @@ export interface MqttHost {
   serve(term: number, listener: NodeListener): Cancel;
   /** Receives the messages for which the account's NATS clients and consumers ask for QoS 1. */
   servePublishes(account: string, handler: NatsPublishHandler): Cancel;
-  tap(account: string, handler: (message: MqttMessage) => void): AccountTap;
+  /** `handler` returns whether the message has a recipient. */
+  tap(account: string, handler: (message: MqttMessage) => boolean): AccountTap;
 }
 
 /** A session's queue that is at a limit, or near one. */

@@ -44,18 +44,15 @@ async function history(fixture: Scenario, url: string, seed: number): Promise<st
   const events: string[] = [];
   const devices: { device: Device; filter: string }[] = [];
   const clientIds = [...CLIENT_IDS];
-  for (const password of ["wrong", undefined]) {
-    const refused = connectDevice(fixture, url, { username: random.pick([...USERS, "nobody"]), password });
+  for (const secret of [{ password: "wrong" }, {}]) {
+    const refused = connectDevice(fixture, url, { username: random.pick([...USERS, "nobody"]), ...secret });
     events.push(await refused.then(() => "admitted", ({ code }) => `refused with ${code}`));
   }
   for (let i = 0; i < CLIENTS; i++) {
     const [clientId] = clientIds.splice(random.below(clientIds.length), 1);
     const username = random.pick([...USERS, undefined]);
-    const device = await connectDevice(fixture, url, {
-      clientId,
-      username,
-      password: username && passwordOf(username),
-    });
+    const login = username && { username, password: passwordOf(username) };
+    const device = await connectDevice(fixture, url, { clientId: clientId!, ...login });
     await device.client.subscribeAsync("#", { qos: 1 });
     devices.push({ device, filter: "#" });
     events.push(`client ${i}: ${username}, ${clientId}`);

@@ -50,6 +50,8 @@ export interface ConnectRequest extends Claim {
   /** The will, and its delay in seconds. */
   readonly message: MqttMessage | undefined;
   readonly willDelay: number;
+  /** Identifies the user, without a secret. Only a node can interpret it. */
+  readonly login?: string;
   /** The request has been sent before, and its reply may have been lost. */
   readonly isRepeated?: boolean;
 }
@@ -89,7 +91,9 @@ export type ConnectionRequest =
   /** The reply to `drain`. It is not repeated, because a new broker continues from the last one. */
   | { readonly kind: "drained" }
   /** PUBREC, and the end of a delivery. They are not repeated: a new broker sends the delivery again. */
-  | { readonly kind: "received" | "completed"; readonly sequence: Sequence };
+  | { readonly kind: "received" | "completed"; readonly sequence: Sequence; readonly isDeclined?: undefined }
+  /** The end of a shared subscription's delivery that the user may not read. Another member should get it. */
+  | { readonly kind: "completed"; readonly sequence: Sequence; readonly isDeclined: true };
 
 export type NodeRequest =
   | ConnectionRequest & { readonly connection: number }

@@ -19,9 +19,11 @@ import { fullQueuesOf } from "./full_queues.ts";
 import { type Run, viewOf } from "./inspection.ts";
 import { NatsPublishes } from "./nats_publishes.ts";
 import { Publications } from "./publications.ts";
+import { Reassignment } from "./reassignment.ts";
 import { recover } from "./recovery.ts";
 import { isMergeDue, mergeRestored } from "./restored_state.ts";
 import { Retained } from "./retained.ts";
+import { Rights } from "./rights.ts";
 import { Router } from "./router.ts";
 import type { Peer, Session, Will } from "./session.ts";
 import { SessionLog, STEPS_PER_CHECK } from "./session_log.ts";
@@ -52,6 +54,7 @@ interface Handlers {
   readonly parts: AccountParts;
   readonly sessions: Sessions;
   readonly publications: Publications;
+  readonly reassignment: Reassignment;
   readonly statistics: Statistics;
 }
 
@@ -130,6 +133,7 @@ export class AccountBroker {
   maintain(): void {
     const parts = this.#handlers?.parts;
     parts?.log.check();
+    if (this.#isRecovered) this.#handlers?.reassignment.maintain();
     if (this.#isRecovered) {
       parts?.accepted.maintain();
       this.#handlers?.statistics.maintain();
@@ -163,9 +167,11 @@ export class AccountBroker {
     const tap = this.#tap = deps.host.tap(deps.account, (message) => this.#fromNats(message));
     const log = new SessionLog(deps, channel, this.#failed);
     const retained = new Retained(log);
+    const rights = new Rights(deps.host, deps.account);
     const parts: AccountParts = {
       ...{ ...deps, log, retained, schedule: this.#schedule, failed: this.#failed },
-      subscriptions: new Subscriptions(tap),
+      subscriptions: new Subscriptions(tap, rights),
+      rights,
       router: new Router(deps, tap, log, retained),
       captures: new Captures(deps, tap, log, this.#schedule),
       accepted: new Accepted(log, deps.clock),
@@ -175,6 +181,7 @@ export class AccountBroker {
       parts,
       sessions,
       publications: new Publications(parts),
+      reassignment: new Reassignment(parts, sessions),
       statistics: new Statistics(parts, sessions.all),
     };
     const recovered = await recover(parts);
@@ -194,9 +201,11 @@ export class AccountBroker {
   }
 
   /** A message of a NATS client has QoS 0, and waits for no commit. */
-  #fromNats(message: MqttMessage): void {
+  #fromNats(message: MqttMessage): boolean {
     const { router, subscriptions } = this.#ready.parts;
-    router.cast(message, subscriptions.recipientsOf(message, undefined));
+    const recipients = subscriptions.recipientsOf(message, undefined);
+    router.cast(message, recipients);
+    return recipients.length > 0;
   }
 
   /** A SUBSCRIBE can take long. Only its own connection waits for it, and still acknowledges deliveries. */
@@ -267,6 +276,7 @@ export class AccountBroker {
       case "received":
         return session.queue.received(request.sequence);
       case "completed":
+        if (request.isDeclined === true) return this.#ready.reassignment.declined(session, request.sequence);
         return session.queue.completed(request.sequence);
       case "drained":
         return peer.feed?.confirmed();

@@ -3,6 +3,7 @@ import type { Accepted } from "./accepted.ts";
 import type { Captures } from "./captures.ts";
 import type { AccountDependencies, Schedule } from "./dependencies.ts";
 import type { Retained } from "./retained.ts";
+import type { Rights } from "./rights.ts";
 import type { Router } from "./router.ts";
 import type { SessionLog } from "./session_log.ts";
 import type { Subscriptions } from "./subscriptions.ts";
@@ -11,6 +12,7 @@ export interface AccountParts extends AccountDependencies {
   readonly log: SessionLog;
   readonly subscriptions: Subscriptions;
   readonly retained: Retained;
+  readonly rights: Rights;
   readonly router: Router;
   readonly captures: Captures;
   readonly accepted: Accepted;

@@ -137,6 +137,17 @@ export class Queue {
     this.#continue(flow);
   }
 
+  /** Whether the entry has been sent to the present connection, and is neither received nor completed. */
+  isInFlight(sequence: Sequence): boolean {
+    return this.#flow?.inFlight.get(sequence)?.size !== undefined;
+  }
+
+  /** Removes a committed entry while the session has no connection. */
+  withdraw({ sequence, entry, size }: Queued): void {
+    this.#discard(sequence, size);
+    if (entry.qos === 2) this.#deps.log.discard(sequence + 1);
+  }
+
   /** Removes all committed records. */
   clear(): void {
     const { log } = this.#deps;

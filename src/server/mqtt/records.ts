@@ -56,6 +56,8 @@ export interface SessionRecord {
   isPresent: boolean;
   /** When the last connection ended, no entry after this one had been sent. */
   sent: Sequence;
+  /** The user of the last connection, as `ConnectRequest.login` has it. */
+  login?: string | undefined;
   /** Whether the last CONNECT was admitted above the storage limits. */
   isAboveLimit?: boolean | undefined;
 }
@@ -200,6 +202,7 @@ const SHAPES = new Map(Object.entries<Record<string, Check>>({
     closedAt: Number.isFinite,
     isPresent: isFlag,
     sent: isSequence,
+    login: optional(isText),
     isAboveLimit: optional(isFlag),
   } satisfies Shape<SessionRecord>,
   [Kind.subscription]: {

@@ -29,17 +29,17 @@ export class SessionAdmission {
    */
   decide(request: ConnectRequest, resumed: Session | undefined, replaced: Session | undefined): Admitted | string {
     const { log, host: { limits: { maxSessions } } } = this.#parts;
-    const { clientId, message, expiry } = request;
+    const { clientId, message, expiry, login = "" } = request;
     if (replaced === undefined && this.#counted.size >= maxSessions) {
       return `the account has ${maxSessions} sessions: let some expire, or raise max_sessions`;
     }
     const freed = replaced && this.#counted.get(replaced);
-    const growth = memoryOf(clientId, message) - (freed?.memory ?? 0);
+    const growth = memoryOf(clientId + login, message) - (freed?.memory ?? 0);
     // A small will at most doubles what a session takes, and must not keep a client from its queue.
     const isSmall = resumed !== undefined && memoryOf("", message) <= 2 * SESSION_MEMORY;
     const lacksMemory = isSmall ? undefined : refusalOfMemory(this.#parts, growth);
     if (lacksMemory !== undefined) return lacksMemory;
-    const size = storageOf(clientId, message, resumed === undefined);
+    const size = storageOf(clientId, login, message, resumed === undefined);
     const refusal = log.refusalToGrow(size);
     if (refusal === undefined || (size === 0 && log.hasHeadroom)) return { isAboveLimit: false };
     // Half of the reserve is left for the clients that have a queue to drain.
@@ -53,10 +53,10 @@ export class SessionAdmission {
 
   /** Called after a session has begun or ended, or its will has changed. */
   count(session: Session): void {
-    const { record: { clientId, isAboveLimit, isPresent }, will, hasEnded } = session;
+    const { record: { clientId, login = "", isAboveLimit, isPresent }, will, hasEnded } = session;
     const before = this.#counted.get(session);
-    const memory = hasEnded ? 0 : memoryOf(clientId, will?.message);
-    const excess = hasEnded || isAboveLimit !== true ? 0 : storageOf(clientId, will?.message, !isPresent);
+    const memory = hasEnded ? 0 : memoryOf(clientId + login, will?.message);
+    const excess = hasEnded || isAboveLimit !== true ? 0 : storageOf(clientId, login, will?.message, !isPresent);
     this.#parts.held.sessionBytes += memory - (before?.memory ?? 0);
     this.#excess += excess - (before?.excess ?? 0);
     if (hasEnded) this.#counted.delete(session);
@@ -64,11 +64,11 @@ export class SessionAdmission {
   }
 }
 
-function memoryOf(clientId: string, will: MqttMessage | undefined): number {
-  return SESSION_MEMORY + 2 * clientId.length + (will === undefined ? 0 : recordSizeOf(will));
+function memoryOf(texts: string, will: MqttMessage | undefined): number {
+  return SESSION_MEMORY + 2 * texts.length + (will === undefined ? 0 : recordSizeOf(will));
 }
 
-function storageOf(clientId: string, will: MqttMessage | undefined, isNew: boolean): number {
+function storageOf(clientId: string, login: string, will: MqttMessage | undefined, isNew: boolean): number {
   const fields = RECORD_BYTES + clientId.length;
-  return (isNew ? RECORD_BYTES + fields : 0) + (will === undefined ? 0 : fields + recordSizeOf(will));
+  return (isNew ? RECORD_BYTES + fields + login.length : 0) + (will === undefined ? 0 : fields + recordSizeOf(will));
 }

@@ -69,6 +69,8 @@ export class Sessions {
   /** The session's connection has ended. */
   close(session: Session, keepsWill: boolean, expiry = session.record.expiry): Awaitable<void> {
     const { record, waiting = [] } = session;
+    // Without a peer, no node has kept the will in line with the permissions.
+    if (session.peer === undefined) this.checkWill(session);
     this.#unbind(session);
     Object.assign(record, { expiry, closedAt: this.#now, sent: session.queue.sent });
     if (!keepsWill) {
@@ -100,6 +102,11 @@ export class Sessions {
     if (session.will !== undefined) this.#parts.log.remove(session.will.sequence);
     session.will = undefined;
     this.#admission.count(session);
+  }
+
+  /** Cancels the will of an absent client if its user may no longer publish it. */
+  checkWill(session: Session): void {
+    if (!this.#parts.rights.mayPublishWill(session)) this.revokeWill(session);
   }
 
   /** The link to the peer's node has been replaced. */
@@ -159,6 +166,7 @@ export class Sessions {
     const record = { clientId, node: peer.link.node, token, expiry, closedAt: 0, isPresent: present !== undefined };
     const session = present ?? newSession(log.next, { ...record, sent: 0 }, new Queue(this.#parts, log.next));
     Object.assign(session.record, record, { isAboveLimit: isAboveLimit || undefined });
+    session.record.login = request.login;
     this.all.set(clientId, session);
     if (session.will !== undefined) log.discard(session.will.sequence);
     session.will = message && storeWill(this.#parts, { clientId, token, delay }, message);
@@ -216,6 +224,7 @@ export class Sessions {
   }
 
   #publishWill(session: Session): void {
+    if ((session.will?.delay ?? 0) > 0) this.checkWill(session);
     if (session.will !== undefined) publishWill(this.#parts, session.will);
     session.will = undefined;
     this.#admission.count(session);

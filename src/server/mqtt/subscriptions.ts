@@ -3,8 +3,9 @@ import type { Cancel } from "../../ports/clock.ts";
 import type { AccountTap } from "../../ports/mqtt.ts";
 import { isHiddenFrom, type MqttMessage, natsPatternsOf, type Qos } from "../../protocol/mqtt/mod.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
-import { matches, tokenCount } from "../../protocol/subjects.ts";
+import { tokenCount } from "../../protocol/subjects.ts";
 import type { Entry } from "./records.ts";
+import type { Rights } from "./rights.ts";
 import type { Session, Subscription } from "./session.ts";
 
 /** The memory for cached matches, and what one takes besides its subject and its nodes. */
@@ -43,12 +44,14 @@ export class Subscriptions {
   /** Their estimated memory. */
   bytes = 0;
   readonly #tap: Pick<AccountTap, "listen">;
+  readonly #rights: Rights;
   readonly #nodes = new Map<string, Node>();
   readonly #trie = new SubjectMap<Node>();
   readonly #cache = new Map<string, readonly Node[]>();
   #cachedBytes = 0;
 
-  constructor(tap: Pick<AccountTap, "listen">) {
+  constructor(tap: Pick<AccountTap, "listen">, rights: Rights) {
+    this.#rights = rights;
     this.#tap = tap;
   }
 
@@ -101,6 +104,7 @@ export class Subscriptions {
       for (const subscription of plain) {
         const { session, noLocal } = subscription;
         if (noLocal && session.record.clientId === publisherId) continue;
+        if (this.#rights.accessOf(subscription, message.subject) === "denied") continue;
         const recipient = recipientOf(subscription, message);
         const place = places?.get(session) ?? recipients.length;
         const earlier = recipients[place];
@@ -109,20 +113,21 @@ export class Subscriptions {
       }
       if (groups === undefined) continue;
       for (const members of groups.values()) {
-        const member = choose(members, message);
+        const member = choose(members, message, this.#rights, false);
         if (member !== undefined) recipients.push(recipientOf(member, message));
       }
     }
     return recipients.every(isReachable) ? recipients : recipients.filter(isReachable);
   }
 
-  /** Chooses another member of a shared subscription for a message that was queued for one that has left. */
+  /** Chooses another member of a shared subscription for a message that was queued for one that has left, or that may not read it. */
   successorIn(
     { pattern, group }: Pick<Subscription, "pattern" | "group">,
     message: MqttMessage,
+    mustBePermitted = false,
   ): Recipient | undefined {
     const members = this.#nodes.get(pattern)?.groups?.get(group);
-    const member = members && choose(members, message);
+    const member = members && choose(members, message, this.#rights, mustBePermitted);
     return member && recipientOf(member, message);
   }
 
@@ -204,16 +209,25 @@ function merged(a: NewRecipient, b: NewRecipient): NewRecipient {
 }
 
 /** Takes turns among the connected members that keep up. Without one, the member with the shortest queue is chosen. */
-function choose(members: Set<Subscription>, message: MqttMessage): Subscription | undefined {
+function choose(
+  members: Set<Subscription>,
+  message: MqttMessage,
+  rights: Rights,
+  mustBePermitted: boolean,
+): Subscription | undefined {
   const loadOf = ({ session: { peer, queue } }: Subscription) =>
     peer === undefined ? Number.MAX_SAFE_INTEGER / 2 + queue.count : Math.max(0, queue.count + 1 - peer.window);
   let best: Subscription | undefined;
+  let doubtful: Subscription | undefined;
   for (const member of members) {
-    if (member.denied?.some((pattern) => matches(pattern, message.subject))) continue;
     if (member.session.peer === undefined && Math.min(member.qos, message.qos) === 0) continue;
+    const access = rights.accessOf(member, message.subject);
+    if (access === "doubtful" && !mustBePermitted) doubtful ??= member;
+    if (access !== "permitted") continue;
     if (best === undefined || loadOf(member) < loadOf(best)) best = member;
     if (loadOf(best) === 0) break;
   }
+  best ??= doubtful;
   if (best !== undefined && members.delete(best)) members.add(best);
   return best;
 }

@@ -10,6 +10,7 @@ import * as callout from "../../support/callout_service.ts";
 import { authority, certificatePath, clientIdentity } from "../../support/certificates.ts";
 import { PBKDF2_HASH, SHA512_HASH } from "../../support/mosquitto_hashes.ts";
 import { connectDevice } from "../../support/mqtt_clients.ts";
+import { PERSISTENT } from "../../support/mqtt_wire.ts";
 import { NO_LIMITS, token } from "../../support/nats_credentials.ts";
 import { Operator } from "../../support/operator.ts";
 import { scenario } from "../../support/scenario.ts";
@@ -99,4 +100,34 @@ scenario("with a sentinel, an auth callout gets the client's name and its identi
   const [info, login] = ["client_info", "connect_opts"].map((name) => requests[0]!.fields(name));
   assert.deepEqual(["user", "type", "mqtt_id"].map((name) => info!.text(name)), ["ann", "mqtt", "pump"]);
   assert.deepEqual(["pass", "auth_token", "jwt"].map((name) => login!.text(name)), [password, password, sentinel]);
+});
+
+scenario("a stored login follows the scope and the revocations of its account", async (fixture) => {
+  const [operator, account, signer, user] = [new Operator(), createAccount(), createAccount(), createUser()];
+  const limits = { ...NO_LIMITS, disk_storage: -1, mem_storage: -1, streams: -1, consumer: -1 };
+  const config = (deny: string, revocations = {}) => {
+    const template = { bearer_token: true, sub: { deny: [`${deny}.{{name()}}`] } };
+    const signing_keys = [{ kind: "user_scope", key: signer.getPublicKey(), template }];
+    return `${operator.config([[account, { limits, signing_keys, revocations }]])}mqtt { ${LISTEN} }`;
+  };
+  const { server, reload } = await serverInProcess(fixture, config("none"));
+  const free = token(account, createUser(), "user", { bearer_token: true, subs: -1, payload: -1 });
+  const scoped = token(signer, user, "user", { issuer_account: account.getPublicKey() }, { name: "ann" });
+  const connect = (clientId: string, password: string) =>
+    connectDevice(fixture, server.mqttUrl, { clientId, username: "x", password, ...PERSISTENT });
+  const [junior, senior] = [await connect("junior", scoped), await connect("senior", free)];
+  for (const { client } of [junior, senior]) {
+    await client.subscribeAsync("$share/g/jobs/+", { qos: 1 });
+    await client.endAsync();
+  }
+  const { client } = await connect("publisher", free);
+  const jobs = ["jobs/ann", "jobs/ann", "jobs/bob", "jobs/bob"];
+  await reload(config("jobs"));
+  for (const topic of jobs.slice(0, 2)) await client.publishAsync(topic, "x", { qos: 1 });
+  const returned = await connect("senior", free);
+  assert.deepEqual(await returned.take(2), ["jobs/ann x", "jobs/ann x"]);
+  await returned.client.endAsync();
+  await reload(config("jobs", { [user.getPublicKey()]: Math.floor(Date.now() / 1_000) + 10 }));
+  for (const topic of jobs.slice(2)) await client.publishAsync(topic, "x", { qos: 1 });
+  assert.deepEqual(await (await connect("senior", free)).take(2), ["jobs/bob x", "jobs/bob x"]);
 });

@@ -92,6 +92,10 @@ export class BrokerRequests implements Attachment {
     this.#uplink.send({ kind: "drained", connection: this.#owner.id });
   }
 
+  decline(sequence: number): void {
+    this.#uplink.send({ kind: "completed", connection: this.#owner.id, sequence, isDeclined: true });
+  }
+
   /** Returns a promise if the connection must not be read now. */
   whenReady(): Promise<void> | undefined {
     return this.#bytes < WINDOW_BYTES ? undefined : new Promise((resolve) => this.#onSpace = resolve);

@@ -3,6 +3,7 @@
  * client sees none of that: it gets each queued message once per connection.
  */
 import type { Cancel } from "../../../ports/clock.ts";
+import { byteTextOf } from "../../../protocol/byte_text.ts";
 import {
   type AckPacket,
   type Delivery,
@@ -67,7 +68,7 @@ export class Deliveries {
       if (known.awaits === PacketType.pubrel) requests.acknowledge("received", sequence);
       return;
     }
-    if (sequence <= this.#lastSequence) return requests.acknowledge("completed", sequence);
+    if (sequence <= this.#lastSequence) return this.#skip(delivery);
     this.#lastSequence = sequence;
     const isSent = this.#write(delivery, id);
     // A client that has gone must get the message from its next connection.
@@ -81,6 +82,15 @@ export class Deliveries {
       // The client may hold the identifier from an earlier connection, and only PUBREL frees it.
       this.#inFlight.set(id, { sequence, awaits: PacketType.pubrel });
       requests.acknowledge("received", sequence);
+    } else this.#skip(delivery);
+  }
+
+  /** Ends a delivery that is not sent. A QoS 2 message that the client may have got must not reach another member. */
+  #skip({ sequence, group, qos, isDuplicate, message }: Delivery): void {
+    const { client: { permissions }, requests } = this.#shared;
+    const mayMove = group !== "" && (qos === 1 || !isDuplicate);
+    if (mayMove && permissions?.mayRead(byteTextOf(message.subject), byteTextOf(group)) === false) {
+      requests.decline(sequence);
     } else requests.acknowledge("completed", sequence);
   }
 

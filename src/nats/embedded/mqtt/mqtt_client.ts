@@ -21,7 +21,7 @@ import { connackProperties, connectRefusal, keepAliveOf, sessionExpiryOf } from 
 import { Deliveries, pacedBytesOf } from "./deliveries.ts";
 import type { Established } from "./established.ts";
 import { Filters } from "./filters.ts";
-import type { Logins } from "./logins.ts";
+import { type Logins, storedLoginOf } from "./logins.ts";
 import { MqttTransport, NO_BROKER } from "./mqtt_transport.ts";
 import { Publishes } from "./publishes.ts";
 import { admitMessage, mayPublish, type Refusal } from "./rights.ts";
@@ -140,11 +140,11 @@ export class MqttClient extends MqttTransport implements RequestOwner {
       if (this.closed) return;
       if (admission === undefined) return this.refuse();
       this.enter(admission);
-      if (!this.closed) this.#claimSession(packet);
+      if (!this.closed) this.#claimSession(packet, storedLoginOf(admission, this.connection));
     });
   }
 
-  #claimSession(packet: ConnectPacket): void {
+  #claimSession(packet: ConnectPacket, login: string): void {
     const port = this.#port;
     const { version, isBridge, maxPacketSize, topicAliasMaximum, cleanStart } = packet;
     const will = this.#willOf(packet);
@@ -166,7 +166,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     this.expectBroker();
     const expiry = sessionExpiryOf(packet.sessionExpiry, port.options);
     const willDelay = packet.will?.delay ?? 0;
-    requests.connect({ cleanStart, expiry, message: will, willDelay }, (reply) => this.#accepted(packet, reply));
+    requests.connect({ cleanStart, expiry, message: will, willDelay, login }, (reply) => this.#accepted(packet, reply));
   }
 
   #willOf({ will }: ConnectPacket): MqttMessage | Refusal | undefined {

@@ -164,7 +164,7 @@ export class MqttPort implements MqttHost, ClientPort {
     return () => service.close();
   }
 
-  tap(account: string, handler: (message: MqttMessage) => void): AccountTap {
+  tap(account: string, handler: (message: MqttMessage) => boolean): AccountTap {
     const { delivery, serverId } = this.#deps.server;
     const scope = `${this.#deps.clusterName() ?? serverId} ${this.options.group}`;
     const { names } = this;

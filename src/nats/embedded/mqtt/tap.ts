@@ -21,7 +21,7 @@ export interface TapDependencies extends Sender {
   readonly id: string;
   /** The same for all servers that share a broker, and for no others. */
   readonly scope: string;
-  readonly handler: (message: MqttMessage) => void;
+  readonly handler: (message: MqttMessage) => boolean;
 }
 
 export class Tap implements AccountTap, Target {
@@ -114,8 +114,7 @@ export class Tap implements AccountTap, Target {
       headers: payload.subarray(payloadStart, payloadStart + headerSize),
     });
     const storedSubject = message.isRenamed ? message.shownText : undefined;
-    handler({ subject, payload: body, properties, qos: 0, retain: false, lifetime: undefined, storedSubject });
-    return true;
+    return handler({ subject, payload: body, properties, qos: 0, retain: false, lifetime: undefined, storedSubject });
   }
 
   /** The tap of another broker, for example on a leaf node, does get the messages. */
