@@ -9,6 +9,7 @@ import { jsonPage, jsonPieces, type Page } from "../protocol/json_page.ts";
 import { type Awaitable, isLater, type Millis } from "../protocol/units.ts";
 import {
   healthOf,
+  leaderHealthOf,
   loadReports,
   MessageTimes,
   type Monitored,
@@ -146,8 +147,9 @@ export class Monitoring {
 
   #healthPage(query: URLSearchParams): Page {
     const { importing } = this.#lifecycle;
+    const check = query.get("leader") === "1" ? leaderHealthOf : healthOf;
     const { level, text } = importing === undefined
-      ? healthOf(this.#monitored())
+      ? check(this.#monitored())
       : { level: "error", text: `JetStream import: ${importing}` };
     const callback = query.get("callback");
     if (level !== "error") return jsonPage({ status: "ok" }, callback, "");

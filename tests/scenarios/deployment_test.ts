@@ -7,14 +7,15 @@ import { fileURLToPath } from "node:url";
 import { STORES } from "../../src/compose/plugin_list.ts";
 import { parse, parseAllDocuments } from "yaml";
 import { RUNTIME_ENVIRONMENT } from "../../scripts/engine_flags.ts";
-import { checkStart, type Options } from "../../src/config/mod.ts";
+import { checkStart, type Options, RELEASE } from "../../src/config/mod.ts";
 import { parseCommandLine } from "../../src/config/with_files.ts";
+import { alertNames, firing, promtool, rules, series, testRules } from "../support/alert_rules.ts";
+import { authority, serverIdentity } from "../support/certificates.ts";
 import { Cluster } from "../support/cluster.ts";
 import { canMount } from "../support/container.ts";
 import { eventually } from "../support/deadline.ts";
 import { Hosts, networkScenario } from "../support/hosts.ts";
 import { freePorts } from "../support/ports.ts";
-import { findProgram } from "../support/programs.ts";
 import { scenario } from "../support/scenario.ts";
 import { serverCommand } from "../support/server_process.ts";
 import { wordsOf } from "./docs/page.ts";
@@ -102,6 +103,8 @@ Deno.test("the nodes of the compose file are one cluster, found by one name", ()
     assert.deepEqual(nats.routes, [`nats://${alias}:${nats.cluster!.port}`]);
     assert.deepEqual(service["volumes"], [`${name}:/data`]);
     assert.ok(streaming.dir.startsWith("/data/"), streaming.dir);
+    assert.deepEqual([nats.jetstream, nats.mqtt?.port], [true, 1883]);
+    assert.match(String(service["ports"]), /:1883\b/);
   }
 });
 interface Probe {
@@ -146,6 +149,32 @@ Deno.test("the nodes of the Kubernetes manifest are named for their pods, and fo
       ports["monitor"],
     ]);
     assert.ok(streaming.dir.startsWith(`${volume}/`), streaming.dir);
+    assert.deepEqual([nats.jetstream, nats.mqtt?.port], [true, ports["mqtt"]]);
+  }
+  assert.ok(deployed("kubernetes/nats-streaming.yaml").includes(`image: nats-streaming:${RELEASE}\n`));
+});
+
+Deno.test("the secure variants of the Compose and Kubernetes files are the same clusters with TLS and users", () => {
+  const files = new Map([
+    ["secure.conf", deployed("secure.conf")],
+    ["server.conf", kubernetes().config],
+    ["cert.pem", serverIdentity.certificate],
+    ["key.pem", serverIdentity.key],
+    ["ca.pem", authority],
+  ]);
+  const { entrypoint: [, ...first], environment } = parse(deployed("compose/secure.yaml")).services.a;
+  const { command } = parse(deployed("compose/compose.yaml"), { merge: true }).services.a;
+  const [, second = ""] = /# args: (.*)/.exec(deployed("kubernetes/nats-streaming.yaml")) ?? [];
+  for (const args of [[...first, ...wordsOf(command)], JSON.parse(second)]) {
+    const parsed = parseCommandLine(args, {
+      read: (path) => files.get(path.split("/").at(-1)!) ?? assert.fail(path),
+      env: (name) => name === "POD_NAME" ? "nats-streaming-0" : name in environment ? "secret" : undefined,
+    });
+    assert.ok(parsed.kind === "run", parsed.kind === "exit" ? parsed.stderr : "");
+    const { nats, streaming } = parsed.options;
+    assert.deepEqual([parsed.warnings, parsed.stderr, checkStart(parsed.options, STORES)], [[], "", undefined]);
+    assert.ok(nats.jetstream && nats.tls && nats.mqtt?.tls && nats.cluster.tls && nats.users.length === 3);
+    assert.deepEqual([nats.routes?.length, nats.cluster.port, streaming.cluster.peers?.length], [1, 6222, 2]);
   }
 });
 
@@ -193,7 +222,6 @@ networkScenario(
   },
 );
 
-const rules = new URL("prometheus/alerts.yml", folder);
 const dashboard = JSON.parse(Deno.readTextFileSync(new URL("grafana/nats-streaming.json", folder)));
 
 /** The labels that Prometheus adds. */
@@ -239,7 +267,9 @@ scenario("dashboard and alert rules use only metrics and labels that a cluster e
   const urls = [...[...cluster.nodes.values()].map(({ monitorUrl }) => monitorUrl), `http://127.0.0.1:${port}`];
   const texts = await Promise.all(urls.map(async (url) => (await fetch(`${url}/metrics`)).text()));
   const known = labelsByName(texts);
-  const asked = [...alertExpressions(), ...dashboardExpressions()];
+  // These exist only with MQTT, a link or a problem. operations/visibility_test.ts raises their alerts.
+  const isConditional = (expression: string) => /nss_(mqtt|leaf|source|problem)/.test(expression);
+  const asked = [...alertExpressions().filter((each) => !isConditional(each)), ...dashboardExpressions()];
   assert.ok(asked.length > 40, `${asked.length} expressions`);
   for (const expression of asked) {
     const names = [...expression.matchAll(/\b(?:nss|gnatsd)_\w+|\bup\b/g)].map(([name]) => name);
@@ -252,23 +282,11 @@ scenario("dashboard and alert rules use only metrics and labels that a cluster e
     for (const label of wanted) assert.ok(labels.has(label), `${label} in ${expression}`);
   }
   // How full the disk of this machine is does not matter.
-  const samples = texts.join("\n").split("\n").filter((line) => line !== "" && !/^(#|nss_disk_)/.test(line));
+  const samples = texts.join("\n").split("\n").filter((line) =>
+    line !== "" && !/^(#|nss_disk_|nss_problem.*disk_low)/.test(line)
+  );
   await testRules([{ name: "all is well", ...series(samples), ...firing(() => false) }]);
 });
-
-/** Runs `promtool`, if it is installed, on a file with this content. */
-async function promtool(command: readonly string[], content: unknown): Promise<void> {
-  const program = findProgram("promtool", { remedy: "Debian has it in its package prometheus" });
-  if (program === undefined) return;
-  const file = Deno.makeTempFileSync({ suffix: ".yml" });
-  try {
-    Deno.writeTextFileSync(file, JSON.stringify(content));
-    const { success, stdout, stderr } = await new Deno.Command(program, { args: [...command, file] }).output();
-    assert.ok(success, new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr));
-  } finally {
-    Deno.removeSync(file);
-  }
-}
 
 Deno.test("Prometheus accepts all rules and dashboard queries", async () => {
   const records = dashboardExpressions().map((expr, i) => ({ record: `panel_${i}`, expr }));
@@ -276,37 +294,6 @@ Deno.test("Prometheus accepts all rules and dashboard queries", async () => {
     groups: [{ name: "panels", rules: records }],
   });
 });
-
-/** Builds the input series of a rule test: a constant value, or one per minute. */
-function series(lines: readonly string[]) {
-  return {
-    interval: "1m",
-    input_series: lines.map((line) => {
-      const [, metric, values] = /^(\w+(?:{.*?})?) (.*)$/.exec(line)!;
-      return { series: metric, values: values!.includes("x") ? values : `${values}x60` };
-    }),
-  };
-}
-
-function alertNames(): string[] {
-  return [...Deno.readTextFileSync(rules).matchAll(/- alert: (\w+)/g)].map(([, name]) => name!);
-}
-
-/** Expects exactly these alerts to fire after half an hour. */
-function firing(expected: (name: string) => boolean) {
-  return {
-    promql_expr_test: alertNames().map((name) => ({
-      expr: `count(ALERTS{alertname="${name}",alertstate="firing"})`,
-      eval_time: "30m",
-      exp_samples: expected(name) ? [{ labels: "{}", value: 1 }] : [],
-    })),
-  };
-}
-
-function testRules(tests: readonly unknown[]): Promise<void> {
-  const evaluated = { rule_files: [fileURLToPath(rules)], evaluation_interval: "1m" };
-  return promtool(["test", "rules"], { ...evaluated, tests });
-}
 
 /** The samples that raise each alert. Two nodes report the same channel, and one of them lags. */
 const raisedBy: Readonly<Record<string, readonly string[]>> = {
@@ -346,6 +333,14 @@ const raisedBy: Readonly<Record<string, readonly string[]>> = {
   StreamingChannelsNearLimit: ["nss_server_channels 95", "nss_server_max_channels 100"],
   StreamingStoreLoss: ["nss_server_losses 1"],
   StreamingFilesNearLimit: ["nss_server_open_fds 1000", "nss_server_max_fds 1024"],
+  StreamingLeafRemoteDown: ['nss_leaf_remote_connected{remote="hub:7422"} 0'],
+  StreamingSourceStopped: ['nss_source_error_code{stream="ALL"} 10045'],
+  StreamingSourceBehind: ['nss_source_lag_messages{stream="ALL"} 5000'],
+  StreamingMqttQueueFull: ['nss_mqtt_queue_full{client_id="pump"} 1'],
+  StreamingMqttMessagesMissed: ["nss_mqtt_overflowed_total 0+1x60"],
+  StreamingMqttPublishesRefused: ["nss_mqtt_refused_total 0+1x60"],
+  StreamingDiskAlmostFull: ['nss_problem{code="disk_low"} 1'],
+  StreamingProblem: ['nss_problem{code="limit_near"} 1'],
 };
 
 /** Samples that raise no alert. */

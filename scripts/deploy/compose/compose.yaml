@@ -1,5 +1,6 @@
 # A cluster of three nodes on this machine: docker compose up -d
-# Clients connect to nats://localhost:4222, 4223 or 4224 and name the cluster test-cluster.
+# NATS clients connect to localhost:4222, 4223 or 4224, and MQTT clients to 1883, 1884 or 1885. The STAN cluster is
+# test-cluster. Nobody needs a login: secure.yaml adds TLS and users.
 x-node: &node
   image: nats-streaming
   build:
@@ -20,23 +21,23 @@ services:
   a:
     <<: *node
     command: >-
-      -m 8222 -cluster nats://0.0.0.0:6222 -routes nats://nodes:6222 -no_advertise
+      -js -mqtt 1883 -m 8222 -cluster nats://0.0.0.0:6222 -routes nats://nodes:6222 -no_advertise
       -store file -dir /data/store -clustered -cluster_node_id a -cluster_peers b,c
-    ports: ["4222:4222", "8222:8222"]
+    ports: ["4222:4222", "1883:1883", "8222:8222"]
     volumes: ["a:/data"]
   b:
     <<: *node
     command: >-
-      -m 8222 -cluster nats://0.0.0.0:6222 -routes nats://nodes:6222 -no_advertise
+      -js -mqtt 1883 -m 8222 -cluster nats://0.0.0.0:6222 -routes nats://nodes:6222 -no_advertise
       -store file -dir /data/store -clustered -cluster_node_id b -cluster_peers a,c
-    ports: ["4223:4222", "8223:8222"]
+    ports: ["4223:4222", "1884:1883", "8223:8222"]
     volumes: ["b:/data"]
   c:
     <<: *node
     command: >-
-      -m 8222 -cluster nats://0.0.0.0:6222 -routes nats://nodes:6222 -no_advertise
+      -js -mqtt 1883 -m 8222 -cluster nats://0.0.0.0:6222 -routes nats://nodes:6222 -no_advertise
       -store file -dir /data/store -clustered -cluster_node_id c -cluster_peers a,b
-    ports: ["4224:4222", "8224:8222"]
+    ports: ["4224:4222", "1885:1883", "8224:8222"]
     volumes: ["c:/data"]
 
 volumes:

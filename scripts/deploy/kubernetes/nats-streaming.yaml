@@ -1,5 +1,9 @@
 # A cluster of three nodes: kubectl apply -f nats-streaming.yaml
-# Clients connect to nats://nats-streaming:4222 and name the cluster test-cluster.
+# NATS clients connect to nats-streaming:4222, and MQTT clients to port 1883. The STAN cluster is test-cluster.
+# Nobody needs a login. For TLS and users, create two secrets, and use the container's second `args`:
+#   kubectl create secret generic nats-streaming-files --from-file=../secure.conf \
+#     --from-file=ca.pem --from-file=cert.pem --from-file=key.pem
+#   kubectl create secret generic nats-streaming-passwords --from-env-file=passwords.env
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -8,6 +12,8 @@ data:
   server.conf: |
     port: 4222
     http: 8222
+    jetstream: enabled
+    mqtt { port: 1883 }
     cluster {
       listen: 0.0.0.0:6222
       # All nodes share this DNS name and discover each other through it.
@@ -33,6 +39,7 @@ spec:
   selector: { app: nats-streaming }
   ports:
     - { name: client, port: 4222 }
+    - { name: mqtt, port: 1883 }
 ---
 # For the nodes, which have to find each other before they are ready, and for monitoring.
 apiVersion: v1
@@ -96,14 +103,18 @@ spec:
         - name: server
           # Built with scripts/deploy/container/Dockerfile. The server raises its limit of open files as far as the
           # container runtime allows.
-          image: nats-streaming:0.25.6
+          image: nats-streaming:1.6.0
           args: ["-c", "/etc/nats-streaming/server.conf"]
+          # args: ["-c", "/etc/nats-secure/secure.conf", "-sc", "/etc/nats-streaming/server.conf", "-routes", "nats://nats-streaming-nodes:6222"]
+          envFrom:
+            - secretRef: { name: nats-streaming-passwords, optional: true }
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
           ports:
             - { name: client, containerPort: 4222 }
+            - { name: mqtt, containerPort: 1883 }
             - { name: route, containerPort: 6222 }
             - { name: monitor, containerPort: 8222 }
           # Recovering a large store takes a while.
@@ -111,8 +122,9 @@ spec:
             httpGet: { path: /streaming/serverz, port: monitor }
             periodSeconds: 2
             failureThreshold: 300
+          # A node is ready while it knows a leader. The nodes find each other before that, so a cold start works.
           readinessProbe:
-            httpGet: { path: /streaming/serverz, port: monitor }
+            httpGet: { path: "/streaming/healthz?leader=1", port: monitor }
             periodSeconds: 5
             timeoutSeconds: 5
           livenessProbe:
@@ -130,9 +142,12 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: config, mountPath: /etc/nats-streaming }
+            - { name: secure, mountPath: /etc/nats-secure, readOnly: true }
       volumes:
         - name: config
           configMap: { name: nats-streaming }
+        - name: secure
+          secret: { secretName: nats-streaming-files, optional: true }
   volumeClaimTemplates:
     - metadata:
         name: data

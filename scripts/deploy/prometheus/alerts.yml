@@ -110,3 +110,48 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} will soon be unable to open files and take connections"
+      - alert: StreamingLeafRemoteDown
+        expr: nss_leaf_remote_connected == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is not connected to {{ $labels.remote }}: {{ range printf "nss_leaf_remote_error{instance=%q,index=%q}" $labels.instance $labels.index | query }}{{ .Labels.error }}{{ end }}'
+      - alert: StreamingSourceStopped
+        expr: nss_source_error_code > 0 or nss_source_last_contact_seconds > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.stream }} does not copy {{ $labels.source }} {{ $labels.api }}: doctor says why"
+      - alert: StreamingSourceBehind
+        expr: nss_source_lag_messages > 1000
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.stream }} is {{ $value | humanize }} messages behind {{ $labels.source }} {{ $labels.api }}"
+      - alert: StreamingMqttQueueFull
+        expr: nss_mqtt_queue_full == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "MQTT client {{ $labels.client_id }} misses messages: connect it, remove its session, or raise the queue's limits"
+      - alert: StreamingMqttMessagesMissed
+        expr: sum by (job) (increase(nss_mqtt_overflowed_total[15m])) > 0 or sum by (job) (increase(nss_mqtt_uncaptured_total[15m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "A full MQTT queue or a stream missed {{ $value | humanize }} messages in 15 minutes: the log names it"
+      - alert: StreamingMqttPublishesRefused
+        expr: sum by (job) (increase(nss_mqtt_refused_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanize }} MQTT publishes were refused in 15 minutes: the log says why"
+      - alert: StreamingDiskAlmostFull
+        expr: max by (job) (nss_problem{code="disk_low"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "A disk is almost full, and publishes will be refused: doctor names it"
+      # Every other error and warning of `doctor` that lasts.
+      - alert: StreamingProblem
+        expr: max by (job, code, about) (nss_problem{code!~"disk_low|leaf_disconnected|source_.*|queue_full|alarm|no_leader|not_serving|data_lost"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.about }} has the problem {{ $labels.code }}: doctor has the cause and the remedy"

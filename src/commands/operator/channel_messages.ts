@@ -20,11 +20,17 @@ export async function readMessages(
   count: number,
 ): Promise<readonly MsgWithHeaders[]> {
   const found: MsgWithHeaders[] = [];
+  // Each request spans further for the removed messages so far, so that a long gap takes few requests.
+  let removed = 0;
   for (let from = Math.max(first, 1); from <= last_seq && found.length < count;) {
-    const request = { channel, incarnation, last_seq, from, to: Math.min(last_seq, from + count - found.length - 1) };
+    const to = Math.min(last_seq, from + count - found.length - 1 + removed);
+    const request = { channel, incarnation, last_seq, from, to };
     const { gone, next, bytes } = await admin.ask<{ next: Sequence }>("channel.messages", request);
     if (gone === true) throw new CommandFailed(`channel ${shown(channel)} was removed meanwhile`);
-    for (const message of messagesIn(bytes ?? new Uint8Array(0))) found.push(MsgWithHeaders.decode(message));
+    for (const message of messagesIn(bytes ?? new Uint8Array(0))) {
+      if (message.length === 0) removed++;
+      else if (found.length < count) found.push(MsgWithHeaders.decode(message));
+    }
     from = Math.max(next, from + 1);
   }
   return found;

@@ -23,6 +23,20 @@ export function healthOf(server: Monitored): Health {
   return { level: "ok", text: healthyText(server) };
 }
 
+/** Disregards the store. While a disk is full, consumers and operators must still connect in order to free it. */
+export function leaderHealthOf(server: Monitored): Health {
+  const { cluster, problems } = server;
+  if (server.leader === "unknown" && cluster === undefined && server.state !== "FT_STANDBY") {
+    return { level: "error", text: "This server is starting" };
+  }
+  const cleared = { failure: "" };
+  return healthOf({
+    ...server,
+    problems: { ...problems, ...cleared },
+    ...cluster && { cluster: { ...cluster, ...cleared } },
+  });
+}
+
 /** Returns why clients are not served. */
 export function failureOf({ state, leader, cluster, problems }: Monitored): HealthProblem | undefined {
   const notServing = (text: string): HealthProblem => ({ code: "not_serving", text, remedy: kindOfAlarm(text).remedy });

@@ -6,7 +6,7 @@
 import type { Awaitable } from "../../protocol/units.ts";
 
 export { clusterLines, identityLines, limitsTable, subjectLines } from "./banner.ts";
-export { healthOf } from "./health.ts";
+export { healthOf, leaderHealthOf } from "./health.ts";
 export { MessageTimes } from "./message_times.ts";
 export type { LimitsPage, Monitored } from "./pages.ts";
 export { Rates } from "./rates.ts";

@@ -17,6 +17,7 @@ async function started(fixture: Scenario, config: string, store: string) {
   return {
     manager,
     js: jetstream(connection),
+    admin: adminClientOf(server.url),
     run: (command: string) => adminClientOf(server.url)(command, `${fixture.folder}/copy`),
     device: (clientId: string) => connectDevice(fixture, server.mqttUrl!, { clientId, ...PERSISTENT }),
     count: async (stream: string) => (await manager.streams.info(stream)).state.messages,
@@ -36,6 +37,9 @@ scenario("restore fills the declared streams that have never had a message", asy
   const fresh = await started(fixture, declared("reader {}, later {}"), "fresh");
   await fresh.run("restore");
   assert.deepEqual(await Promise.all(["OUTBOX", "LOG", "KV_settings"].map(fresh.count)), [2, 1, 1]);
+  for (const subject of ["other", "key", "key", "last"]) await fresh.js.publish(`$KV.settings.${subject}`, "x");
+  const { output } = await fresh.admin("channel", "messages", "$JS.KV_settings", "--from", "2", "--count", "2");
+  assert.deepEqual(output.match(/(?<=^ *)\d+/gm), ["2", "4"], "removed messages are not listed");
   await eventually(() => fresh.manager.consumers.info("LOG", "later").catch(() => undefined), "the newer consumer");
 
   const used = await started(fixture, declared("reader {}"), "used");

@@ -16,6 +16,8 @@ const FIRST_DELAY: Millis = 250;
 const RETRY_JITTER: Millis = 100;
 /** A name may later resolve to more servers, so it is resolved again with backoff, up to this interval. */
 const LONGEST_PAUSE: Millis = 30_000;
+/** The servers of a cluster start one after the other, so a missing one is no error for this long. */
+const START_TIME: Millis = 30_000;
 const RESOLVE_TIMEOUT: Millis = 10_000;
 /** The limit on the addresses of one name that are dialed. */
 const MAX_ADDRESSES = 256;
@@ -41,6 +43,8 @@ export class ConfiguredRoute {
   /** The consecutive rounds that reached no server. */
   #failures = 0;
   #reportEvery: number;
+  /** Until then, failures are expected. `undefined` once one has been logged as an error, or a route was lost. */
+  #quietUntil: Millis | undefined;
   #pause = RETRY_INTERVAL;
   #next: Cancel | undefined;
   #isLooking = false;
@@ -56,12 +60,14 @@ export class ConfiguredRoute {
 
   /** Dials until there is a route. */
   start(): void {
+    this.#quietUntil = this.#host.clock.now() + START_TIME;
     void this.#look();
   }
 
   /** Called when one of its connections is lost. */
   lost(reportEvery: number): void {
     this.#failures = 0;
+    this.#quietUntil = undefined;
     this.#reportEvery = reportEvery;
     this.#pause = RETRY_INTERVAL;
     this.#lookIn(FIRST_DELAY + this.#host.random.below(RETRY_JITTER));
@@ -133,7 +139,14 @@ export class ConfiguredRoute {
 
   #failed({ message }: Error): void {
     const attempt = ++this.#failures;
-    if (this.#isStopped || (attempt > 1 && attempt % this.#reportEvery !== 0)) return;
-    this.#host.log.error(`Error trying to connect to route (attempt ${attempt}): ${message}`);
+    const { clock, log } = this.#host;
+    if (this.#isStopped) return;
+    if (this.#quietUntil !== undefined && clock.now() < this.#quietUntil) {
+      if (attempt === 1) log.notice(`Waiting for a route: ${message}`);
+      return;
+    }
+    if (this.#quietUntil === undefined && attempt > 1 && attempt % this.#reportEvery !== 0) return;
+    this.#quietUntil = undefined;
+    log.error(`Error trying to connect to route (attempt ${attempt}): ${message}`);
   }
 }

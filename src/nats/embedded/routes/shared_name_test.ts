@@ -93,7 +93,9 @@ Deno.test("a name that resolves to nothing, and then only to this server, is res
   service.lists();
   await service.start(1);
   await service.clock.advance(5_000);
-  assert.equal(service.log.count(/ERR Error trying to connect to route \(attempt 1\): cannot resolve "nats"/), 1);
+  assert.deepEqual([service.log.count(/INF Waiting for a route: cannot resolve/), service.log.count(/^ERR/)], [1, 0]);
+  await service.clock.advance(MINUTE);
+  assert.equal(service.log.count(/ERR Error trying to connect to route \(attempt \d+\): cannot resolve "nats"/), 1);
   service.lists(1);
   await service.clock.advance(5_000);
   service.lists(1, 2);
@@ -123,7 +125,7 @@ Deno.test("a removed server that is still a configured route is logged once an h
   await service.stop(gone);
   await service.clock.advance(30 * MINUTE);
   assert.equal(service.log.count(/^ERR/), 1, service.log.lines.join("\n"));
-  assert.equal(service.log.count(/Error trying to connect to route \(attempt 1\)/), 1);
+  assert.equal(service.log.count(/Error trying to connect to route/), 1);
   await service.end();
 });
 

@@ -1,0 +1,129 @@
+/** Each condition that drops or holds up data shows in `doctor`, the status page, a metric and an alert, until its remedy. */
+import assert from "node:assert/strict";
+import type { Finding } from "../../../src/protocol/diagnosis.ts";
+import { firing, series, testRules } from "../../support/alert_rules.ts";
+import { MqttSite, type SiteNode, type SiteOptions, siteTest } from "../../support/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { admin, ALL, ask, HUB, order, payloadsOf, startEdge } from "./edge_site.ts";
+
+/** Expects one problem with these alerts, or none. Returns the text of its finding. */
+type Expect = (node: SiteNode, code?: string, ...alerts: string[]) => Promise<string>;
+
+function conditionTest(name: string, options: SiteOptions, script: (site: MqttSite, expect: Expect) => Promise<void>) {
+  Deno.test(name, async () => {
+    const ruleTests: object[] = [];
+    const expect: Expect = async (node, code, ...alerts) => {
+      const problems = (all: Finding[]) => all.filter(({ level }) => level !== "notice");
+      const findings = problems((await admin(node, "doctor.info")).findings);
+      assert.deepEqual(findings.map((each) => each.code), code === undefined ? [] : [code], JSON.stringify(findings));
+      const page = await node.page("/streaming/statusz");
+      assert.deepEqual(problems(page.findings), findings);
+      assert.equal(page.health.level, code === undefined ? "ok" : "warning");
+      const { body } = (await node.server!.page("/metrics", new URLSearchParams()))!;
+      assert.equal(/^nss_problem.*code="(\w+)"/m.exec(body)?.[1], code);
+      const samples = body.split("\n").filter((line) => /^nss_(problem|leaf|source|mqtt)/.test(line));
+      ruleTests.push({ name: code ?? "healthy", ...series(samples), ...firing((alert) => alerts.includes(alert)) });
+      return `${findings.map(({ about, cause }) => `${about}: ${cause}`)}\n${samples.join("\n")}`;
+    };
+    await new MqttSite(options).run((site) => script(site, expect));
+    await testRules(ruleTests);
+  });
+}
+
+conditionTest("a hub that refuses the login, or falls silent", { config: HUB }, async (site, expect) => {
+  const edge = await startEdge(site, "wrong");
+  await site.sleep(1_000);
+  const text = await expect(edge, "leaf_disconnected", "StreamingLeafRemoteDown");
+  assert.match(text, /remote "10.1.0.1:7422".*Authorization Violation[^]*^nss_leaf_remote_error.*Authorization/m);
+  assert.doesNotMatch(text, /wrong/);
+  await site.nodes[0]!.reload({ config: HUB.replace("right", "wrong") });
+  await site.sleep(10_000);
+  await expect(edge);
+  site.cut.add("shop>a").add("a>shop");
+  assert.match(await expect(edge, "leaf_disconnected", "StreamingLeafRemoteDown"), /does not reply to a ping/);
+});
+
+conditionTest("a source whose edge host is down", { config: HUB }, async (site, expect) => {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  await order(edge, "a");
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+  await site.until(async () => await payloadsOf(hub, "ALL") === "a");
+  await expect(hub);
+  const row = async () => (await hub.page("/streaming/statusz", "list=leaves")).rows[0];
+  const { domain, sources, lag, error, idle } = await row();
+  assert.deepEqual([domain, sources, lag, error, idle < 5_000], ["shop", 1, 0, undefined, true]);
+  edge.kill();
+  await site.sleep(8_000);
+  assert.equal((await admin(hub, "doctor.info")).findings[0].code, "source_silent");
+  await site.sleep(30_000);
+  assert.match(await expect(hub, "source_failing", "StreamingSourceStopped"), /_contact_seconds.*"OUTBOX".* [34]\d/);
+  assert.ok((await row()).error !== undefined && (await row()).idle > 30_000);
+  edge.start();
+  await site.sleep(30_000);
+  await expect(hub);
+});
+
+for (const limit of ["max_queued_messages: 3", "max_queued_bytes: 3500"]) {
+  conditionTest(`an MQTT queue at ${limit}`, { mqtt: limit }, async (site, expect) => {
+    const [node, device, sender] = [site.nodes[0]!, await site.connect("pump", PERSISTENT), await site.connect("app")];
+    await device.subscribe("commands");
+    await device.disconnect();
+    for (let i = 0; i < 5; i++) await sender.publish("commands", "x".repeat(1_000));
+    const text = await expect(node, "queue_full", "StreamingMqttQueueFull");
+    assert.match(text, /"pump".*missed 2 messages[^]*^nss_mqtt_queue_full.*client_id="pump"/m);
+    assert.ok(text.includes(`At ${limit.split(":")[0]},`), text);
+    assert.equal((await (await site.connect("pump", PERSISTENT)).drain()).length, 3);
+    await expect(node);
+  });
+}
+
+conditionTest("a disk that is nearly full", {}, async (site, expect) => {
+  const node = site.nodes[0]!;
+  const size = 100 * 1024 ** 3;
+  node.files.space = () => ({ free: 200 * 1024 ** 2, size });
+  await site.sleep(5_000);
+  await expect(node, "disk_low", "StreamingDiskAlmostFull");
+  node.files.space = () => ({ free: size / 2, size });
+  await site.sleep(5_000);
+  await expect(node);
+});
+
+siteTest("doctor reports a node at once after it has stopped, and until it is back", { nodes: 3 }, async (site) => {
+  const codes = async () => (await admin(site.leader!, "doctor.info")).findings.map(({ code }: Finding) => code);
+  await site.until(async () => (await codes()).length === 0);
+  for (const node of [site.followers[0]!, site.leader!]) {
+    await node.stop();
+    await site.until(() => site.leader !== undefined);
+    assert.ok((await codes()).includes("node_silent"), node.name);
+    node.start();
+    await site.until(async () => (await codes()).length === 0);
+  }
+});
+
+const REMOTE = `leafnodes { remotes: [{ url: "nats-leaf://10.1.0.4:7422" }] }`;
+
+siteTest("doctor reports the lost hub of a follower", { nodes: 3, config: REMOTE }, async (site) => {
+  await site.startOther("hub", "leafnodes { port: 7422 }, streaming { id: hub }");
+  const findings = async () => (await admin(site.leader!, "doctor.info")).findings;
+  await site.until(async () => (await findings()).length === 0);
+  const { name } = site.followers[0]!;
+  site.cut.add(`${name}>hub`).add(`hub>${name}`);
+  await site.sleep(40_000);
+  const [{ code, cause }] = await findings();
+  assert.match(`${code} ${cause}`, new RegExp(`^leaf_disconnected Node "${name}": the leaf remote`));
+});
+
+siteTest("a healthy start logs no error, and readiness needs a leader", { nodes: 3 }, async (site) => {
+  for (const node of site.nodes) node.kill();
+  for (const node of site.nodes) {
+    node.start();
+    await site.sleep(3_000);
+  }
+  assert.deepEqual(site.nodes.flatMap(({ log }) => log.lines.filter((line) => line.startsWith("ERR"))), []);
+  const [survivor, ...others] = site.nodes;
+  const status = async () => (await survivor!.page("/streaming/healthz", "leader=1")).status;
+  assert.equal(await status(), "ok");
+  for (const node of others) node.kill();
+  await site.sleep(5_000);
+  assert.equal(await status(), "unavailable");
+});
