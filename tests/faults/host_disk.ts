@@ -7,8 +7,8 @@ import { findProgram } from "../support/programs.ts";
 
 export const canHangDisks = ["mkfs.ext4", "fsfreeze"].every((each) => findProgram(each) !== undefined);
 
-/** The sizes of the inner and the outer file system, in bytes. */
-const SIZE = 256 * 1024 * 1024, OUTER_SIZE = 320 * 1024 * 1024;
+/** The default size of the inner file system, and by how much the outer one is larger, in bytes. */
+const SIZE = 256 * 1024 * 1024, OUTER_EXTRA = 64 * 1024 * 1024;
 
 async function run(program: string, ...args: string[]): Promise<void> {
   const { success, stderr } = await new Deno.Command(program, { args, stdin: "null" }).output();
@@ -40,12 +40,12 @@ export class HostDisk {
   }
 
   /** Creates `folder` and mounts the disk there. */
-  static async make(folder: string): Promise<HostDisk> {
+  static async make(folder: string, size = SIZE): Promise<HostDisk> {
     const disk = new HostDisk(folder);
     for (const each of [folder, disk.#memory, disk.#outer]) Deno.mkdirSync(each);
     await run("mount", "-t", "tmpfs", "tmpfs", disk.#memory);
-    await mountImage(`${disk.#memory}/image`, OUTER_SIZE, disk.#outer);
-    await mountImage(`${disk.#outer}/image`, SIZE, folder);
+    await mountImage(`${disk.#memory}/image`, size + OUTER_EXTRA, disk.#outer);
+    await mountImage(`${disk.#outer}/image`, size, folder);
     return disk;
   }
 

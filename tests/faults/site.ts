@@ -15,6 +15,9 @@ export interface SiteOptions {
   readonly settings?: string;
   /** Whether clocks can be offset. This slows down every clock read. */
   readonly clocks?: boolean;
+  readonly jetstream?: boolean;
+  /** In bytes. */
+  readonly diskSize?: number;
 }
 
 export class Site {
@@ -32,7 +35,7 @@ export class Site {
   static async make(fixture: Scenario, options: SiteOptions = {}): Promise<Site> {
     const site = new Site(fixture, await Hosts.make(NAMES));
     for (const name of NAMES) {
-      const disk = await HostDisk.make(`${fixture.folder}/${name}`);
+      const disk = await HostDisk.make(`${fixture.folder}/${name}`, options.diskSize);
       site.disks.set(name, disk);
       const { process } = site.#start(name, options);
       fixture.finally(async () => {
@@ -47,7 +50,7 @@ export class Site {
   }
 
   /** All of a server's files, including its log, are on its disk. */
-  #start(name: string, { settings = "", clocks = false }: SiteOptions): ClusterNode {
+  #start(name: string, { settings = "", clocks = false, jetstream = false }: SiteOptions): ClusterNode {
     const { folder } = this.#fixture;
     const others = NAMES.filter((other) => other !== name);
     const routes = others.map((other) => `"nats://${this.hosts.address(other)}:6222"`);
@@ -56,6 +59,7 @@ export class Site {
       file,
       `port: 4222
 http: 8222
+${jetstream ? "jetstream {}" : ""}
 log_file: "${name}/server.log"
 cluster { name: site, listen: "0.0.0.0:6222", routes: [${routes.join(", ")}] }
 streaming {

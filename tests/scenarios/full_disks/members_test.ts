@@ -1,0 +1,82 @@
+/** Clusters whose nodes have unequal disks, or change their roles while the disks are full. */
+import assert from "node:assert/strict";
+import type { SiteNode } from "../../support/mqtt_site.ts";
+import { DISK, diskTest, type DiskUser, MAX_PAYLOAD } from "./disk_user.ts";
+
+/** Publishing goes on without a large node only if the small one has caught up. */
+async function expectWhole(user: DiskUser, small: SiteNode): Promise<void> {
+  const { site } = user;
+  const isBehind = async () => {
+    const { members } = await site.leader!.page("/streaming/clusterz");
+    return members.some(({ disk = "ok" }) => disk !== "ok");
+  };
+  await user.soon("catching up", async () => !await isBehind());
+  site.nodes.findLast((node) => node !== small)!.kill();
+  await user.expectResumed("S");
+  assert.equal(small.fatal, undefined);
+}
+
+for (const place of [0, 1, 2]) {
+  const sizes = [2 * DISK, 2 * DISK, 2 * DISK].with(place, DISK);
+  const [name, purge] = place === 0 ? ["purge", {}] : ["purge of a subject", { filter: "S.many" }];
+  diskTest(`a quorum fills its disks beyond node ${place}'s, which catches up after a ${name}`, sizes, async (user) => {
+    await user.createStream("S");
+    assert.ok(await user.fillStream("S") * MAX_PAYLOAD > 1.4 * DISK);
+    await user.site.sleep(place * 6_000);
+    await user.api("STREAM.PURGE.S", purge);
+    await expectWhole(user, user.site.nodes[place]!);
+  });
+}
+
+diskTest(
+  "a full node catches up although the other disks never get low",
+  [DISK, 16 * DISK, 16 * DISK],
+  async (user) => {
+    await user.createStream("S");
+    await user.createStream("T");
+    for (let i = 0; i < 70; i++) await user.soon("a publish", () => user.publish("T.a"));
+    await user.api("STREAM.DELETE.T");
+    await expectWhole(user, user.site.nodes[0]!);
+  },
+);
+
+diskTest(
+  "the second largest disk limits the cluster, also while followers are paused",
+  [DISK, DISK, 4 * DISK],
+  async (user) => {
+    const { site } = user;
+    await user.createStream("S");
+    await user.api("STREAM.LEADER.STEPDOWN.S", { placement: { preferred: "c" } });
+    await site.sleep(1_000);
+    assert.equal(site.leader?.name, "c");
+    const { delay } = site.net;
+    site.net.delay = (from, to) => from === "c" && to !== "client" ? 300 : delay(from, to);
+    const stored = (await Promise.all(Array.from({ length: 100 }, () => user.publish("S.a")))).filter(Boolean).length;
+    site.net.delay = delay;
+    assert.equal(await user.count("S"), stored);
+    assert.ok(await user.fillStream("S") + stored < DISK / MAX_PAYLOAD);
+    for (const { log } of site.nodes) assert.equal(log.count(/reserve is now in use/), 0);
+    await user.api("STREAM.PURGE.S");
+    await user.expectResumed("S");
+  },
+);
+
+diskTest(
+  "a node that was down while the disks filled gets a snapshot, and leads the recovery",
+  [DISK, DISK, DISK],
+  async (user) => {
+    const { site } = user;
+    await user.createStream("S");
+    const late = site.followers.at(-1)!;
+    late.kill();
+    await user.fillStream("S");
+    const stored = await user.count("S");
+    late.start();
+    await user.soon("the snapshot", () => late.log.count(/installed snapshot/) > 0);
+    site.leader!.kill();
+    await user.soon("an election", () => site.leader !== undefined);
+    assert.equal(await user.count("S"), stored);
+    await user.api("STREAM.PURGE.S", { filter: "S.many" });
+    await user.expectResumed("S");
+  },
+);
