@@ -21,6 +21,8 @@ const SMALL_WRITE = 64 * KIB;
 export interface DiskBudget {
   /** One slice of a channel. A compaction needs at most this much free space. */
   readonly slice: number;
+  /** How far a file is extended ahead of its contents. */
+  readonly preallocation: number;
   /** One file of a write-ahead log. */
   readonly logSegment: number;
   /** The Raft entries between two snapshots, and those that a snapshot retains. */
@@ -38,6 +40,7 @@ export function diskBudget(size = Infinity): DiskBudget {
   const share = Math.max(SHARE_MIN, Math.floor(size / DISK_SHARES));
   return {
     slice: share,
+    preallocation: Math.floor(share / 16),
     logSegment: Math.floor(share / 2),
     snapshotInterval: 2 * share,
     trailingLog: share,

@@ -89,7 +89,9 @@ export class RaftJournal implements ClusterJournal {
     const lack = demand && this.#cluster.space?.refusalOf(demand);
     if (lack !== undefined) {
       // A leader without the lease may be handing over, and leaves the request to its successor.
-      return Promise.reject(this.mayServe ? new NotCommitted("store", lack.message) : refusal("not leader"));
+      return Promise.reject(
+        this.mayServe ? new NotCommitted("store", lack.message, { cause: lack }) : refusal("not leader"),
+      );
     }
     const batches = inBatches(operations);
     const payloads = batches.map(encodeOperations);

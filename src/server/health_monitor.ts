@@ -7,6 +7,7 @@ import type { DiskSpace } from "../ports/files.ts";
 import type { HealthProblems } from "../ports/journal.ts";
 import type { LeafRemoteState } from "../ports/leaf_links.ts";
 import { type Store, StoreFailed } from "../ports/store.ts";
+import { isLow as isLowOnRoom, roomOn } from "../protocol/disk_budget.ts";
 import { formatBytes } from "../protocol/measures.ts";
 import type { Millis } from "../protocol/units.ts";
 import { type Durable, durablesOf, type Machine, missedBy } from "../streaming/mod.ts";
@@ -32,11 +33,11 @@ export interface HealthDependencies {
   readonly leafRemotes?: (() => readonly LeafRemoteState[]) | undefined;
 }
 
-/** Disk space is low when it is below both this share and `ENOUGH_BYTES`. */
+/** Disk space is low when it is below both this share and `ENOUGH_BYTES`, or near the headroom. */
 const LOW_SHARE = 0.05;
 const ENOUGH_BYTES = 1024 ** 3;
-/** A disk with less free space counts as full. */
-const FULL_BYTES = 4096;
+/** The refusal of messages that do not fit on one of this server's own disks. */
+const LACK_OF_ROOM = /^no space left on the disk of (?!node )/;
 /** How long the warning about missed messages stays. */
 const MISSED_WARNING_DURATION: Millis = 3_600_000;
 
@@ -75,8 +76,11 @@ export class HealthMonitor {
   get present(): HealthProblems {
     const { refused, clock, machine, recorder } = this.#deps;
     const found = this.places;
-    const full = found.find(({ free }) => free < FULL_BYTES);
-    const reason = refused.storeFailure(clock.now()) ?? recorder.policy.problem?.message ?? this.#storeError;
+    const full = found.find((place) => roomOn(place, 0).bytes <= 0);
+    const refusal = refused.storeFailure(clock.now());
+    // The space has been freed since, or the refused batch was larger than the disk.
+    const isPast = LACK_OF_ROOM.test(refusal ?? "") && found.length > 0 && !found.some(isLow);
+    const reason = (isPast ? undefined : refusal) ?? recorder.policy.problem?.message ?? this.#storeError;
     const cause = reason === "" && full !== undefined ? `no space is left on the disk of ${full.path}` : reason;
     const low = found.filter((place) => place !== full && isLow(place)).map(lowSpaceText);
     const { problem } = this.#deps.deadLetters;
@@ -143,7 +147,7 @@ function remoteText({ name, account, error }: LeafRemoteState): string[] {
 }
 
 function isLow({ free, size }: Place): boolean {
-  return free < Math.min(LOW_SHARE * size, ENOUGH_BYTES);
+  return free < Math.min(LOW_SHARE * size, ENOUGH_BYTES) || isLowOnRoom(roomOn({ free, size }, 0));
 }
 
 function lowSpaceText({ path, free, size }: Place): string {

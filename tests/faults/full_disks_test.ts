@@ -1,10 +1,9 @@
-/** Three real hosts fill their disks and free them again, many times and without outside help. Needs what `faults_test.ts` needs. */
+/** Three real hosts fill their disks and free them again, many times and without outside help. Needs Linux and root. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { statfsSync } from "node:fs";
 import { connect, headers, type MsgHdrs, type NatsConnection } from "@nats-io/transport-node";
 import { networkScenario } from "../support/hosts.ts";
-import { canHangDisks } from "./host_disk.ts";
 import { pause, Site } from "./site.ts";
 
 const DISK_SIZE = 200_000_000;
@@ -125,4 +124,4 @@ networkScenario(import.meta.url, `${CYCLES} cycles of filling and freeing three 
     if (remedy !== "deletion") await client.api("STREAM.DELETE.BULK");
   }
   assert.equal(await site.messagesOf("probe"), 1);
-}, { ignore: !canHangDisks });
+});

@@ -7,8 +7,8 @@ import { findProgram } from "../support/programs.ts";
 
 export const canHangDisks = ["mkfs.ext4", "fsfreeze"].every((each) => findProgram(each) !== undefined);
 
-/** The default size of the inner file system, and by how much the outer one is larger, in bytes. */
-const SIZE = 256 * 1024 * 1024, OUTER_EXTRA = 64 * 1024 * 1024;
+/** The sizes of the inner and the outer file system, in bytes. */
+const SIZE = 256 * 1024 * 1024, OUTER_SIZE = 320 * 1024 * 1024;
 
 async function run(program: string, ...args: string[]): Promise<void> {
   const { success, stderr } = await new Deno.Command(program, { args, stdin: "null" }).output();
@@ -26,6 +26,7 @@ async function mountImage(image: string, size: number, folder: string): Promise<
 export class HostDisk {
   readonly folder: string;
   #hangs = false;
+  #mounts: readonly string[] = [];
 
   private constructor(folder: string) {
     this.folder = folder;
@@ -40,12 +41,22 @@ export class HostDisk {
   }
 
   /** Creates `folder` and mounts the disk there. */
-  static async make(folder: string, size = SIZE): Promise<HostDisk> {
+  static async make(folder: string): Promise<HostDisk> {
     const disk = new HostDisk(folder);
     for (const each of [folder, disk.#memory, disk.#outer]) Deno.mkdirSync(each);
     await run("mount", "-t", "tmpfs", "tmpfs", disk.#memory);
-    await mountImage(`${disk.#memory}/image`, size + OUTER_EXTRA, disk.#outer);
-    await mountImage(`${disk.#outer}/image`, size, folder);
+    await mountImage(`${disk.#memory}/image`, OUTER_SIZE, disk.#outer);
+    await mountImage(`${disk.#outer}/image`, SIZE, folder);
+    disk.#mounts = [folder, disk.#outer, disk.#memory];
+    return disk;
+  }
+
+  /** As {@link make}, for a faster disk of `size` bytes that cannot be stalled. */
+  static async inMemory(folder: string, size: number): Promise<HostDisk> {
+    const disk = new HostDisk(folder);
+    Deno.mkdirSync(folder);
+    await run("mount", "-t", "tmpfs", "-o", `size=${size}`, "tmpfs", folder);
+    disk.#mounts = [folder];
     return disk;
   }
 
@@ -61,6 +72,6 @@ export class HostDisk {
   }
 
   async remove(): Promise<void> {
-    for (const each of [this.folder, this.#outer, this.#memory]) await run("umount", each);
+    for (const each of this.#mounts) await run("umount", each);
   }
 }

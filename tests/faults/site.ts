@@ -16,7 +16,7 @@ export interface SiteOptions {
   /** Whether clocks can be offset. This slows down every clock read. */
   readonly clocks?: boolean;
   readonly jetstream?: boolean;
-  /** In bytes. */
+  /** In bytes. Disks of a given size cannot be stalled. */
   readonly diskSize?: number;
 }
 
@@ -35,7 +35,8 @@ export class Site {
   static async make(fixture: Scenario, options: SiteOptions = {}): Promise<Site> {
     const site = new Site(fixture, await Hosts.make(NAMES));
     for (const name of NAMES) {
-      const disk = await HostDisk.make(`${fixture.folder}/${name}`, options.diskSize);
+      const [folder, { diskSize }] = [`${fixture.folder}/${name}`, options];
+      const disk = await (diskSize === undefined ? HostDisk.make(folder) : HostDisk.inMemory(folder, diskSize));
       site.disks.set(name, disk);
       const { process } = site.#start(name, options);
       fixture.finally(async () => {

@@ -122,11 +122,11 @@ export class LogWriter {
   }
 
   /**
-   * Records the synced and committed positions in the log, and preallocates. Called periodically. Throws FileFailed.
+   * Records the synced and committed positions in the log, and may preallocate. Called periodically. Throws FileFailed.
    */
-  maintain(commit: number): void {
+  maintain(commit: number, mayPreallocate = true): void {
     this.#wal.mark(Math.min(commit, this.writtenThrough));
-    if (this.#sync && this.#disk === "ok") this.#wal.preallocate();
+    if (mayPreallocate && this.#sync && this.#disk === "ok") this.#wal.preallocate();
   }
 
   /** Blocks until all writes are durable, for a clean shutdown. */

@@ -114,8 +114,11 @@ export class LowSpace {
     const space = directory.space();
     const rooms = [reserve?.room?.(), space && roomOn(space, this.#snapshotBytes)].filter((room) => room !== undefined);
     const [least] = rooms.sort((one, other) => one.bytes - other.bytes);
-    const bytes = Math.min(least?.bytes ?? 0, this.#lack === undefined ? Infinity : -1);
-    this.#report = least && { bytes, margin: least.margin, index: applied() };
+    const index = applied();
+    // The leader subtracts both copies of the later entries, also of those that this log already has.
+    const written = least === undefined ? 0 : directory.wal.bytesBetween(index + 1, directory.wal.lastIndex);
+    const bytes = Math.min((least?.bytes ?? 0) + written, this.#lack === undefined ? Infinity : -1);
+    this.#report = least && { bytes, margin: least.margin, index };
     raft.setRoom(this.#report);
     this.#measureAt = clock.now() + (least !== undefined && this.isAmple ? AMPLE_INTERVAL : MEASURE_INTERVAL);
     const wasLow = this.#isLow;

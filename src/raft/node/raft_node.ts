@@ -476,7 +476,7 @@ export class RaftNode {
     const { directory, events, clock } = this.#deps;
     this.raft.tick(ticksAt(clock.now()));
     try {
-      this.#writer.maintain(this.#commit);
+      this.#writer.maintain(this.#commit, !this.lowSpace.isLow);
       if (!this.lowSpace.isAmple) { while (directory.wal.tidy()); }
       else if (++this.#tickCount % CLEANUP_TICKS === 0) directory.wal.tidy();
       this.lowSpace.tick();

@@ -16,7 +16,7 @@ const MIB = 1024 * 1024;
 const SLACK_AT_REST = 4 * MIB;
 const SLACK_UNDER_LOAD = 64 * MIB;
 /** The dead bytes that a store may have on a disk that is almost full: this many, or this share of it. */
-const SLACK_WHEN_LOW = 32 * 1024, SHARE_WHEN_LOW = 1 / 64;
+const SLACK_WHEN_LOW = 4 * 1024, SHARE_WHEN_LOW = 1 / 64;
 /** A store that has grown by this much since the last call is under load. */
 const LOAD_MIN = MIB;
 /** After a compaction that freed nothing, for example on a full disk, this many seconds pass before the next one. */

@@ -38,6 +38,8 @@ export interface FileContext {
   readonly budget: DiskBudget;
   /** The message logs with appends that are not flushed. */
   readonly unflushed: Set<{ readonly unflushed: Offset }>;
+  /** The disk was almost full at its last measurement, so files are not preallocated. */
+  isLowOnSpace: boolean;
   /** Returns whether this many bytes are free on the disk, after spending the reserve if that is needed. */
   makeFree(bytes: number): boolean;
   /** Wall time, refreshed about once per second. Used for the age of slices. */

@@ -84,6 +84,7 @@ export class FileReserve implements SpaceReserve {
     let owed = this.#keptFree + (this.#isWhole ? 0 : Math.max(0, this.#sizeOn(space.size) - this.#held()));
     for (const log of unflushed) owed += log.unflushed;
     const room = roomOn(space, owed);
+    this.#context.isLowOnSpace = isLow(room);
     this.#report(room);
     return this.#left = room;
   }

@@ -44,6 +44,7 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
     blockPool: new BlockPool(Math.max(MIN_POOL_BYTES, all.readCacheBytes / 16)),
     budget,
     unflushed: new Set(),
+    isLowOnSpace: false,
     makeFree: () => true,
     tick: ports.clock.wall(),
     expiredUpTo: NONE_EXPIRED,

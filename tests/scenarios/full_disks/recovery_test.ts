@@ -56,14 +56,12 @@ for (const sizes of [[DISK], [DISK, DISK, DISK]]) {
   });
 
   diskTest(`copies wait for space and skip nothing, ${where}`, sizes, async (user) => {
-    await user.createStream("BALLAST");
+    for (const name of ["BALLAST", "T"]) await user.createStream(name);
     await user.createStream("S");
     for (let i = 0; i < 24; i++) await user.publish("S.a", i % 2 === 0 ? PAYLOAD : "x");
-    await user.api("STREAM.CREATE.M", { name: "M", mirror: { name: "S", filter_subject: "S.a" } });
-    await user.api("STREAM.DELETE.M");
     for (let i = 0; i < 30; i++) await user.publish("BALLAST.a");
     await user.api("STREAM.CREATE.M", { name: "M", mirror: { name: "S" } });
-    await user.api("STREAM.CREATE.T", { name: "T", sources: [{ name: "S" }] });
+    await user.api("STREAM.UPDATE.T", { name: "T", subjects: ["T.*"], sources: [{ name: "S" }] });
     await user.site.sleep(5_000);
     assert.ok(await user.count("M") + await user.count("T") < 48);
     await user.api("STREAM.PURGE.BALLAST");
@@ -109,7 +107,7 @@ for (const sizes of [[DISK], [DISK, DISK, DISK]]) {
     await user.site.sleep(15_000);
     let stored = 0;
     await user.soon("resuming", async () => (stored += Number(await publish("other"))) >= 70);
-  }, 'streaming { store_limits { channels { "aged.*" { max_age: "15s" } } } }\n');
+  }, 'store_limits { channels { "aged.*" { max_age: "15s" } } }\n');
 
   diskTest(`an MQTT subscriber drains the queue that has left no room at all, ${where}`, sizes, async (user) => {
     const { site } = user;

@@ -160,6 +160,12 @@ export class LogFlusher implements Flushable {
     return freed;
   }
 
+  /** Gives back the space that the newest slice has preallocated. */
+  trimNewest(): void {
+    const newest = this.#log.held.slices.at(-1);
+    if (newest !== undefined && this.isIdle) this.#cleanup.trim(newest);
+  }
+
   /** As {@link removeEvicted}, but leaves large slices to the maintenance run, unless their space is needed. */
   removeUrgent(): void {
     const { held: { evicted }, directory, context: { ports: { files } } } = this.#log;

@@ -389,8 +389,9 @@ export class FileMessageLog implements MessageLog {
     return this.#flusher.isIdle && this.#flusher.removeEvicted() > 0;
   }
 
-  /** Frees idle caches. */
+  /** Frees idle caches, and preallocated space that the disk needs. */
   maintain(now: Millis): void {
+    if (this.context.isLowOnSpace) this.#flusher.trimNewest();
     this.#cache.maintain(now);
     this.firstMarker.retry();
     this.#tail.maintain(now, this.#flushes.running);

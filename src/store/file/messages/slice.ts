@@ -220,8 +220,8 @@ export class Slice implements Extent {
    * padding reads as a torn record.
    */
   #growData(end: Offset): void {
-    if (end < this.#dataAhead) return;
-    const ahead = Math.min(Math.max(end, MIN_AHEAD), FILLING.length);
+    if (end < this.#dataAhead || this.#context.isLowOnSpace) return;
+    const ahead = Math.min(Math.max(end, MIN_AHEAD), FILLING.length, this.#context.budget.preallocation);
     if (fill(this.data.file, FILLING.subarray(0, ahead), end)) this.physicalEnd = this.#dataAhead = end + ahead;
   }
 
@@ -269,8 +269,8 @@ export class Slice implements Extent {
    * change. Recovery truncates the zeros, also in the Go server.
    */
   #allocate(at: Offset, end: Offset): void {
-    if (end <= this.#allocated) return;
-    const ahead = Math.min(Math.max(end, MIN_AHEAD), MAX_AHEAD) / ENTRY_SIZE | 0;
+    if (end <= this.#allocated || this.#context.isLowOnSpace) return;
+    const ahead = Math.min(Math.max(end, MIN_AHEAD), MAX_AHEAD, this.#context.budget.preallocation) / ENTRY_SIZE | 0;
     // The bytes before `at` are entries. In a recovered slice they lie beyond `#allocated`.
     const from = Math.max(this.#allocated, at);
     const until = end + ahead * ENTRY_SIZE;
