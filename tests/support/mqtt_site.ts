@@ -32,6 +32,8 @@ export interface SiteOptions {
   /** Added to the configuration, and to its `mqtt` block. */
   readonly config?: string;
   readonly mqtt?: string;
+  /** Added to the `streaming` block of a cluster's nodes. */
+  readonly streaming?: string;
   /** The memory limit that the servers are told, in bytes. */
   readonly memory?: number;
 }
@@ -269,14 +271,15 @@ export class SiteNode {
   }
 
   #options(): Options {
-    const { nodes, options: { mqtt = "" } } = this.site;
+    const { nodes, options: { mqtt = "", streaming = "" } } = this.site;
     const config = this.ownConfig ?? this.site.options.config ?? "";
     const others = this.ownConfig === undefined ? nodes.filter((node) => node !== this) : [];
     const cluster = others.length === 0 ? "" : `
       cluster { name: site, listen: "${this.host}:6222", routes: [${
       others.map(({ host }) => `"nats://${host}:6222"`)
     }] }
-      streaming { cluster { node_id: ${this.name}, peers: [${others.map(({ name }) => name)}] } }`;
+      streaming { ${streaming}
+ cluster { node_id: ${this.name}, peers: [${others.map(({ name }) => name)}] } }`;
     const text =
       `host: "${this.host}"\njetstream { store_dir: "/data" }\nmqtt { port: 1883\n${mqtt} }\n${config}${cluster}`;
     const parsed = parseCommandLine(["-c", "x.conf"], { read: () => text, env: () => undefined });

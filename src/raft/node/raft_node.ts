@@ -49,6 +49,8 @@ const TURN_INTERVAL: Millis = 0.5;
 const READIES_PER_TURN = 64;
 /** One obsolete segment is deleted every so many ticks, unless the space is needed. */
 const CLEANUP_TICKS = 5;
+/** On a disk that allows only smaller segments, preallocation would take a large part of the headroom. */
+const PREALLOCATED_SEGMENT_MIN = 512 * 1024;
 /** After this many idle ticks, about ten seconds, the entry caches are released. */
 const RESTING_TICKS = 100;
 
@@ -476,7 +478,10 @@ export class RaftNode {
     const { directory, events, clock } = this.#deps;
     this.raft.tick(ticksAt(clock.now()));
     try {
-      this.#writer.maintain(this.#commit, !this.lowSpace.isLow);
+      this.#writer.maintain(
+        this.#commit,
+        !this.lowSpace.isLow && directory.budget.logSegment >= PREALLOCATED_SEGMENT_MIN,
+      );
       if (!this.lowSpace.isAmple) { while (directory.wal.tidy()); }
       else if (++this.#tickCount % CLEANUP_TICKS === 0) directory.wal.tidy();
       this.lowSpace.tick();

@@ -182,8 +182,8 @@ export class Snapshotter {
     if (this.#urgent.isDue && idleAt > this.#lastIndex) void this.take(idleAt);
   }
 
-  /** Takes a snapshot at `index`, the applied index. A failure changes nothing. */
-  async take(index: number): Promise<void> {
+  /** Takes a snapshot at `index`, the applied index. A failure changes nothing. Without `mayTrail` no entry is retained. */
+  async take(index: number, mayTrail = true): Promise<void> {
     const { directory, replica, node, applier, log } = this.#deps;
     const term = directory.wal.term(index);
     if (term === undefined || this.#isTaking) return;
@@ -204,7 +204,7 @@ export class Snapshotter {
       this.#urgent.written(state.length);
       log.debug(`took snapshot ${index} of ${state.length} bytes`);
       if (this.#deps.stopped()) return;
-      const trailingAfter = this.#urgent.allowsTrailingLog ? this.#trailingAfter() : index;
+      const trailingAfter = mayTrail && this.#urgent.allowsTrailingLog ? this.#trailingAfter() : index;
       node.update((raft) => raft.snapshotTaken(mark, trailingAfter));
       // A state that this node built from the log contains no unverified channel.
       if (directory.member.doubtful) void this.dropUnverified();
@@ -245,8 +245,10 @@ export class Snapshotter {
 
   /** Fetches and installs the snapshot that the leader has announced. */
   async install(from: NodeId, mark: SnapshotMark): Promise<void> {
-    const { log, transfer, backfill } = this.#deps;
+    const { log, transfer, backfill, node, applier: { idleAt = 0 } } = this.#deps;
     try {
+      // The log cannot be compacted during the installation, whose messages may need its space.
+      if (!node.lowSpace.isAmple && idleAt > this.#lastIndex) await this.take(idleAt, false);
       log.notice(`fetching snapshot ${mark.index} from node ${JSON.stringify(from)}`);
       const snapshot = await transfer.fetch(mark, from, this.#pause);
       if (snapshot === undefined || this.#deps.stopped()) return this.#giveUp();

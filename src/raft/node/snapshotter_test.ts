@@ -38,7 +38,11 @@ function node() {
       updateMember: (changes: object) => Object.assign(member, changes),
       snapshots: { write: ({ mark }: Snapshot) => Promise.resolve(events.push(`wrote ${mark.index}`)) },
     },
-    node: { raft, lowSpace: { snapshotWritten() {} }, update: (run: (raft: unknown) => unknown) => run(raft) },
+    node: {
+      raft,
+      lowSpace: { isAmple: true, snapshotWritten() {} },
+      update: (run: (raft: unknown) => unknown) => run(raft),
+    },
     applier: {
       membership: snapshotOf(0).mark.membership,
       hold: () => Promise.resolve(),

@@ -131,6 +131,8 @@ class FileStore implements Store {
     this.#needLock();
     const { ports: { files, log }, options } = this.#context;
     if (!this.#marked) {
+      // Recovery may have to create files.
+      this.#context.makeFree(0);
       await this.#replayLog();
       this.#guard(() => finishDeletions(files, options.directory));
       this.#guard(() => moveNestedChannels(files, options.directory, log));

@@ -12,9 +12,15 @@ export const PAYLOAD = Buffer.alloc(MAX_PAYLOAD - 500, "x");
 const RESUME_MAX = 30_000;
 
 /** Declares a test on as many nodes as there are disk sizes. */
-export function diskTest(name: string, sizes: number[], script: (user: DiskUser) => Promise<void>, config = ""): void {
+export function diskTest(
+  name: string,
+  sizes: number[],
+  script: (user: DiskUser) => Promise<void>,
+  streaming = "",
+): void {
   Deno.test(name, async () => {
-    const site = new MqttSite({ nodes: sizes.length as 1 | 3, config: `max_payload: ${MAX_PAYLOAD}\n${config}` });
+    const config = `max_payload: ${MAX_PAYLOAD}\n${sizes.length === 1 ? streaming : ""}`;
+    const site = new MqttSite({ nodes: sizes.length as 1 | 3, config, streaming });
     site.nodes.forEach((node, i) => {
       node.files.capacity = sizes[i]!;
       node.onDisk = (files) => files.reportsSpace = true;

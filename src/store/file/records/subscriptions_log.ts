@@ -13,6 +13,8 @@ const SIZE_MAX = 4 * 1024 * 1024;
 /** The same for a file that grows by more than {@link BUSY_GROWTH} between two checks. */
 const BUSY_SIZE_MAX = 64 * 1024 * 1024;
 const BUSY_GROWTH = 256 * 1024;
+/** The same on a disk that is almost full. */
+const LOW_SPACE_SIZE_MAX = 16 * 1024;
 
 export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
   /** The approximate number of live pending records, by subscription id. */
@@ -115,8 +117,11 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
     this.#sizeBefore = size;
     if (!compact || this.flushes.running) return;
     const fragmentation = this.#records === 0 ? 100 : Math.floor(this.#deleted * 100 / this.#records);
-    if (size < compactMinSize || fragmentation < compactFragmentation) return;
-    const isOversized = size > (isBusy ? BUSY_SIZE_MAX : SIZE_MAX) && fragmentation >= 50;
+    const { isLowOnSpace } = this.context;
+    if (!isLowOnSpace && (size < compactMinSize || fragmentation < compactFragmentation)) return;
+    const sizeMax = isLowOnSpace ? LOW_SPACE_SIZE_MAX : isBusy ? BUSY_SIZE_MAX : SIZE_MAX;
+    const isOversized = size > sizeMax && fragmentation >= 50;
+    if (isLowOnSpace && !(isOversized && this.context.makeFree(size * (100 - fragmentation) / 100))) return;
     const isTooSoon = this.#compactedAt !== undefined && now - this.#compactedAt < compactInterval * 1000;
     if (isTooSoon ? !isOversized || this.#hasFailed : !isOversized && !this.#compactWanted) return;
     this.#compactWanted = false;
