@@ -269,15 +269,17 @@ export class Leader implements Role {
 
   /**
    * Returns the highest index up to `target` that can be compacted without cutting off a live, slightly lagging
-   * follower. No entries are retained at the cost of this node's last space, or for a follower that cannot store them.
+   * follower. None are retained for a follower that cannot store them. A leader that is short of space retains only those
+   * that it is about to send.
    */
   neededFrom(target: number): number {
     const { log, limits, now, timeouts, disk } = this.#state;
-    if (disk === "low" || disk === "full") return target;
+    const isShort = disk === "low" || disk === "full";
     let needed = target;
     for (const peer of this.peers.values()) {
       if (peer.disk === "full") continue;
-      const has = peer.state === "snapshot" ? peer.announced!.index : peer.match;
+      if (isShort && (peer.state !== "replicate" || peer.paused)) continue;
+      const has = peer.state === "snapshot" ? peer.announced!.index : isShort ? peer.next - 1 : peer.match;
       const isLive = peer.isLive(now, timeouts.electionTimeout);
       if (isLive && log.lastIndex - has <= 2 * limits.trailingEntries) needed = Math.min(needed, has);
     }

@@ -59,11 +59,11 @@ for (const sizes of [[DISK], [DISK, DISK, DISK]]) {
     for (const name of ["BALLAST", "T"]) await user.createStream(name);
     await user.createStream("S");
     for (let i = 0; i < 24; i++) await user.publish("S.a", i % 2 === 0 ? PAYLOAD : "x");
-    for (let i = 0; i < 36; i++) await user.publish("BALLAST.a");
+    for (let i = 0; i < 30; i++) await user.soon("a publish", () => user.publish("BALLAST.a"));
     await user.api("STREAM.CREATE.M", { name: "M", mirror: { name: "S" } });
     await user.api("STREAM.UPDATE.T", { name: "T", subjects: ["T.*"], sources: [{ name: "S" }] });
     await user.site.sleep(5_000);
-assert.ok(await user.count("M") + await user.count("T") < 48);
+    assert.ok(await user.count("M") + await user.count("T") < 48);
     await user.api("STREAM.PURGE.BALLAST");
     await user.soon("copying", async () => await user.count("M") === 24 && await user.count("T") === 24);
   });

@@ -328,7 +328,11 @@ export class Api {
     if (error instanceof WrongField || error instanceof SyntaxError) {
       return { error: invalidJson(error), status: "408 Malformed Request" };
     }
-    if (error instanceof NotCommitted && error.code === "store" && !this.#deps.clustered) {
+    // Without such a cause, a cluster's leader is about to hand over.
+    if (
+      error instanceof NotCommitted && error.code === "store" &&
+      (!this.#deps.clustered || error.cause instanceof StoreFailed)
+    ) {
       return { error: notStored(error.message), status: "500 Store Failed" };
     }
     if (error instanceof NotCommitted) return { error: ApiErrors.notLeader, status: "503" };
