@@ -68,6 +68,8 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/operations/status_page_test.ts",
   "tests/scenarios/operators_test.ts",
   "tests/scenarios/page_login_test.ts",
+  "tests/scenarios/peer_remove_test.ts",
+  "tests/scenarios/surface/replies_test.ts",
   "tests/scenarios/partitioning_test.ts",
   "tests/scenarios/released_backups_test.ts",
   "tests/scenarios/released_stores_test.ts",

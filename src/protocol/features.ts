@@ -67,6 +67,8 @@ export const Feature = {
   recordedStepDowns: 5,
   /** A subject transform may use `random`, and `partition` with 0 or with ten digits. */
   randomTransforms: 5,
+  /** A copied message's TTL is recorded while `allow_msg_ttl` is off, and applies once it is on. */
+  dormantTtls: 5,
   /** A publish can say which message ids its stream forgets. */
   idCutoffs: 5,
 } as const;

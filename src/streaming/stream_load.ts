@@ -62,6 +62,7 @@ import {
   loadSchedule,
   logStream,
   recordOrigins,
+  recordsTtls,
   refusalToCapture,
   restoreStream,
   scheduleOf,
@@ -126,9 +127,9 @@ const parts = new MessageParts();
 
 /** The messages are already in the store. Their rollups took effect where they come from, and are not repeated. */
 function append(channel: StreamChannel, operation: LoadMessages): Outcome {
-  const { contents, index, ids, sizing, config, schedules } = channel.stream;
+  const { contents, index, ids, sizing, schedules } = channel.stream;
   const { records: bytes, idsSince } = operation;
-  const hasTtl = config.allow_msg_ttl === true && index !== undefined;
+  const hasTtl = recordsTtls(channel.stream) && index !== undefined;
   const subject = { bytes, start: 0, end: 0 };
   for (const [id, sequence, time] of JSON.parse(operation.ids || "[]") as MessageIdRecord[]) {
     ids.add({ id, sequence, time });

@@ -31,12 +31,6 @@ export const DELIBERATE_DIFFERENCES: readonly KnownDifference[] = [
       return at(ours, "duplicate") === true && at(oracle, "error.err_code") === 10071;
     },
   },
-  // nats-server has it in every other stream info.
-  {
-    name: "the reply to a stream's creation names the domain",
-    matches: ({ step, path, expected }) =>
-      step.kind === "create stream" && path === "received.reply.0.domain" && expected === undefined,
-  },
   // A consumer of another domain may have the same ack subject, and its confirmation must not follow a refusal.
   {
     name: "with a domain, an ack that no consumer takes gets no reply instead of no responders",

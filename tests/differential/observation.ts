@@ -43,6 +43,8 @@ export function normalize(value: Json, stream: string): Json {
   const normalized: Fields = {};
   for (const [name, field] of Object.entries(value)) {
     if (name === "cluster" || name === "metadata" || name === "active") continue;
+    // Only nats-server 2.15 reports a source's position.
+    if (name === "seq" && "lag" in value) continue;
     normalized[name] = name === "pause_remaining" && field !== 0 ? "<duration>" : normalize(field, stream);
   }
   return normalized;

@@ -14,6 +14,7 @@ import {
   conditionsOfCopy,
   goneAt,
   type Machine,
+  recordsTtls,
   type Replay,
   scheduleOf,
   sizeOf,
@@ -103,7 +104,8 @@ function messageVisitor(
 ): MessageVisitor {
   const { name } = channel;
   const stream = channel.stream;
-  const { mirror, sources, allow_msg_ttl: hasTtl = false } = stream.config;
+  const { mirror, sources } = stream.config;
+  const hasTtl = recordsTtls(stream);
   // In a stream without sources, a source header is the client's own.
   const countsEveryId = sources === undefined || deduplicatesSources(stream.config);
   const found = new MessageParts();

@@ -22,6 +22,7 @@ import {
   addSchedule,
   type Arrival,
   encodeStreamRecord,
+  hasDormantTtls,
   limit,
   recordOrigins,
   resume,
@@ -107,6 +108,7 @@ export class Replay {
 
   /** Messages whose TTL had ended must not count against the limits and push out live ones. */
   #expire(time: Millis): void {
+    if (hasDormantTtls(this.#stream)) return;
     for (const sequence of this.#index.ending.due(time)) {
       this.#index.remove(sequence);
       this.#index.ending.delete(sequence);

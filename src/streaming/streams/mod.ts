@@ -42,7 +42,7 @@ export { stage, unstage } from "./publish_conditions.ts";
 export { conditionsOfCopy } from "./staged_message.ts";
 export { purge } from "./purge.ts";
 export { isLeftByRestore, markRestore, recoverRestoreMark } from "./restore_marks.ts";
-export { type Arrival, goneAt, limit, NEVER, sizeOf, take, trim } from "./retention.ts";
+export { type Arrival, goneAt, hasDormantTtls, limit, NEVER, recordsTtls, sizeOf, take, trim } from "./retention.ts";
 export { concatenation, fieldOf, type Pieces, type Writing } from "./snapshot_pieces.ts";
 export { addSchedule, enableSchedules, firingMark, loadSchedule, scheduleOf, schedulesOf } from "./schedules.ts";
 export { afterStreamChange, beforeStreamChange, measured, refusalBySeal } from "./stream_changes.ts";

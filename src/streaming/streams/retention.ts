@@ -34,6 +34,17 @@ export function goneAt(ttl: string | undefined, time: Millis): Millis | undefine
   return lifetime === undefined ? undefined : Math.min(time + lifetime, NEVER);
 }
 
+/** Whether the TTLs in a stream's index wait for `allow_msg_ttl`. Until then they must remove nothing. */
+export function hasDormantTtls(stream: Pick<Stream, "config" | "version">): boolean {
+  return stream.config.allow_msg_ttl !== true && supports(stream, Feature.dormantTtls);
+}
+
+/** Whether the index records the TTLs of a stream's messages. Only a copy has one while they are not allowed. */
+export function recordsTtls(stream: Pick<Stream, "config" | "version">): boolean {
+  const { allow_msg_ttl: isAllowed, mirror, sources } = stream.config;
+  return isAllowed === true || ((mirror ?? sources) !== undefined && hasDormantTtls(stream));
+}
+
 /** What a rollback needs: a removed message, or a function that undoes a bulk removal. */
 export type Removed = RemovedMessage & { readonly sequence: Sequence } | (() => void);
 export type UndoLog = Pick<Removed[], "push">;

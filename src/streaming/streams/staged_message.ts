@@ -5,7 +5,7 @@ import { MessageParts, withContent } from "../../protocol/message_headers.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import type { Millis, Offset } from "../../protocol/units.ts";
 import type { Stream } from "../core/mod.ts";
-import { type Arrival, goneAt, sizeOf } from "./retention.ts";
+import { type Arrival, goneAt, recordsTtls, sizeOf } from "./retention.ts";
 import { scheduleOf } from "./schedules.ts";
 import { Feature, supports } from "../../protocol/features.ts";
 
@@ -61,9 +61,9 @@ function describe(
 
 /** Returns the headers that take effect on a mirrored or sourced message. It is stored whatever they say. */
 export function conditionsOfCopy(stream: Stream, { rollup, ttl }: PublishConditions): PublishConditions {
-  const { allow_msg_ttl: allowsTtl, allow_rollup_hdrs: allowsRollup } = stream.config;
+  const { allow_rollup_hdrs: allowsRollup } = stream.config;
   return {
-    ...(ttl !== undefined && allowsTtl === true ? { ttl } : {}),
+    ...(ttl !== undefined && recordsTtls(stream) ? { ttl } : {}),
     ...(rollup !== undefined && allowsRollup && supports(stream, Feature.rollupsOfCopies) ? { rollup } : {}),
   };
 }

@@ -222,7 +222,8 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
 }
 
 function createdInfo(deps: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
-  return replyWhenDurable(deps, request, { did_create: true });
+  // nats-server names the domain in every other stream info.
+  return replyWhenDurable(deps, request, { did_create: true, domain: undefined });
 }
 
 /** A create that lost a race for its subjects has already made its channel. */

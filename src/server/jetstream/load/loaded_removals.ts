@@ -5,7 +5,7 @@ import type { Operation } from "../../../protocol/operations.ts";
 import { runsOf } from "../../../protocol/sequence_runs.ts";
 import { millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import type { StreamChannel } from "../../../streaming/mod.ts";
-import { NEVER } from "../../../streaming/mod.ts";
+import { hasDormantTtls, NEVER } from "../../../streaming/mod.ts";
 import { Feature, supports } from "../../../protocol/features.ts";
 
 const REMOVED_AT_ONCE = 50_000;
@@ -63,10 +63,10 @@ export async function unexpired(
 ): Promise<((sequence: Sequence) => boolean) | undefined> {
   if (config.sealed || (config.subject_delete_marker_ttl ?? 0) > 0 || contents.size === 0) return undefined;
   const firstYoung = config.max_age > 0 ? await messages.sequenceAt(now - BigInt(config.max_age) + 1n, now) : 0;
-  const due = new Set(index?.ending.due(millisFromNanos(now)));
+  const ending = hasDormantTtls({ config, version }) ? undefined : index?.ending;
+  const due = new Set(ending?.due(millisFromNanos(now)));
   if (firstYoung <= contents.first && due.size === 0) return undefined;
   // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
   const exemptFrom = supports({ version }, Feature.maxAgeOverTtl) ? NEVER : 0;
-  return (sequence) =>
-    !due.has(sequence) && (sequence >= firstYoung || (index?.ending.get(sequence) ?? -1) >= exemptFrom);
+  return (sequence) => !due.has(sequence) && (sequence >= firstYoung || (ending?.get(sequence) ?? -1) >= exemptFrom);
 }

@@ -104,14 +104,16 @@ export class Mirrors {
 
   /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
   shown(channel: string): object {
-    const { mirror, sources } = this.#streamOf(channel)?.config ?? {};
+    const stream = this.#streamOf(channel);
+    const { mirror, sources } = stream?.config ?? {};
     const writers = this.#copies.get(channel)?.writers;
     const show = (origin: StreamSource) => {
       const { opt_start_seq: _sequence, opt_start_time: _time, consumer: _consumer, ...shown } = origin;
       return { ...shown, ...writers?.get(sourceKey(origin))?.status() ?? { lag: 0, active: -1 } };
     };
     if (mirror !== undefined) return { mirror: show(mirror) };
-    return sources === undefined ? {} : { sources: sources.map(show) };
+    const positionOf = (origin: StreamSource) => stream?.origins.get(sourceKey(origin)) || undefined;
+    return sources === undefined ? {} : { sources: sources.map((each) => ({ ...show(each), seq: positionOf(each) })) };
   }
 
   #streamOf(channel: string): Stream | undefined {

@@ -9,7 +9,7 @@ import { MessagePacker } from "../../../protocol/message_packer.ts";
 import type { Operation, Publish } from "../../../protocol/operations.ts";
 import { runsOf } from "../../../protocol/sequence_runs.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
-import { indexOf, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
+import { hasDormantTtls, indexOf, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
 import type { Timers } from "../../replica/mod.ts";
 import { readStored } from "../read/stored_copy.ts";
@@ -168,7 +168,8 @@ export class MessageExpirer {
 
 function hasExpiringMessages({ stream }: StreamChannel): boolean {
   const { index, config } = stream;
-  return index !== undefined && !config.sealed && (config.allow_msg_ttl === true || index.nextExpiry < Infinity);
+  if (index === undefined || config.sealed || hasDormantTtls(stream)) return false;
+  return config.allow_msg_ttl === true || index.nextExpiry < Infinity;
 }
 
 /** Whether the message is itself a marker or a KV purge. It then expires without leaving a marker. */
