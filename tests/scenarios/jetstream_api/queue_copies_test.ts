@@ -1,5 +1,7 @@
 /** A work queue with a worker and a copy: each gets every job once, and a job leaves when both have it. */
 import assert from "node:assert/strict";
+import { SeededRandom } from "../../support/seeded_random.ts";
+import { Download, END, upload } from "./backup_clients.ts";
 import {
   holdUpgrade,
   type RawClient,
@@ -130,3 +132,55 @@ virtualTest("a worker and a copy overlap only when all nodes are upgraded", thre
   await clock.advance(60_000);
   assert.deepEqual([await client.countIn("jobs"), await client.countIn("copy")], [1, 1]);
 });
+
+virtualTest("a NATS archive keeps the acks of jobs that wait for the copy", standalone, async (servers) => {
+  const { client, clock } = servers;
+  await client.createStream(JOBS);
+  await addWorker(client, { ack_wait: 5e9 });
+  await addAbsentCopy(client);
+  await publish(client, "a1", "a2", "a3");
+  await work(servers, "a2");
+  await publish(client, "a4");
+  const { chunks } = await (await new Download(servers).begin("jobs")).finish();
+  await client.api("STREAM.DELETE.jobs");
+  assert.equal((await upload(servers, JOBS, [...chunks, END])).error, undefined);
+  await servers.restart();
+  await clock.advance(6_000);
+  assert.deepEqual([await work(servers, "a4"), await client.countIn("jobs")], [["a2", "a4"], 4]);
+  await client.api("CONSUMER.DELETE.jobs.far");
+  assert.equal((await client.api("STREAM.INFO.jobs")).state.first_seq, 4);
+});
+
+for (const [seed, start] of [standalone, standalone, threeNodes].entries()) {
+  virtualTest(
+    `${start.name}, seed ${seed}: restarts and a paused copy lose and repeat no job`,
+    () => start(),
+    async (servers) => {
+      const { client, clock } = servers;
+      const random = new SeededRandom(seed);
+      await client.createStream(JOBS);
+      await addWorker(client, { ack_wait: 4e9 });
+      await client.createStream({ name: "copy", sources: [{ name: "jobs" }] });
+      await clock.advance(500);
+      const [copier] = (await client.api("CONSUMER.NAMES.jobs")).consumers;
+      const pause = (until?: string) => client.api(`CONSUMER.PAUSE.jobs.${copier}`, { pause_until: until });
+      const jobs: string[] = [], finished: string[] = [];
+      const workWithout = async (failing: readonly string[]) =>
+        finished.push(...(await work(servers, ...failing)).filter((job) => !failing.includes(job)));
+      for (let step = 0; step < 40; step++) {
+        await random.pick<() => Promise<unknown>>([
+          () => publish(client, `a${jobs.push(`a${jobs.length + 1}`)}`),
+          () => publish(client, `a${jobs.push(`a${jobs.length + 1}`)}`),
+          () => workWithout(jobs.filter(() => random.chance(0.4))),
+          () => pause(random.chance(0.6) ? "2999-01-01T00:00:00Z" : undefined),
+          () => servers.restart().then(() => clock.advance(random.below(2_000))),
+        ])();
+      }
+      await pause();
+      await clock.advance(30_000);
+      await workWithout([]);
+      assert.deepEqual(finished.sort(), jobs.sort());
+      assert.deepEqual([await client.countIn("jobs"), await client.countIn("copy")], [0, jobs.length]);
+    },
+  );
+}
