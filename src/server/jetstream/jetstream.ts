@@ -58,6 +58,7 @@ export interface AccountDependencies
   readonly isLenient?: boolean | undefined;
   /** Returns when this server became leader; `undefined` while it follows. */
   readonly leaderSince?: () => Nanos | undefined;
+  readonly systemAccount?: string | undefined;
   /** Returns the account's name; empty if the server has no accounts. */
   readonly accountName?: () => string;
   /** Whether this server is a node of a Raft cluster. */

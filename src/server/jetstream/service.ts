@@ -281,6 +281,7 @@ export class JetStream {
       ...own,
       ...this.#scopeOf(account),
       accountName: () => this.#nameOf(account),
+      systemAccount: this.#deps.accounts?.system,
       leaderSince: () => this.#isLeading ? this.#leaderSince : undefined,
       unstored: this.#deps.publisher,
     });
