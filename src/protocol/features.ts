@@ -69,7 +69,7 @@ export const Feature = {
   randomTransforms: 5,
   /** A copied message's TTL is recorded while `allow_msg_ttl` is off, and applies once it is on. */
   dormantTtls: 5,
-  /** A publish can say which message ids its stream forgets. */
+  /** A publish can say which message ids are outside the duplicate window, and no such id makes a duplicate. */
   idCutoffs: 5,
 } as const;
 

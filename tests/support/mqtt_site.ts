@@ -193,7 +193,8 @@ export class SiteNode {
       runtime: "test",
       openFiles: () => ({ open: 0, max: 0 }),
       monitor: () => Promise.resolve(undefined),
-      onFatal: fail,
+      // A node that was removed shuts down as it does after a signal.
+      onFatal: (reason, code) => code === 0 ? void this.server?.stop().then(() => fail(reason)) : fail(reason),
     }).then((server) => this.clock === clock && (this.server = server), (error) => fail(String(error)));
   }
 

@@ -21,7 +21,7 @@ export class Backups {
     const { sim } = this;
     await sim.client.insist("STREAM.CREATE.KEYS", { name: "KEYS", subjects: ["keys.*"], max_msgs_per_subject: 1 });
     await sim.eventually("the first values", async () => {
-      await this.#update();
+      await this.#update(true);
       return this.#versions.size === 2 * DEVICES;
     });
   }
@@ -34,7 +34,7 @@ export class Backups {
       let isCopying = true;
       const disturbance = sim.spawn(async () => {
         while (isCopying && files.used === 0) await sim.sleep(10);
-        await this.#update();
+        await this.#update(random.chance(0.3));
         if (isCopying && random.chance(0.7)) await sim.faults.inject(sim.nodes.length > 1 ? "transfer" : "shutdown");
       });
       const { code, text } = await sim.client.command(backup, ["/backup"], random.pick(sim.nodes), files);
@@ -46,14 +46,14 @@ export class Backups {
   }
 
   /** Each connection also replaces the record of its session. */
-  async #update(): Promise<void> {
+  async #update(hasKeys: boolean): Promise<void> {
     const { client } = this.sim;
     await client.mqtt(SESSION, PERSISTENT, async (wire) => {
       for (let i = 0; i < DEVICES; i++) {
         const version = ++this.#last;
         const [code, stored] = await Promise.all([
           wire.publish(`state/${i}`, `<retained${i}=${version}>`, 1, { retain: true }),
-          client.request(`keys.${i}`, `<key${i}=${version}>`),
+          hasKeys ? client.request(`keys.${i}`, `<key${i}=${version}>`) : undefined,
         ]);
         if (code < 0x80) this.#versions.set(`retained${i}`, version);
         if (succeeded(stored)) this.#versions.set(`key${i}`, version);

@@ -120,6 +120,9 @@ export class Faults {
       async () => sim.nodes.every(({ server }) => server) && await members() === 3,
     );
     this.#removed = node;
+    sim.spawn(async () => {
+      for (let i = 0; i < 40; i++, await sim.sleep(sim.random.below(150))) sim.spawn(() => sim.visitors.passBy());
+    });
     // A removal without a reply may still take effect.
     if (!await order("remove", node.name, "--yes")) await sim.sleep(3_000);
     await sim.sleep(1_500);

@@ -22,6 +22,34 @@ export class Visitors {
     this.active--;
   }
 
+  /** Connects and disconnects at once. However long the server takes to close, it has recorded the DISCONNECT by then. */
+  async passBy(): Promise<void> {
+    const { sim } = this;
+    const will = `w${this.wills.size}`;
+    this.wills.set(will, undefined);
+    const connected = await connectSomewhere(sim, `passer ${will}`, {
+      will: { topic: "will/passer", payload: will, qos: 2 },
+    });
+    if (connected === undefined) return;
+    const { wire, node, node: { server } } = connected;
+    await sim.sleep(sim.random.below(300));
+    if (wire.isEnded) return;
+    const [since, resets] = [sim.clock.now(), sim.resets];
+    const ended = wire.disconnect();
+    // Many clients do not wait. Their node then needs some time to tell the broker.
+    if (sim.random.chance(0.5)) {
+      wire.drop();
+      await sim.sleep(CLOSE_MS);
+    }
+    await ended;
+    const isConfirmed = server !== undefined && node.server === server && sim.resets === resets &&
+      await wire.closeReason() === undefined;
+    sim.note(
+      `${will} has left ${node.name} after ${Math.round(sim.clock.now() - since)} ms; confirmed: ${isConfirmed}`,
+    );
+    if (isConfirmed) this.wills.set(will, 0);
+  }
+
   async #visit(id: string): Promise<void> {
     const { sim } = this;
     const will = `w${this.wills.size}`;

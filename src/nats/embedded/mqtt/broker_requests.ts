@@ -48,6 +48,7 @@ export class BrokerRequests implements Attachment {
   /** Whether any broker may know of the connection. */
   #isKnown = false;
   #isClosing = false;
+  #hasWill = false;
   /** The number of the first request with a final refusal. */
   #refusedAt = Infinity;
   #onSpace: (() => void) | undefined;
@@ -61,6 +62,7 @@ export class BrokerRequests implements Attachment {
   }
 
   connect(request: Omit<ConnectRequest, keyof Claim | "kind">, done: (reply: Reply) => void): void {
+    this.#hasWill = request.message !== undefined;
     this.request({ kind: "connect", ...this.#claim, ...request }, done);
   }
 
@@ -135,6 +137,11 @@ export class BrokerRequests implements Attachment {
 
   stranded(): void {
     this.#owner.stranded();
+  }
+
+  get isCancellingWill(): boolean {
+    const last = this.#pending.get(this.#lastNumber)?.request;
+    return this.#hasWill && last?.kind === "close" && !last.keepsWill;
   }
 
   get #isConnecting(): boolean {

@@ -28,6 +28,8 @@ import { Uplink } from "./uplink.ts";
 
 /** How long a shutdown waits for the broker to record that the connections have closed. */
 const FAREWELL_TIME: Millis = 1_000;
+/** The same for a DISCONNECT that cancels a will. It allows for an election. */
+const CANCELLATION_TIME: Millis = 5_000;
 const FAREWELL_POLL_INTERVAL: Millis = 5;
 
 export interface MqttPortDependencies {
@@ -175,9 +177,14 @@ export class MqttPort implements MqttHost, ClientPort {
   async disconnectAll(): Promise<void> {
     const { clock } = this.#deps.server;
     this.#isStopping = true;
-    for (const client of this.#clients) client.close("Server Shutdown", true);
-    const deadline = clock.now() + FAREWELL_TIME;
-    while (this.uplink.attachments.size > 0 && clock.now() < deadline) await sleep(clock, FAREWELL_POLL_INTERVAL);
+    const { attachments } = this.uplink;
+    // A client takes the close of its connection for the confirmation of its DISCONNECT.
+    for (const client of this.#clients) {
+      if (attachments.get(client.id)?.isCancellingWill !== true) client.close("Server Shutdown", true);
+    }
+    const limit = () => attachments.values().some((each) => each.isCancellingWill) ? CANCELLATION_TIME : FAREWELL_TIME;
+    const start = clock.now();
+    while (attachments.size > 0 && clock.now() - start < limit()) await sleep(clock, FAREWELL_POLL_INTERVAL);
   }
 
   /** Stops accepting. Handshakes in progress continue. */

@@ -15,6 +15,8 @@ const GIVE_UP_TIME: Millis = NODE_TIMEOUT - 2 * TICK;
 
 /** A connection, as its node's link sees it. */
 export interface Attachment {
+  /** Whether a DISCONNECT has cancelled a will, and the broker has yet to record that. */
+  readonly isCancellingWill: boolean;
   /** Claims the session again, and repeats the requests that have no reply. */
   attach(): void;
   received(event: BrokerEvent): void;
