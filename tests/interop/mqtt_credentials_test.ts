@@ -51,8 +51,9 @@ async function history(fixture: Scenario, url: string, seed: number): Promise<st
   for (let i = 0; i < CLIENTS; i++) {
     const [clientId] = clientIds.splice(random.below(clientIds.length), 1);
     const username = random.pick([...USERS, undefined]);
+    const will = { topic: random.pick(["a", "b/ann", "$x/a"]), payload: "will" };
     const login = username && { username, password: passwordOf(username) };
-    const device = await connectDevice(fixture, url, { clientId: clientId!, ...login });
+    const device = await connectDevice(fixture, url, { clientId: clientId!, will, ...login });
     await device.client.subscribeAsync("#", { qos: 1 });
     devices.push({ device, filter: "#" });
     events.push(`client ${i}: ${username}, ${clientId}`);

@@ -176,8 +176,10 @@ export class MqttClient extends MqttTransport implements RequestOwner {
       return { reason: Reason.invalidTopic, text: "the will's topic is empty, has a wildcard, or is not UTF-8" };
     }
     const message = admitMessage(this, this.#port.names, name, will);
-    // A bridge has this will by default, and access rules seldom mention it.
-    return "reason" in message && isBridgeState(name.subject) ? void this.report(message) : message;
+    if (!("reason" in message)) return message;
+    // Mosquitto admits a client whose will its access file denies. A bridge's default will is seldom permitted.
+    const isDeniedByFile = message.reason === Reason.notAuthorized && this.#port.options.accessFile !== undefined;
+    return isDeniedByFile || isBridgeState(name.subject) ? void this.report(message) : message;
   }
 
   #accepted(packet: ConnectPacket, { reasons: [reason = Reason.success], text = "", filters }: Reply): void {
