@@ -17,6 +17,7 @@ import type { Millis } from "../protocol/units.ts";
 import { encryptedStream } from "./encrypted_stream.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import { StreamConnection } from "./stream_connection.ts";
+import { Inflation } from "./web_socket_inflation.ts";
 import {
   DEFLATE_OPTIONS,
   loadWebSocketLibrary,
@@ -30,8 +31,6 @@ import {
 /** Bytes. Browsers also send the cookies of single sign-on services, which can take tens of kilobytes. */
 const MAX_REQUEST = 65_536;
 const ACTION = "websocket handshake error";
-/** The most that one message inflates to while the input is watched, because it is reported only afterwards. */
-const MAX_WATCHED_MESSAGE = 320 * 1024;
 const CLOSED = 3;
 /** How long the peer may take to reply to a close frame. */
 const CLOSE_TIMEOUT: Millis = 500;
@@ -146,8 +145,7 @@ class WebSocketConnection extends StreamConnection {
   receivedBytes = 0;
   readonly #plain: Connection;
   readonly #socket: WebSocketEnd;
-  readonly #maxInflated: number;
-  #inflatedBytes = 0;
+  readonly #inflation: Inflation | undefined;
   #onInput: ((bytes: number) => void) | undefined;
   #closed: Promise<void> | undefined;
 
@@ -158,28 +156,19 @@ class WebSocketConnection extends StreamConnection {
     this.isDeflated = socket.extensions !== "";
     stream.on("data", (chunk: Uint8Array) => {
       this.receivedBytes += chunk.length;
-      this.#onInput?.(this.receivedBytes + this.#inflatedBytes);
+      this.#reportInput();
     });
     const inflater = socket._extensions["permessage-deflate"];
-    this.#maxInflated = inflater?._maxPayload ?? 0;
-    if (inflater === undefined) return;
-    const decompress = inflater.decompress.bind(inflater);
-    inflater.decompress = (data, isLast, done) =>
-      decompress(data, isLast, (error, inflated) => {
-        this.#inflatedBytes += inflated?.length ?? 0;
-        this.#onInput?.(this.receivedBytes + this.#inflatedBytes);
-        done(error, inflated);
-      });
+    this.#inflation = inflater && new Inflation(inflater, payloads, () => this.#reportInput());
   }
 
   watchInput(listener: ((bytes: number) => void) | undefined): void {
     this.#onInput = listener;
-    this.#limitInflation(listener === undefined ? Infinity : MAX_WATCHED_MESSAGE);
+    if (this.#inflation !== undefined) this.#inflation.isWatched = listener !== undefined;
   }
 
-  #limitInflation(bytes: number): void {
-    const inflater = this.#socket._extensions["permessage-deflate"];
-    if (inflater !== undefined) inflater._maxPayload = Math.min(this.#maxInflated, bytes);
+  #reportInput(): void {
+    this.#onInput?.(this.receivedBytes + (this.#inflation?.bytes ?? 0));
   }
 
   get local(): Address {
@@ -199,8 +188,6 @@ class WebSocketConnection extends StreamConnection {
     return this.#closed ??= new Promise((resolve) => {
       const end = () => {
         clearTimeout(timer);
-        // The package would still inflate the frames that wait for their turn.
-        this.#limitInflation(1);
         super.close();
         void this.#plain.close();
         resolve();
@@ -211,7 +198,7 @@ class WebSocketConnection extends StreamConnection {
       if (this.#onInput === undefined) return;
       // Nobody limits the watched input any longer, so a peer that has sent much gets no time to reply.
       this.#onInput = (bytes) => bytes > MAX_REQUEST && end();
-      this.#onInput(this.receivedBytes + this.#inflatedBytes);
+      this.#reportInput();
     });
   }
 }

@@ -5,10 +5,12 @@ import { peerConnect, peerInfo } from "../raw_route_peer.ts";
 import type { Shape, Target, Wire } from "./target.ts";
 import { deep, headerBlocks, MAX_PAYLOAD, near, overlapping, times, withHeaders } from "./texts.ts";
 
-const LOGIN = { user: "a", pass: "a" };
+const LOGIN = { user: "a", pass: "a", verbose: false };
 const UPGRADE =
   "GET / HTTP/1.1\r\nHost: h\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n" +
   "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
+const PING_FRAME = Buffer.from([0x89, 0x80, 0, 0, 0, 0]);
+const END = "SUB end 1\r\nPUB end 0\r\n\r\n";
 const DEFLATE = "Sec-WebSocket-Extensions: permessage-deflate\r\n";
 
 /** The head of a WebSocket frame whose mask changes nothing. */
@@ -20,6 +22,14 @@ function frameHead(first: number, length: number): Buffer {
 
 function webSocket(target: Target, fields = ""): Promise<Wire> {
   return target.dial("webSocket").ask("\r\n\r\n", `${UPGRADE}${fields}\r\n`);
+}
+
+/** A PONG is compressed if it shares its frame with an INFO, so the PING is repeated. */
+async function loggedIn(wire: Wire): Promise<Wire> {
+  const connect = `CONNECT ${JSON.stringify(LOGIN)}\r\n`;
+  await wire.send(frameHead(0x82, connect.length), connect);
+  while (!wire.text.includes("PONG") && !wire.isClosed) await wire.ask("\x8a", frameHead(0x82, 6), "PING\r\n", PING_FRAME);
+  return wire;
 }
 
 function leaf(target: Target): Promise<Wire> {
@@ -87,14 +97,18 @@ export const NATS_SHAPES: Record<string, Shape> = {
     for (const size of [300_000, 16 * MAX_PAYLOAD]) {
       const block = deflateRawSync(new Uint8Array(size), { finishFlush: 2 });
       // The reply to a ping frame shows that the fragment has been inflated.
-      const frames = [frameHead(0x42, block.length), block, Buffer.from([0x89, 0x80, 0, 0, 0, 0])];
+      const frames = [frameHead(0x42, block.length), block, PING_FRAME];
       await Promise.all(times(150, async () => (await webSocket(target, DEFLATE)).ask("\x8a", ...frames)));
     }
   },
+  "WebSocket: the largest compressed messages": async (target) => {
+    const wire = await loggedIn(await webSocket(target, DEFLATE));
+    const block = deflateRawSync(`PUB a 1000000\r\n${"x".repeat(1_000_000)}\r\n`.repeat(17), { finishFlush: 2 }).subarray(0, -4);
+    await wire.ask("MSG end", ...times(12, () => [frameHead(0xc2, block.length), block]).flat(), frameHead(0x82, END.length), END);
+  },
   "WebSocket: tiny fragments": async (target) => {
-    const connect = `CONNECT ${JSON.stringify(LOGIN)}\r\nPING\r\n`;
-    const wire = await (await webSocket(target)).ask("PONG", frameHead(0x82, connect.length), connect);
-    await wire.ask("PONG", frameHead(2, 0), "\0\x81\0\0\0\0\n".repeat(1_000_000), frameHead(0x80, 6), "PING\r\n");
+    const wire = await loggedIn(await webSocket(target));
+    await wire.ask("MSG end", frameHead(2, 0), "\0\x81\0\0\0\0\n".repeat(1_000_000), frameHead(0x80, END.length), END);
   },
   "routes and leaf nodes: long lines before the login": async (target) => {
     const line = Buffer.from(`CONNECT ${"[".repeat(250_000)}`);

@@ -2,7 +2,7 @@
  * Compares the CPU time of the server's main thread for MQTT workloads of a usual size and of ten times that. Each size
  * runs on a new server, after a warm-up at the usual size. Needs Linux.
  *
- *     deno run -A tests/bench/mqtt_growth_bench.ts [PATTERN]
+ *     deno run -A tests/bench/tenfold_bench.ts [PATTERN]
  */
 import { AN_HOUR, connect, device, field, publish, settle, sized, subscribe } from "../support/shapes/mqtt.ts";
 import { Target } from "../support/shapes/target.ts";
