@@ -49,6 +49,17 @@ export const JETSTREAM_SHAPES: Record<string, Shape> = {
     for (const name of names) await api(wire, `STREAM.CREATE.${name}`, { name, subjects: patterns(name, length) });
     for (const name of names) await api(wire, `STREAM.DELETE.${name}`);
   },
+  "JetStream: many sources": (target, random) => {
+    const sources = times(near(10_000, random), (i) => ({ name: `O${i}` }));
+    return withStream(target, { sources }, (wire) => api(wire, "STREAM.INFO.S"));
+  },
+  "JetStream: many large requests at once": async (target) => {
+    const text = JSON.stringify({ offset: 0 }).padStart(MAX_PAYLOAD - 1, " ").replace(/^ /, "{").replace(/\{"/, '"');
+    const request = `PUB $JS.API.STREAM.NAMES other ${text.length}\r\n${text}\r\n`;
+    const wire = await client(target);
+    for (let i = 0; i < 15; i++) await wire.send(...times(10, () => request));
+    await api(wire, "INFO");
+  },
   "JetStream: consumers with deep filters": (target, random) =>
     withStream(target, {}, async (wire) => {
       const filters = patterns("s", random.pick(LENGTHS), random.pick(["a.", "*."]));

@@ -66,6 +66,12 @@ export const MQTT_SHAPES: Record<string, Shape> = {
     const wire = await device(target, subscribe(overlapping(12, "+", "/").map((each) => `${each}/#`), "\x0b\x01"));
     await settle(wire, ...times(200, (i) => publish(`${"a/".repeat(12)}${i}`)));
   },
+  "MQTT: one message for many shared subscriptions": async (target) => {
+    const wire = await device(target, subscribe(times(1_000, (i) => `$share/${i}/a`)));
+    for (const head of ["\x30", "\x32"]) {
+      await settle(wire, head + sized(`${field("a")}${head === "\x32" ? "\0\x02" : ""}\0${"x".repeat(1_000_000)}`));
+    }
+  },
   "MQTT: many properties": async (target, random) => {
     await (await target.nats()).flush("SUB > 1\r\n");
     await device(target, subscribe(["#"]));

@@ -28,7 +28,9 @@ function webSocket(target: Target, fields = ""): Promise<Wire> {
 async function loggedIn(wire: Wire): Promise<Wire> {
   const connect = `CONNECT ${JSON.stringify(LOGIN)}\r\n`;
   await wire.send(frameHead(0x82, connect.length), connect);
-  while (!wire.text.includes("PONG") && !wire.isClosed) await wire.ask("\x8a", frameHead(0x82, 6), "PING\r\n", PING_FRAME);
+  while (!wire.text.includes("PONG") && !wire.isClosed) {
+    await wire.ask("\x8a", frameHead(0x82, 6), "PING\r\n", PING_FRAME);
+  }
   return wire;
 }
 
@@ -54,6 +56,10 @@ export const NATS_SHAPES: Record<string, Shape> = {
   },
   "NATS: long subscription ids": async (target) => {
     await (await target.nats()).flush(...times(20_000, (i) => `SUB s ${`${i}`.padEnd(4_000, "x")}\r\n`));
+  },
+  "NATS: one message for many subscriptions": async (target) => {
+    const wire = await (await target.nats()).flush(...times(1_000, (i) => `SUB a ${i}\r\n`));
+    await wire.flush(`PUB a ${MAX_PAYLOAD}\r\n`, new Uint8Array(MAX_PAYLOAD), "\r\n");
   },
   "NATS: overlapping queue groups": async (target) => {
     const wire = await target.nats();
@@ -103,8 +109,14 @@ export const NATS_SHAPES: Record<string, Shape> = {
   },
   "WebSocket: the largest compressed messages": async (target) => {
     const wire = await loggedIn(await webSocket(target, DEFLATE));
-    const block = deflateRawSync(`PUB a 1000000\r\n${"x".repeat(1_000_000)}\r\n`.repeat(17), { finishFlush: 2 }).subarray(0, -4);
-    await wire.ask("MSG end", ...times(12, () => [frameHead(0xc2, block.length), block]).flat(), frameHead(0x82, END.length), END);
+    const block = deflateRawSync(`PUB a 1000000\r\n${"x".repeat(1_000_000)}\r\n`.repeat(17), { finishFlush: 2 })
+      .subarray(0, -4);
+    await wire.ask(
+      "MSG end",
+      ...times(12, () => [frameHead(0xc2, block.length), block]).flat(),
+      frameHead(0x82, END.length),
+      END,
+    );
   },
   "WebSocket: tiny fragments": async (target) => {
     const wire = await loggedIn(await webSocket(target));
