@@ -66,3 +66,13 @@ export function accountMemory({ memoryLimit, heapLimit }: MemoryLimits = {}): nu
   const memory = Math.min(memoryLimit || Infinity, heapLimit || 4 * FULL_SIZE_MEMORY);
   return Math.max(8 * MB, Math.floor((memory - BASE_MEMORY) / 3));
 }
+
+/** The default of `max_pending`, and what a small server lowers it to. A direct get batch of 32 MB must fit. */
+const USUAL_PENDING = 64 * MB;
+const LEAST_PENDING = 40 * MB;
+
+/** One message for many subscriptions of a client fills its buffer at once, so the default must fit into the memory. */
+export function fittingPending(maxPending: number, maxPayload: number, limits?: MemoryLimits): number {
+  if (maxPending !== USUAL_PENDING) return maxPending;
+  return Math.min(maxPending, Math.max(LEAST_PENDING, 2 * maxPayload, accountMemory(limits)));
+}

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { bufferSizes } from "./buffer_sizes.ts";
+import { accountMemory, bufferSizes, fittingPending } from "./buffer_sizes.ts";
 
 const MB = 1024 * 1024;
 
@@ -15,4 +15,14 @@ Deno.test("buffers shrink with less memory, down to a usable minimum", () => {
   const { publishes, keptPublishes, log, readCaches, unconfirmed } = bufferSizes(16 * MB);
   const least = [publishes.waiting, keptPublishes, log.windowBytes, log.cacheBytes, readCaches, unconfirmed];
   assert.deepEqual(least.map((bytes) => bytes / MB), [4, 4, 1, 1, 4, 2]);
+});
+
+Deno.test("an account's memory follows the smaller of the process's and the heap's limit", () => {
+  const limits = [{ memoryLimit: 64 * MB }, { memoryLimit: 256 * MB }, { memoryLimit: 8192 * MB, heapLimit: 160 * MB }];
+  assert.deepEqual(limits.map((each) => accountMemory(each) / MB), [8, 64, 32]);
+});
+
+Deno.test("only the default of max_pending shrinks with the memory", () => {
+  const pending = (given: number, memory: number) => fittingPending(given * MB, MB, { memoryLimit: memory * MB }) / MB;
+  assert.deepEqual([pending(64, 128), pending(64, 256), pending(100, 128), pending(10, 128)], [40, 64, 100, 10]);
 });

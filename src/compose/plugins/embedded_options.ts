@@ -2,7 +2,7 @@
 import type { NatsOptions, NatsTlsOptions, Options } from "../../config/mod.ts";
 import type { AccountOptions, EmbeddedNatsOptions, RouteTlsOptions, TlsRules } from "../../nats/embedded/mod.ts";
 import type { TlsOptions } from "../../ports/network.ts";
-import { bufferSizes } from "../../protocol/buffer_sizes.ts";
+import { bufferSizes, fittingPending } from "../../protocol/buffer_sizes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { ALL_TIERS, UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import type { System } from "../registry.ts";
@@ -16,7 +16,8 @@ const SECOND: Millis = 1000;
 export function embeddedOptions({ nats, streaming }: Options, system: System): EmbeddedNatsOptions {
   const { host, port, serverName, clientAdvertise, systemAccount, serverTags, noHeaderSupport, jetstream } = nats;
   const { jetstreamDomain, maxClosedClients, serverMetadata, defaultDomains } = nats;
-  const { maxPayload, maxControlLine, maxPending, maxConnections, maxSubscriptions, maxSubTokens } = nats;
+  const { maxPayload, maxControlLine, maxConnections, maxSubscriptions, maxSubTokens } = nats;
+  const maxPending = fittingPending(nats.maxPending, maxPayload, system.usage?.());
   const { pingInterval, pingMax, writeDeadline, lameDuckDuration, lameDuckGracePeriod, maxTracedMsgLen } = nats;
   return {
     ...{ host, port: portOf(port), serverTags, noHeaderSupport, jetstream, jetstreamDomain, maxClosedClients },
