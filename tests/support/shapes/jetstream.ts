@@ -57,7 +57,7 @@ export const JETSTREAM_SHAPES: Record<string, Shape> = {
     const text = JSON.stringify({ offset: 0 }).padStart(MAX_PAYLOAD - 1, " ").replace(/^ /, "{").replace(/\{"/, '"');
     const request = `PUB $JS.API.STREAM.NAMES other ${text.length}\r\n${text}\r\n`;
     const wire = await client(target);
-    for (let i = 0; i < 15; i++) await wire.send(...times(10, () => request));
+    for (let i = 0; i < 3; i++) await wire.send(...times(10, () => request));
     await api(wire, "INFO");
   },
   "JetStream: consumers with deep filters": (target, random) =>

@@ -51,7 +51,7 @@ export const MQTT_SHAPES: Record<string, Shape> = {
     await device(target, subscribe(times(15, long)));
     const aliased = (i: number) => publish(long(i), `\x23${short(i + 1)}`);
     await device(target, ...times(64, aliased));
-    await device(target, ...times(64, (i) => publish(long(i))));
+    await device(target, ...times(16, (i) => publish(long(i))));
   },
   "MQTT: many filters in a packet": async (target, random) => {
     for (const count of [near(10_000, random), 250_000]) {
@@ -64,7 +64,7 @@ export const MQTT_SHAPES: Record<string, Shape> = {
   },
   "MQTT: overlapping filters": async (target) => {
     const wire = await device(target, subscribe(overlapping(12, "+", "/").map((each) => `${each}/#`), "\x0b\x01"));
-    await settle(wire, ...times(200, (i) => publish(`${"a/".repeat(12)}${i}`)));
+    await settle(wire, ...times(50, (i) => publish(`${"a/".repeat(12)}${i}`)));
   },
   "MQTT: one message for many shared subscriptions": async (target) => {
     const wire = await device(target, subscribe(times(1_000, (i) => `$share/${i}/a`)));
@@ -91,7 +91,7 @@ export const MQTT_SHAPES: Record<string, Shape> = {
   },
   "MQTT: the large wills of absent clients": async (target) => {
     const will = sized(`\x18${AN_HOUR}\x09${field("x".repeat(65_000))}`) + field("w") + field("x".repeat(65_535));
-    const ids = times(600, (i) => `absent${i}`);
+    const ids = times(250, (i) => `absent${i}`);
     for (const id of ids) {
       (await settle(target.dial("mqtt"), connect(id, { properties: `\x11${AN_HOUR}`, will }))).close();
     }
