@@ -7,7 +7,7 @@ import { hostPort } from "../../protocol/addresses.ts";
 import { errorFrame, infoFrame } from "../wire/frames.ts";
 import { type Client, type ClientHost, ClientSession } from "./clients/mod.ts";
 import { ConnectionRate } from "./connection_rate.ts";
-import { acceptHandshake } from "./tls_handshake.ts";
+import { acceptHandshake, GoneBeforeInfo } from "./tls_handshake.ts";
 import { ProxiedConnection } from "./proxied_connection.ts";
 import { newNonce } from "./identity.ts";
 import { clientLimitOf, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
@@ -139,7 +139,8 @@ export class ClientAcceptor {
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       const session = new ClientSession(id, connection, this.#server, nonce);
-      this.#server.log.error(`${session} - ${error.message}`);
+      if (error instanceof GoneBeforeInfo) this.#server.log.debug(`${session} - ${error.message}`);
+      else this.#server.log.error(`${session} - ${error.message}`);
       session.close("TLS Handshake Failure");
     } finally {
       this.#arriving.delete(connection);

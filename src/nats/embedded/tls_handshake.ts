@@ -27,12 +27,23 @@ export interface HandshakeDependencies {
   info(): Uint8Array;
 }
 
+/** The peer had reset the connection before INFO, as the check of a load balancer does. */
+export class GoneBeforeInfo extends NetworkFailed {}
+
+async function sendInfo(connection: Connection, { info }: HandshakeDependencies): Promise<void> {
+  try {
+    await connection.write(info());
+  } catch (cause) {
+    throw cause instanceof NetworkFailed ? new GoneBeforeInfo(cause.code, cause.message, { cause }) : cause;
+  }
+}
+
 /** Sends INFO and performs the TLS handshake. Rejects with NetworkFailed, after which the connection is unusable. */
 export async function acceptHandshake(raw: Connection, deps: HandshakeDependencies): Promise<HandshakeResult> {
   const { tls } = deps;
   const first = tls.handshakeFirst ?? false;
   if (typeof first === "boolean" && tls.allowNonTls !== true) {
-    if (!first) await raw.write(deps.info());
+    if (!first) await sendInfo(raw, deps);
     return { connection: await secure(raw, deps, REFUSAL), informed: !first };
   }
   const connection = new PeekableConnection(raw);
@@ -40,7 +51,7 @@ export async function acceptHandshake(raw: Connection, deps: HandshakeDependenci
   if (first !== false && await startsTlsWithin(connection, first, deps.clock)) {
     return { connection: await secure(connection, deps, REFUSAL), informed: false };
   }
-  await connection.write(deps.info());
+  await sendInfo(connection, deps);
   if (tls.allowNonTls === true && await connection.peek() !== HANDSHAKE) return { connection, informed: true };
   return { connection: await secure(connection, deps, REFUSAL), informed: true };
 }

@@ -62,3 +62,17 @@ virtualTest("a pause is announced at a consumer's creation, and when it runs out
   await servers.restart();
   assert.deepEqual(await pausesAfter(10_000), [true, false]);
 });
+
+const withDefault = () => standalone("jetstream { limits { default_max_consumers: 1 } }");
+
+virtualTest("default_max_consumers applies to a stream without a limit of its own", withDefault, async ({ client }) => {
+  const codes = [];
+  for (const [stream, limit] of [["PLAIN", -1], ["OWN", 2]] as const) {
+    await client.createStream({ name: stream, max_consumers: limit });
+    for (const name of ["A", "A", "B"]) {
+      const request = { stream_name: stream, config: { durable_name: name } };
+      codes.push((await client.api(`CONSUMER.CREATE.${stream}.${name}`, request)).error?.err_code);
+    }
+  }
+  assert.deepEqual(codes, [undefined, undefined, 10026, undefined, undefined, undefined]);
+});

@@ -5,7 +5,7 @@ import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
 import { demandsCertificates, type LeafCompression, type LeafPortOptions } from "../embedded_nats_options.ts";
 import { ownUrls } from "../addresses.ts";
-import { acceptHandshake } from "../tls_handshake.ts";
+import { acceptHandshake, GoneBeforeInfo } from "../tls_handshake.ts";
 import { newNonce } from "../identity.ts";
 import type { Admission, Authenticator } from "../security/mod.ts";
 import { AcceptedLeaf, type LeafAcceptor } from "./accepted_leaf.ts";
@@ -186,7 +186,7 @@ export class LeafPort implements LeafAcceptor {
       await served;
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
-      this.#refusals.error(() => `${name} - ${error.message}`);
+      if (!(error instanceof GoneBeforeInfo)) this.#refusals.error(() => `${name} - ${error.message}`);
       raw.close();
     } finally {
       this.#unauthenticated.delete(raw);
