@@ -42,6 +42,8 @@ interface StreamInfo {
   readonly config: StreamConfig;
   readonly state: { messages: number; bytes: number; first_ts: string; subjects?: Record<string, number> };
   readonly total?: number;
+  /** The cluster's time, which this node's clock may not show. */
+  readonly ts: string;
 }
 
 interface ConsumerInfo {
@@ -162,8 +164,8 @@ class StreamUpdate {
     return isNew ? "created" : "updated";
   }
 
-  async #usageOf({ config, state }: StreamInfo, wanted: StreamConfig): Promise<StreamUsage> {
-    const oldest = Number(this.#deps.clock.wall() - (parseApiTime(state.first_ts) ?? 0n));
+  async #usageOf({ config, state, ts }: StreamInfo, wanted: StreamConfig): Promise<StreamUsage> {
+    const oldest = Number((parseApiTime(ts) ?? this.#deps.clock.wall()) - (parseApiTime(state.first_ts) ?? 0n));
     let longestSubject = 0;
     const needsCounts = isTightened(config.max_msgs_per_subject, wanted.max_msgs_per_subject);
     for (let offset = 0, total = needsCounts ? 1 : 0; offset < total;) {

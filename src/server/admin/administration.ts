@@ -31,6 +31,7 @@ import { Pauses } from "../../ports/time_slices.ts";
 
 export interface AdministrationDependencies
   extends AdminDependencies, DoctorDependencies, MqttDependencies, RestoreDependencies, SourceDependencies {
+  readonly clock: AdminDependencies["clock"];
   readonly log: Log;
   readonly serverId: string;
   /** Whether another server can take over when this one cannot commit. */

@@ -102,7 +102,7 @@ async function sequenceAt(
   const messages = recorder.channels.get(name)?.messages;
   if (messages === undefined || !(request.has("age") || request.has("time"))) return {};
   const time = request.has("age")
-    ? clock.wall() - BigInt(request.whole("age")) * BigInt(NANOS)
+    ? clock.cutoff(BigInt(request.whole("age")) * BigInt(NANOS))
     : timeOf(request.text("time"));
   return { sequence_at: Math.max(1, await messages.sequenceAt(time, clock.wall())) };
 }

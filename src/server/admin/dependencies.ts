@@ -1,5 +1,5 @@
 /** The dependencies of the admin commands. */
-import type { Clock } from "../../ports/clock.ts";
+import type { ClusterClock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { ChannelServer } from "../../protocol/administration.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
@@ -16,7 +16,7 @@ export interface AdminDependencies {
   readonly publisher: Publisher;
   readonly deliverer: Deliverer;
   readonly outbound: Outbound;
-  readonly clock: Clock;
+  readonly clock: ClusterClock;
   readonly nuid: Nuid;
   /** Set with partitioning: this server's channels, and the servers that own the others. */
   readonly partitions: { owns(channel: string): boolean; readonly servers: readonly ChannelServer[] } | undefined;
