@@ -327,6 +327,9 @@ function readHeartbeat(r: ByteReader, header: Header, end: number): Message {
   return { kind: "heartbeat", ...header, ...fields, commitTerm, successor: r.at < end ? r.text() : "" };
 }
 
+/** A file system may report any amount of free space. */
+const ROOM_MAX = 2 ** 50;
+
 function writeHeartbeatReply(into: ByteWriter, message: HeartbeatReply): [] {
   into.number(message.round);
   into.number(message.sentAt + 1);
@@ -337,7 +340,7 @@ function writeHeartbeatReply(into: ByteWriter, message: HeartbeatReply): [] {
   if (message.room === undefined) return [];
   const { bytes, margin, index } = message.room;
   into.number(margin);
-  into.number(Math.max(0, bytes + margin));
+  into.number(Math.min(Math.max(0, bytes + margin), ROOM_MAX));
   into.number(index);
   return [];
 }
