@@ -11,6 +11,9 @@ const MAX_WATCHED_MESSAGE = 320 * 1024;
 /** After more output than a usual login, all watched connections pause, so that the garbage collector keeps up. */
 const USUAL_LOGIN = 16 * 1024;
 const PAUSE: Millis = 20;
+/** For the same reason, any connection pauses after a frame that has inflated to this size. */
+const LARGE_OUTPUT = 2 * 1024 * 1024;
+const LARGE_BYTES_PER_MILLI = 64 * 1024;
 
 /** Resolves when the next frame of a watched connection may be inflated. */
 let watchedTurn: Promise<unknown> = Promise.resolve();
@@ -34,7 +37,8 @@ export class Inflation {
           finished?.(inflated?.length ?? MAX_WATCHED_MESSAGE);
           this.bytes += inflated?.length ?? 0;
           onGrowth();
-          done(error, inflated);
+          if (inflated === undefined || inflated.length < LARGE_OUTPUT) done(error, inflated);
+          else setTimeout(done, inflated.length / LARGE_BYTES_PER_MILLI, error, inflated);
         });
       };
       const begin = () => this.#isWatched ? inWatchedTurn(inflate) : inflate();

@@ -14,6 +14,8 @@ const HANDSHAKE_TIMEOUT: Millis = 5_000;
  * How far a frame may exceed the maximum payload. A client sends its whole reconnect buffer, 8 MiB by default, at once.
  */
 const FRAME_OVERHEAD = 16 * 1024 * 1024;
+/** The same on a server with less than 256 MB. A message is held twice while it is assembled. */
+const SMALL_FRAME_OVERHEAD = 8 * 1024 * 1024;
 const NO_LEAF_PORT = 'leaf nodes are not accepted: set "port" in "leafnodes", which enables them here too';
 const MQTT_PATH = "/mqtt";
 /** Clients of MQTT 3.1 offer the second one. */
@@ -92,6 +94,7 @@ export class WebSocketPort {
       ? connection
       : await secure(connection, { network, tls: { timeout: handshakeTimeout, ...tls } });
     let shown: Partial<Credentials> | undefined;
+    const overhead = this.#server.accountMemory < 4 * FRAME_OVERHEAD ? SMALL_FRAME_OVERHEAD : FRAME_OVERHEAD;
     let isLeaf = false;
     let isMqtt = false;
     const holder: LoginHolder = {
@@ -104,7 +107,7 @@ export class WebSocketPort {
       onInput: (bytes) => loginBuffers.hold(holder, bytes),
       allowsCompression: () => compression || (isLeaf && options.leafNodes?.port?.compression?.mode !== "off"),
       timeout: handshakeTimeout,
-      maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + FRAME_OVERHEAD,
+      maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + overhead,
       protocolOf: ({ protocols = [] }) => protocolAmong(protocols, isMqtt),
       isBinaryOnly: () => isMqtt,
       refusalOf: (request) => {

@@ -108,15 +108,13 @@ export const NATS_SHAPES: Record<string, Shape> = {
     }
   },
   "WebSocket: the largest compressed messages": async (target) => {
-    const wire = await loggedIn(await webSocket(target, DEFLATE));
-    const block = deflateRawSync(`PUB a 1000000\r\n${"x".repeat(1_000_000)}\r\n`.repeat(17), { finishFlush: 2 })
-      .subarray(0, -4);
-    await wire.ask(
-      "MSG end",
-      ...times(12, () => [frameHead(0xc2, block.length), block]).flat(),
-      frameHead(0x82, END.length),
-      END,
-    );
+    for (const megabytes of [9, 17]) {
+      const wire = await loggedIn(await webSocket(target, DEFLATE));
+      const text = `PUB a 1000000\r\n${"x".repeat(1_000_000)}\r\n`.repeat(megabytes);
+      const block = deflateRawSync(text, { finishFlush: 2 }).subarray(0, -4);
+      const frames = times(12, () => [frameHead(0xc2, block.length), block]).flat();
+      await wire.ask("MSG end", ...frames, frameHead(0x82, END.length), END);
+    }
   },
   "WebSocket: tiny fragments": async (target) => {
     const wire = await loggedIn(await webSocket(target));
