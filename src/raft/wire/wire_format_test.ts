@@ -153,6 +153,16 @@ Deno.test("a message survives encoding and decoding", () => {
   );
 });
 
+Deno.test("a heartbeat reply reports its room within limits", () => {
+  const header = { from: "a", incarnation: "a", to: "a", expected: "a", identity: "a", founders: "a", term: 1 };
+  const fields = { round: 1, sentAt: 1, applied: 9, installing: 0, installingTerm: 0, disk: "low" } as const;
+  for (const [bytes, received] of [[500, 500], [-40, -40], [-5_000, -100], [Infinity, 2 ** 50 - 100]] as const) {
+    const sent = { kind: "heartbeat reply", ...header, ...fields, room: { bytes, margin: 100, index: 7 } } as const;
+    const { message } = decodeMessage(encodeMessage(sent, envelope), "test");
+    assert.deepEqual(message, { ...sent, room: { ...sent.room, bytes: received } });
+  }
+});
+
 Deno.test("consecutive messages that differ in one name keep their own names", () => {
   const names = { from: "a", incarnation: "a", to: "a", expected: "a", identity: "a", founders: "a" };
   const usual = { message: { kind: "removed", index: 1, term: 1, ...names } as const, envelope };
