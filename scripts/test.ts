@@ -67,6 +67,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/nats_import_cluster_test.ts",
   "tests/scenarios/nats_import_test.ts",
   "tests/scenarios/odd_names_test.ts",
+  "tests/scenarios/operations/restore_test.ts",
   "tests/scenarios/operations/status_page_test.ts",
   "tests/scenarios/operators_test.ts",
   "tests/scenarios/page_login_test.ts",

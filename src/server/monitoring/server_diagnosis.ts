@@ -57,7 +57,7 @@ function diagnoseNode(cluster: Cluster, member: Member, isAbsent: (member: Membe
   if (silent !== undefined || (isAbsent(member) && lag <= NODE_LAG_MAX)) {
     const voters = cluster.members.filter(({ voter }) => voter);
     const spare = voters.filter((each) => !isAbsent(each)).length - Math.floor(voters.length / 2) - 1;
-    const absence = silent === undefined ? "does not respond" : `has not responded for ${silent} s`;
+    const absence = silent === undefined ? "has not responded to a new heartbeat" : `has not responded for ${silent} s`;
     return {
       ...{ code: "node_silent", level: "warning", about },
       cause: `It ${absence}${lag === 0 ? "" : `, and ${lacks}`}.` +

@@ -41,26 +41,36 @@ export async function mergeRestored(parts: AccountParts, sessions: Sessions): Pr
   const { name, incarnation, last, stream } = channel;
   // Nothing is appended to this log or removed from it.
   const backup = new SessionLog(parts, channel, parts.failed);
-  await new Merge(parts, sessions, backup, `${Kind.adoption}.${stream.created}`).run(last);
+  const exists = () => parts.machine.state.channels.get(name) === channel;
+  await new Merge(parts, sessions, backup, { progress: `${Kind.adoption}.${stream.created}`, exists }).run(last);
+  if (!exists()) return;
   await commit(parts, [{ kind: "delete channel", channel: name, incarnation, last, byOperator: true }]);
   parts.notice(`MQTT: account ${JSON.stringify(parts.account)} has taken the sessions and messages of a backup`);
+}
+
+interface BackupIdentity {
+  /** The subject of the progress record, whose text is the last merged sequence of the backup. */
+  readonly progress: string;
+  /** A restore that begins again deletes the stream, whose records then read as missing. */
+  exists(): boolean;
 }
 
 class Merge {
   readonly #parts: AccountParts;
   readonly #sessions: Sessions;
   readonly #backup: SessionLog;
-  /** The subject of the progress record, whose text is the last merged sequence of the backup. */
   readonly #progress: string;
+  readonly #exists: () => boolean;
   readonly #pauses: Pauses;
   /** The present sessions, by the subject of their entries in the backup. */
   readonly #owners = new Map<string, Session>();
 
-  constructor(parts: AccountParts, sessions: Sessions, backup: SessionLog, progress: string) {
+  constructor(parts: AccountParts, sessions: Sessions, backup: SessionLog, { progress, exists }: BackupIdentity) {
     this.#parts = parts;
     this.#sessions = sessions;
     this.#backup = backup;
     this.#progress = progress;
+    this.#exists = exists;
     this.#pauses = new Pauses(parts.clock);
   }
 
@@ -80,10 +90,12 @@ class Merge {
     for (const body of this.#backup.sequencesOf(Kind.body).filter((each) => each > done)) {
       const { fields, message } = await this.#backup.read<BodyRecord>(body) ?? {};
       if (fields === undefined || message === undefined || message.lifetime === 0) continue;
-      advance(router.route(message, await this.#recipientsOf(body, fields.count), this.#progressAt(body)));
+      const recipients = await this.#recipientsOf(body, fields.count);
+      if (!this.#exists()) return;
+      advance(router.route(message, recipients, this.#progressAt(body)));
       await this.#yield();
     }
-    advance(log.append(...this.#progressAt(last + 1)));
+    if (this.#exists()) advance(log.append(...this.#progressAt(last + 1)));
     await log.settled();
   }
 
@@ -113,19 +125,21 @@ class Merge {
       // Such a session has ended with its connection.
       if (record.expiry === 0) continue;
       const session = this.#sessions.all.get(record.clientId) ?? await this.#addSession(id, record);
+      if (session === undefined) return;
       if (session.record.expiry > 0) this.#owners.set(`${Kind.entry}.${id}`, session);
       await this.#yield();
     }
   }
 
   /** The session's record comes last, because recovery discards the subscriptions of a session that has none. */
-  async #addSession(oldId: string, record: SessionRecord): Promise<Session> {
+  async #addSession(oldId: string, record: SessionRecord): Promise<Session | undefined> {
     const { log, subscriptions } = this.#parts;
     const stored = new Map<string, SubscriptionRecord>();
     for (const sequence of this.#backup.sequencesOf(`${Kind.subscription}.${oldId}`)) {
       const fields = (await this.#backup.read<SubscriptionRecord>(sequence))?.fields;
       if (fields !== undefined) stored.set(fields.filter, fields);
     }
+    if (!this.#exists()) return undefined;
     const session = newSession(log.next, { ...record, sent: 0 }, new Queue(this.#parts, log.next));
     for (const fields of stored.values()) {
       const filter = parseFilter(fields.filter);

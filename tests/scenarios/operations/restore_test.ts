@@ -82,3 +82,26 @@ scenario("restore merges the MQTT state of a backup with that of devices that ha
   await early.client.subscribeAsync("state/#", { qos: 1 });
   assert.deepEqual(await early.take(2), ["state/a new", "state/b old"]);
 });
+
+scenario("a merge whose stream is deleted continues at the next restore", async (fixture) => {
+  const [config, total] = ["mqtt { host: 127.0.0.1, port: -1, max_queued_messages: 10000 }", 3_000];
+  const old = await started(fixture, config, "old");
+  const { client } = await old.device("absent");
+  await client.subscribeAsync("commands", { qos: 1 });
+  await client.endAsync();
+  const sender = (await old.device("sender")).client;
+  for (let from = 0; from < total; from += 10) {
+    await Promise.all(Array.from({ length: 10 }, (_, i) => sender.publishAsync("commands", `${from + i}`, { qos: 1 })));
+  }
+  await old.run("backup");
+  const fresh = await started(fixture, config, "fresh");
+  await fresh.device("early");
+  const first = fresh.run("restore");
+  while (await fresh.count("$MQTT_broker") < 20);
+  // A restore does this after a leader change. On a fast machine the merge may have ended.
+  await fresh.admin("channel", "rm", "$JS.$MQTT_broker.restored", "--yes").catch(() => {});
+  await first;
+  await fresh.run("restore");
+  const expected = Array.from({ length: total }, (_, i) => `commands ${i}`);
+  assert.deepEqual(await (await fresh.device("absent")).take(total), expected);
+});
