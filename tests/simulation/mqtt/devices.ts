@@ -118,7 +118,7 @@ export class Subscriber extends Device {
     super(sim, id, version);
   }
 
-  numbersOf({ id }: Publisher): number[] {
+  numbersOf({ id }: Pick<Publisher, "id">): number[] {
     return (this.got.get(`p/${id}`) ?? []).map(Number);
   }
 

@@ -1,5 +1,6 @@
 /** MQTT clients on a standalone server or a cluster, both built from configuration files. */
 import { type Simulation, Violation } from "../simulation.ts";
+import { Commander, createFeed } from "./commanders.ts";
 import { Publisher, Subscriber } from "./devices.ts";
 import { FAULTS } from "./faults.ts";
 import { checkOutcome } from "./outcome.ts";
@@ -23,6 +24,7 @@ accounts {
 export class MqttSimulation extends SiteSimulation {
   readonly publishers: readonly Publisher[];
   readonly subscribers: readonly Subscriber[];
+  readonly commanders = [new Commander(this, "asked", "$MQTT.publish.p.asked"), new Commander(this, "fed", "in.fed")];
   readonly visitors = new Visitors(this);
 
   constructor(seed: number, traces: boolean) {
@@ -62,9 +64,11 @@ export class MqttSimulation extends SiteSimulation {
       const config = { name: "S", subjects: ["p.captured", "will.captured"], no_ack: random.chance(0.3) };
       await (await this.leader!.nats({ user, pass: user })).api("STREAM.CREATE.S", config);
     }
+    await createFeed(await this.leader!.nats());
     for (const device of [...this.subscribers, ...this.publishers]) this.spawn(() => device.run());
     await this.until(() => this.subscribers.every(({ isSubscribed }) => isSubscribed));
     for (const id of ["alone", "twin", "twin"]) this.spawn(() => this.visitors.run(id));
+    for (const commander of this.commanders) this.spawn(() => commander.run());
     this.spawn(() => this.#restartFailedNodes());
     this.spawn(async () => {
       for (; this.injectsFaults; await this.sleep(random.pick([5, 50, 400]))) this.#publishSome();
@@ -74,6 +78,7 @@ export class MqttSimulation extends SiteSimulation {
       await this.sleep(random.between(200, 6_000));
       // A fault is most likely to hurt while messages are in flight.
       this.#publishSome();
+      for (const commander of this.commanders) commander.wake();
       await this.sleep(random.below(400) / 10);
       faults.push(this.#injectFault());
       if (random.chance(0.7)) await Promise.all(faults);
@@ -119,7 +124,7 @@ export class MqttSimulation extends SiteSimulation {
   }
 
   get #isIdle(): boolean {
-    return this.leader !== undefined && this.visitors.active === 0 &&
+    return this.leader !== undefined && this.visitors.active === 0 && !this.commanders.some(({ isBusy }) => isBusy) &&
       this.publishers.every(({ inFlight }) => inFlight.size === 0) && this.subscribers.every(({ wire }) => wire);
   }
 }

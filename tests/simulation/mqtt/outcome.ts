@@ -8,7 +8,7 @@ import type { MqttSimulation } from "./mqtt_simulation.ts";
 export function checkNumbers(
   who: string,
   numbers: readonly number[],
-  publisher: Publisher,
+  publisher: Pick<Publisher, "id" | "acknowledged" | "refused">,
   qos: number,
   isOrdered = true,
 ): void {
@@ -50,6 +50,12 @@ export async function checkOutcome(sim: MqttSimulation): Promise<void> {
       const stored = captured.filter(({ subject }) => subject === `p.${publisher.id}`).map(({ text }) => Number(text));
       checkNumbers(who, stored, publisher, publisher.qos);
     }
+  }
+  for (const commander of sim.commanders) {
+    for (const subscriber of sim.subscribers.filter((each) => !shared.includes(each))) {
+      checkNumbers(subscriber.id, subscriber.numbersOf(commander), commander, 1);
+    }
+    checkNumbers("the group", shared.flatMap((each) => each.numbersOf(commander)), commander, 1, false);
   }
   for (const captured of Object.values(streams)) checkWills(sim, captured.map(({ text }) => text));
   await checkRetained(sim);
