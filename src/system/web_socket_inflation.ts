@@ -4,10 +4,10 @@
  */
 import type { Duplex } from "node:stream";
 import type { Millis } from "../protocol/units.ts";
-import type { Inflater } from "./web_socket_library.ts";
+import { DEFLATE_OPTIONS, type Inflater } from "./web_socket_library.ts";
 
-/** The most that a message inflates to while its connection is watched. The longest login fits. */
-const MAX_WATCHED_MESSAGE = 320 * 1024;
+/** The most that a message inflates to while its connection is watched. A login with the largest will fits. */
+const MAX_WATCHED_MESSAGE = 128 * 1024;
 /** After more output than a usual login, all watched connections pause, so that the garbage collector keeps up. */
 const USUAL_LOGIN = 16 * 1024;
 const PAUSE: Millis = 20;
@@ -49,6 +49,8 @@ export class Inflation {
 
   set isWatched(isWatched: boolean) {
     this.#isWatched = isWatched;
+    // The first compressed output allocates 256 KB for the connection.
+    this.#inflater._threshold = isWatched ? Infinity : DEFLATE_OPTIONS.threshold;
     this.#inflater._maxPayload = Math.min(this.#maxMessage, isWatched ? MAX_WATCHED_MESSAGE : Infinity);
   }
 }

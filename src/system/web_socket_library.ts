@@ -23,6 +23,8 @@ export interface WebSocketEnd {
 
 export interface Inflater {
   _maxPayload: number;
+  /** A smaller message is sent uncompressed. */
+  _threshold: number;
   decompress(data: Uint8Array, isLast: boolean, done: (error: Error | null, inflated?: Uint8Array) => void): void;
 }
 

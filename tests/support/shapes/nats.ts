@@ -100,7 +100,7 @@ export const NATS_SHAPES: Record<string, Shape> = {
     return Promise.all(times(30, async () => (await webSocket(target)).send(frameHead(0x82, bytes.length + 1), bytes)));
   },
   "WebSocket: compressed fragments before the login": async (target) => {
-    for (const size of [300_000, 16 * MAX_PAYLOAD]) {
+    for (const size of [130_000, 16 * MAX_PAYLOAD]) {
       const block = deflateRawSync(new Uint8Array(size), { finishFlush: 2 });
       // The reply to a ping frame shows that the fragment has been inflated.
       const frames = [frameHead(0x42, block.length), block, PING_FRAME];
