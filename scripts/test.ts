@@ -43,6 +43,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/emergency_test.ts",
   "tests/scenarios/encrypted_streams_test.ts",
   "tests/scenarios/external_server_test.ts",
+  "tests/scenarios/extreme_shapes_test.ts",
   "tests/scenarios/fault_tolerance_test.ts",
   "tests/scenarios/follower_reads_test.ts",
   "tests/scenarios/force_members_test.ts",
