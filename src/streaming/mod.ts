@@ -87,6 +87,7 @@ export {
   goneAt,
   hasDormantTtls,
   isOfInterest,
+  isOriginTimeExact,
   lastOriginTime,
   type Micros,
   microsFromNanos,

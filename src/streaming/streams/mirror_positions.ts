@@ -65,6 +65,16 @@ export function lastOriginTime({ stream, lastTimestamp }: Channel, origin: strin
   return stream?.origins.get(timeKey(origin)) ?? 0;
 }
 
+/** Returns the key in `Stream.origins` of a position that recovery found in a message, and whose time is not known. */
+function untimedKey(origin: string): string {
+  return `${origin}/untimed`;
+}
+
+/** Whether no copied message is newer than {@link lastOriginTime}. Otherwise that time is only a lower bound. */
+export function isOriginTimeExact({ origins }: Stream, origin: string): boolean {
+  return origins.get(untimedKey(origin)) !== origins.get(origin);
+}
+
 export function restartSource(context: Context, operation: RestartSource): Outcome {
   const { origin, position } = operation;
   const channel = context.state.channels.get(operation.channel);
@@ -107,5 +117,7 @@ export function restoredUpTo(metadata: ReadonlyMap<string, string>): Sequence {
 export function restoreSourcePosition({ origins }: Stream, source: string): void {
   const [origin = "", text] = source.split(" ");
   const sequence = Number(text);
-  if (sequence > (origins.get(origin) ?? 0)) origins.set(origin, sequence);
+  if (!(sequence > (origins.get(origin) ?? 0))) return;
+  if (origins.has(timeKey(origin))) origins.set(untimedKey(origin), sequence);
+  origins.set(origin, sequence);
 }

@@ -27,6 +27,7 @@ export { deleteMessage, forgetDeleted, recordAllDeleted, restoreDeleted } from "
 export {
   type Copied,
   copyMark,
+  isOriginTimeExact,
   lastOriginTime,
   type Micros,
   microsFromNanos,

@@ -56,6 +56,8 @@ export interface MessageSink {
   readonly position: Sequence;
   /** When the origin stored that message; 0 if that is not known. */
   readonly originTime: Micros;
+  /** After a crash, messages up to the position can be newer than `originTime`. */
+  readonly isOriginTimeExact: boolean;
   readonly isMirror: boolean;
   /** Whether {@link restart} has set the position to 0. */
   readonly wasRestarted: boolean;
@@ -348,7 +350,7 @@ export class MirrorReader {
       const problem = `the origin delivers sequence ${message.sequence}, but ${position} is already stored here`;
       return this.reconnect(failure(`${problem}: the origin stream was recreated or restored`));
     }
-    const { originTime } = message.sequence <= position ? this.#sink : { originTime: 0 };
+    const originTime = message.sequence <= position && this.#sink.isOriginTimeExact ? this.#sink.originTime : 0;
     if (originTime > 0 && microsFromNanos(message.time) > originTime) {
       return this.#followRestoredStream(message.sequence);
     }

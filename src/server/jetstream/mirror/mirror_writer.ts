@@ -24,6 +24,7 @@ import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import {
   asStream,
   type Channel,
+  isOriginTimeExact,
   lastOriginTime,
   type Machine,
   type Micros,
@@ -123,6 +124,10 @@ export class MirrorWriter implements MessageSink {
   get originTime(): Micros {
     const channel = this.#deps.machine.state.channels.get(this.#channel);
     return channel === undefined ? 0 : lastOriginTime(channel, sourceKey(this.#origin));
+  }
+
+  get isOriginTimeExact(): boolean {
+    return this.#stream !== undefined && isOriginTimeExact(this.#stream, sourceKey(this.#origin));
   }
 
   get isMirror(): boolean {
