@@ -203,7 +203,12 @@ const cases: readonly (readonly [name: string, flags: string, file: string | und
     failed("cluster secret is too short (3 characters): give at least 16"),
   ],
   ["a secret", "", block('secret: "sixteen letters or more"'), "starts"],
-  ["an unknown key", "", block("nod_id: a"), 'starts; file.conf:2:12: unknown streaming option "nod_id" is ignored'],
+  [
+    "an unknown key",
+    "",
+    block("nod_id: a"),
+    'starts; file.conf:2:12: unknown streaming option "nod_id" is ignored; did you mean "node_id"?',
+  ],
   [
     "a NATS cluster without a streaming block",
     "-store file -dir d",

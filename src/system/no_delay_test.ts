@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { authority, serverIdentity } from "../../tests/support/certificates.ts";
 import { TEST_TIMEOUT } from "../../tests/support/deadline.ts";
+import { testInOwnProcess } from "../../tests/support/own_process.ts";
 import { systemFunctions } from "./c_library.ts";
 import { serveHttp } from "./http.ts";
 import { systemNetwork } from "./network.ts";
@@ -32,24 +33,29 @@ function sockets(): Map<string, number> {
 const openedSince = (before: Map<string, number>) =>
   [...sockets()].filter(([id]) => !before.has(id)).map(([, on]) => on);
 
-for (const [upgradable, expected] of [[false, [1, 1, 1, 1]], [true, [1, 1]]] as const) {
-  Deno.test(`no socket of a TLS connection delays writes, upgradable: ${upgradable}`, options, async () => {
-    const before = sockets();
-    const listener = await network.listen({ host: "127.0.0.1", port: 0, upgradable });
-    const [accepted, dialed] = await Promise.all([listener.accept(), network.dial(listener.address, { timeout })]);
-    const ends = await Promise.all([
-      network.secureServer(accepted!, { ...serverIdentity, timeout }),
-      network.secureClient(dialed, asClient),
-    ]);
-    const found = openedSince(before);
-    for (const end of ends) await end.close();
-    listener.close();
-    assert.deepEqual(found, expected);
-  });
+for (const [upgradable, count] of [[false, 4], [true, 2]] as const) {
+  testInOwnProcess(
+    import.meta.url,
+    `no socket of a TLS connection delays writes, upgradable: ${upgradable}`,
+    async () => {
+      const before = sockets();
+      const listener = await network.listen({ host: "127.0.0.1", port: 0, upgradable });
+      const [accepted, dialed] = await Promise.all([listener.accept(), network.dial(listener.address, { timeout })]);
+      const ends = await Promise.all([
+        network.secureServer(accepted!, { ...serverIdentity, timeout }),
+        network.secureClient(dialed, asClient),
+      ]);
+      const found = openedSince(before);
+      for (const end of ends) await end.close();
+      listener.close();
+      assert.deepEqual(found, new Array(count).fill(1));
+    },
+    options,
+  );
 }
 
 for (const isSecure of [false, true]) {
-  Deno.test(`no monitoring connection delays writes, TLS: ${isSecure}`, options, async () => {
+  testInOwnProcess(import.meta.url, `no monitoring connection delays writes, TLS: ${isSecure}`, async () => {
     const before = sockets();
     const listening = { host: "127.0.0.1", port: 0, ...isSecure && { tls: serverIdentity } };
     const server = await serveHttp(listening, () => ({ status: 200, headers: {}, body: "" }));
@@ -61,5 +67,5 @@ for (const isSecure of [false, true]) {
     await client.close();
     await server.close();
     assert.deepEqual(found, [1, 1]);
-  });
+  }, options);
 }
