@@ -101,7 +101,7 @@ Deno.test("the nodes of the compose file are one cluster, found by one name", ()
     assert.deepEqual([clustered, nodeId, [...peers ?? [], nodeId].toSorted()], [true, name, names]);
     const [alias] = (service["networks"] as { default: { aliases: string[] } }).default.aliases;
     assert.deepEqual(nats.routes, [`nats://${alias}:${nats.cluster!.port}`]);
-    assert.deepEqual(service["volumes"], [`${name}:/data`]);
+    assert.deepEqual(service["volumes"], [{ type: "volume", source: name, target: "/data" }]);
     assert.ok(streaming.dir.startsWith("/data/"), streaming.dir);
     assert.deepEqual([nats.jetstream, nats.mqtt?.port], [true, 1883]);
     assert.match(String(service["ports"]), /:1883\b/);
