@@ -81,6 +81,47 @@ siteTest("a replaced edge host whose clock is behind needs one command", { confi
   assert.match((await admin(hub, "source.reset", { ...request, id: "again" })).error, /origin does not reply/);
 });
 
+for (const [retention, restartsHub] of [["workqueue", true], ["limits", false]] as const) {
+  const name = `a ${retention} origin that is replaced under a clock that is behind is reported beyond the position`;
+  siteTest(name, { config: HUB }, async (site) => {
+    const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+    const fill = async (payloads: string) => {
+      await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
+      await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"], retention });
+      await order(edge, payloads);
+    };
+    await fill("abc");
+    await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+    await site.until(async () => await payloadsOf(hub, "ALL") === "abc");
+    edge.setClockError(-3_600_000_000_000n);
+    await replaceDisk(edge);
+    if (restartsHub) await hub.restart();
+    await fill("defgh");
+    await site.sleep(RECONNECT);
+    assert.equal(await payloadsOf(hub, "ALL"), "abc");
+    const [{ cause, remedy }] = (await admin(hub, "doctor.info")).findings;
+    assert.match(`${cause} ${remedy}`, /message 3 is not the one that is stored here.*"source reset"/);
+    await admin(hub, "source.reset", { stream: "ALL", source: "OUTBOX", id: "once" });
+    await site.sleep(RECONNECT);
+    assert.equal(await payloadsOf(hub, "ALL"), "abcdefgh");
+  });
+}
+
+siteTest("an origin whose clock was set back is still the same", { config: HUB }, async (site) => {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
+  await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"] });
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+  await order(edge, "a");
+  edge.setClockError(-3_600_000_000_000n);
+  for (const [node, payload] of [[edge, "b"], [edge, "c"], [hub, "d"]] as const) {
+    await node.restart();
+    await order(edge, payload);
+    await site.sleep(RECONNECT);
+  }
+  assert.equal(await payloadsOf(hub, "ALL"), "abcd");
+});
+
 siteTest("an edge host that returns with an older disk loses no new message", { config: HUB }, async (site) => {
   const { hub, edge } = await collecting(site);
   site.cut.add("shop>a").add("a>shop");

@@ -118,25 +118,29 @@ function createOn(deps: ConsumerDependencies, channel: StreamChannel, asked: Ask
     isDurableSourcing(config)
       ? createOrReset(deps, channel, config)
       : createOrUpdate(deps, channel, { ...asked, name, config });
-  const isResumedCopy = asked.config.direct === true && asked.config.opt_start_seq !== undefined;
-  return problem ??
-    deps.mutations.run(keyOf(stream.name, name), isResumedCopy ? () => withHistory(deps, channel, create) : create);
+  const resumedAt = asked.config.direct === true ? asked.config.opt_start_seq : undefined;
+  const run = resumedAt === undefined ? create : () => withHistory(deps, channel, resumedAt, create);
+  return problem ?? deps.mutations.run(keyOf(stream.name, name), run);
 }
 
 /** Tells a mirror or source what it needs to recognize a recreated stream, because it may not read the stream's info. */
 async function withHistory(
   deps: ConsumerDependencies,
   channel: StreamChannel,
+  start: number,
   create: () => Promise<ApiReply>,
 ): Promise<ApiReply> {
   const { created, config, contents } = channel.stream;
   const first = contents.first || channel.last + 1;
   const oldest = await readStored(deps, channel, first, channel.last);
   const { since } = historyOf({ created, isMirror: config.mirror !== undefined, first, firstTime: oldest?.time });
+  // The message can arrive during the read, and the end that is reported must not include it then.
+  const { last } = channel;
+  const previous = await readStored(deps, channel, start - 1);
   const reply = await create();
-  return reply === undefined || isApiError(reply)
-    ? reply
-    : { ...reply, stream_history: { since: apiTime(since), first_seq: first, last_seq: channel.last } };
+  if (reply === undefined || isApiError(reply)) return reply;
+  const history = { since: apiTime(since), first_seq: first, last_seq: last };
+  return { ...reply, stream_history: { ...history, ...(previous && { previous_ts: apiTime(previous.time) }) } };
 }
 
 /** Handles a mirror or source that connects to an interest stream or a work queue. */

@@ -23,7 +23,7 @@ import {
   rejectsSourcing,
   type Reply,
 } from "./mirror_protocol.ts";
-import { isRecreated } from "./origin_history.ts";
+import { type CopiedTime, isOtherMessage, isRecreated } from "./origin_history.ts";
 import { Predecessors } from "./predecessors.ts";
 
 /** The time that an origin has to handle a request, without the time on the link. */
@@ -64,8 +64,9 @@ export interface OriginDependencies extends ProbeDependencies {
 
 /** How far a stream has copied its origin. */
 export interface CopyProgress extends Pick<ConsumerRequest, "position" | "wasRestarted"> {
-  /** When the origin stored the message at `position`; 0 if that is not known. */
+  /** The latest origin time of the copied messages; 0 if that is not known. */
   readonly time: Micros;
+  readonly atPosition: CopiedTime;
 }
 
 export interface CheckedConsumer extends OriginConsumer {
@@ -113,8 +114,12 @@ export class OriginApi {
     // A consumer that begins after `position` would skip them.
     const skipped = consumer.start > position ? consumer.originLast : undefined;
     const last = isBehind && info.state !== undefined ? countIn(objectIn(info.state).last_seq) : skipped ?? position;
-    if (isOfNewStream || last >= position) return { ...consumer, isOfNewStream };
-    const problem = `the origin ends at sequence ${last}, but ${position} is already stored here`;
+    const isReused = consumer.start > position &&
+      isOtherMessage(consumer.previousTime, progress.atPosition, consumer.isDurable);
+    if (isOfNewStream || (last >= position && !isReused)) return { ...consumer, isOfNewStream };
+    const problem = isReused
+      ? `the origin's message ${position} is not the one that is stored here`
+      : `the origin ends at sequence ${last}, but ${position} is already stored here`;
     return failure(`${problem}: the origin stream was recreated or restored`);
   }
 

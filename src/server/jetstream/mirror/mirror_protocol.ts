@@ -44,6 +44,8 @@ export interface OriginConsumer {
   readonly history: OriginHistory | undefined;
   /** The origin stream's last sequence; absent unless the reply has it. */
   readonly originLast: Sequence | undefined;
+  /** When the origin stored the message before the requested start; absent unless the reply has it. */
+  readonly previousTime: Nanos | undefined;
 }
 
 /** The numbers in the reply subject of a delivery. */
@@ -130,7 +132,7 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
   const config = objectIn(reply.config);
   const delivered = objectIn(reply.delivered);
   const isDurable = config.ack_policy === "flow_control";
-  const { last_seq: last } = objectIn(reply.stream_history);
+  const { last_seq: last, previous_ts: previousTime } = objectIn(reply.stream_history);
   return {
     name,
     isDurable,
@@ -141,6 +143,7 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
     pending: countIn(reply.num_pending),
     history: historyIn(objectIn(reply.stream_history)),
     originLast: last === undefined ? undefined : countIn(last),
+    previousTime: timeIn(previousTime) || undefined,
   };
 }
 

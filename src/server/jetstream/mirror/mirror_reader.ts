@@ -24,6 +24,7 @@ import {
   type Status,
   statusIn,
 } from "./mirror_protocol.ts";
+import type { CopiedTime } from "./origin_history.ts";
 import type { RequestThrottle } from "./request_throttle.ts";
 
 const SILENCE_MAX: Millis = 3 * HEARTBEAT;
@@ -122,6 +123,8 @@ export class MirrorReader {
   #misses = 0;
   /** After the position was reset for a restored origin: its earlier messages were copied before. */
   #firstNew: Sequence = 0;
+  /** The last message that the sink was given. */
+  #pushed: Pick<DeliveryInfo, "sequence" | "time"> | undefined;
   /** The time of the last contact with the origin; `undefined` before the first. */
   heardAt: Millis | undefined;
   /** The matching messages that the origin had not delivered yet at the last contact. */
@@ -162,7 +165,8 @@ export class MirrorReader {
     const inbox = this.#origin.consumer?.deliver_subject ??
       `${this.#origin.external?.deliver ?? "_INBOX"}.${nuid.next()}`;
     const { originTime: time, wasRestarted } = this.#sink;
-    const consumer = await this.#api.createConsumer({ position, time, wasRestarted }, inbox);
+    const progress = { position, time, wasRestarted, atPosition: this.#timeAt(position) };
+    const consumer = await this.#api.createConsumer(progress, inbox);
     if (epoch !== this.#epoch) return;
     if ("err_code" in consumer) return this.reconnect(consumer);
     if (consumer.isOfNewStream) return this.#followNewStream(consumer, epoch);
@@ -184,6 +188,11 @@ export class MirrorReader {
     this.#watch(session);
     // Deliveries start with the subscription, so none arrives before the reply has told how to treat it.
     this.#subscription = bus.subscribe(inbox, (message) => this.#receive(session, message));
+  }
+
+  #timeAt(position: Sequence): CopiedTime {
+    if (this.#pushed?.sequence === position) return { time: microsFromNanos(this.#pushed.time), kind: "exact" };
+    return { time: this.#sink.originTime, kind: this.#sink.isOriginTimeExact ? "latest" : "lower bound" };
   }
 
   /** The origin was recreated. A source copies it from its beginning, but a mirror has used those sequences. */
@@ -392,6 +401,7 @@ export class MirrorReader {
     if (sequence < this.#firstNew) return;
     this.#firstNew = 0;
     this.#missesNothing();
+    this.#pushed = { sequence, time: message.time };
     this.#sink.push(message);
   }
 

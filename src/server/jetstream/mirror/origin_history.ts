@@ -34,3 +34,24 @@ export function isRecreated(history: OriginHistory | undefined, position: Sequen
   if (history === undefined || position === 0 || time === 0) return false;
   return history.first <= position && microsFromNanos(history.since) > time;
 }
+
+/** What a copy knows of the time at which the origin stored the message at its position. */
+export interface CopiedTime {
+  /** 0 if it is not known. */
+  readonly time: Micros;
+  /** `latest`: the latest time of all copied messages, which is later if the origin's clock was set back. */
+  readonly kind: "exact" | "latest" | "lower bound";
+}
+
+/** A restore can separate equal timestamps by a few nanoseconds each. */
+const TIME_TOLERANCE: Micros = 1_000;
+
+/**
+ * Whether the message that the origin holds at the position is not the one that was copied. This recognizes a new stream
+ * whatever its clock says. `hasLostConsumer`: the origin lacked the copy's durable consumer, which a clock does not explain.
+ */
+export function isOtherMessage(held: Nanos | undefined, { time, kind }: CopiedTime, hasLostConsumer: boolean): boolean {
+  if (held === undefined || time === 0 || kind === "lower bound") return false;
+  const later = microsFromNanos(held) - time;
+  return later > TIME_TOLERANCE || (-later > TIME_TOLERANCE && (kind === "exact" || hasLostConsumer));
+}
