@@ -281,6 +281,8 @@ export interface NatsWebSocketOptions extends PortLogins {
   userCookie: string;
   passwordCookie: string;
   tokenCookie: string;
+  /** The lines that are added to the handshake's response, each as `Name: value`. */
+  headers?: string[];
   /** The ignored keys, as written. */
   unused?: string[];
 }

@@ -139,6 +139,8 @@ export interface WebSocketOptions {
   onInput?(bytes: number): void;
   /** How long the handshake may take, milliseconds. */
   readonly timeout: number;
+  /** The lines that are added to the handshake's response, each as `Name: value`. */
+  readonly headers?: readonly string[] | undefined;
   /** Returns why the request is refused, if it is. */
   refusalOf(request: WebSocketRequest): string | undefined;
   /** Returns the subprotocol to select, if any. By default it is the first one offered. */

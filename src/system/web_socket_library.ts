@@ -35,6 +35,7 @@ export interface UpgradeRequest {
 }
 
 interface WebSocketServer {
+  on(event: "headers", listener: (lines: string[]) => void): void;
   on(event: "wsClientError", listener: (error: Error) => void): void;
   handleUpgrade(request: UpgradeRequest, stream: Duplex, rest: Uint8Array, done: (socket: WebSocketEnd) => void): void;
 }

@@ -113,6 +113,7 @@ function upgrade(
     perMessageDeflate: options.allowsCompression(request) && DEFLATE_OPTIONS,
     handleProtocols: () => (options.protocolOf === undefined ? protocols?.[0] : options.protocolOf(request)) ?? false,
   });
+  server.on("headers", (lines) => lines.push(...options.headers ?? []));
   server.on("wsClientError", (error) => refuse(handshake, 400, error.message));
   server.handleUpgrade(upgradeRequest, stream, rest, (socket) => {
     // This listener must precede the stream's, which would pass the text on.

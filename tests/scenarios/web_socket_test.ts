@@ -274,3 +274,17 @@ Deno.test({
     }
   },
 });
+
+Deno.test("WebSocket: the handshake's response has the configured headers", () =>
+  withConfigured(`websocket { ${PLAIN}, headers { Strict-Transport-Security: "max-age=1" } }`, async (server) => {
+    using socket = await Deno.connect({ hostname: "127.0.0.1", port: server.webSocketAddress!.port });
+    const upgrade = "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13";
+    const request = `GET / HTTP/1.1\r\nHost: a\r\n${upgrade}\r\nSec-WebSocket-Key: ${"A".repeat(22)}==\r\n\r\n`;
+    await socket.write(new TextEncoder().encode(request));
+    let response = "";
+    for await (const chunk of socket.readable) {
+      response += new TextDecoder().decode(chunk);
+      if (response.includes("\r\n\r\n")) break;
+    }
+    assert.match(response, /^HTTP\/1.1 101 .*\r\nStrict-Transport-Security: max-age=1\r\n/s);
+  }));

@@ -137,6 +137,7 @@ function webSocketOf(nats: NatsOptions, system: System): EmbeddedNatsOptions["we
       advertise: advertise || undefined,
       tls: clientTlsOf(tls, false, system),
       handshakeTimeout: handshakeTimeout || undefined,
+      headers: nats.webSocket.headers,
     }),
     authorization: loginsOf(nats, "WEBSOCKET"),
     ...([jwt, user, password, token].every((name) => name === "") ? {} : { cookies: { jwt, user, password, token } }),

@@ -55,10 +55,7 @@ const ACCEPTED: readonly (readonly [text: string, read: (nats: NatsOptions) => u
     ({ leafNodes: { remotes: [remote] } }) => [remote?.requestsIsolation, remote?.ignoresDiscoveredServers],
     [true, true],
   ],
-  ['websocket { ping_interval: "5s", headers { a: b } }', ({ webSocket }) => webSocket.unused, [
-    "ping_interval",
-    "headers",
-  ]],
+  ['websocket { ping_interval: "5s", headers { a: b } }', ({ webSocket }) => webSocket.unused, ["ping_interval"]],
   ["max_closed_clients: 5", ({ maxClosedClients }) => maxClosedClients, 5],
 ];
 

@@ -101,6 +101,7 @@ const SPECIAL_READERS = new Map<string, (reading: Reading) => void>([
   ["resolver_preload", ({ entry, options, problems }) => readPreload(entry, options.nats, problems)],
   ["resolver_pinned_accounts", ({ entry, options, problems }) => readPinnedAccounts(entry, options.nats, problems)],
   ["system_account", readSystemAccount],
+  ["feature_flags", readFeatureFlags],
   ["server_tags", readServerTags],
   ["server_metadata", (reading) => void (reading.options.nats.serverMetadata = Object.fromEntries(readTexts(reading)))],
   ["default_js_domain", (reading) => {
@@ -193,6 +194,21 @@ function readWriteTimeout({ entry, options: { nats }, problems }: Reading): void
   if (entry.value === "retry") nats.retriesWrites = true;
   else if (entry.value !== "close" && entry.value !== "default" && !entry.used) {
     problems.warn(entry, "write_timeout must be 'default', 'close' or 'retry'");
+  }
+}
+
+/** The flags that change subjects on nats-server, each with its remedy. */
+const REFUSED_FLAGS = new Map([
+  ["js_ack_fc_v2", "write permissions, exports and imports for $JS.ACK.<stream>.> and $JS.FC.<stream>.>"],
+  ["js_api_reply_v2", "let leaf nodes reply to mirrors and sources on _INBOX.>"],
+]);
+
+/** Earlier releases ignored this key, so a refused flag does not stop the start. */
+function readFeatureFlags({ entry, problems }: Reading): void {
+  for (const flag of entry.value instanceof ConfigMap ? entry.value.entries.values() : []) {
+    const remedy = REFUSED_FLAGS.get(flag.key);
+    if (remedy === undefined || flag.value === false) continue;
+    problems.warn(flag, `feature flag "${flag.key}" is not supported by this server: remove it, and ${remedy}`);
   }
 }
 

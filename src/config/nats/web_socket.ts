@@ -7,6 +7,9 @@ import { readAddressKey } from "./listen.ts";
 import type { NatsProblems } from "./problems.ts";
 import { readTls } from "./tls.ts";
 
+const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
+const HANDSHAKE_HEADER = /^(host|content-length|connection|upgrade|nats-no-masking|sec-websocket-.*)$/i;
+
 export function readWebSocket(entry: Entry, { webSocket }: NatsOptions, problems: NatsProblems, io: ConfigIo): void {
   const { value } = entry;
   if (value instanceof ConfigMap) {
@@ -57,12 +60,35 @@ function readPart(part: Entry, to: NatsWebSocketOptions, problems: NatsProblems,
       to.tokenCookie = problems.string(part) ?? to.tokenCookie;
       break;
     case "headers":
+      to.headers = readHeaders(part, problems);
+      break;
     case "ping_interval":
       (to.unused ??= []).push(part.key);
       break;
     default:
       problems.unknownField(part);
   }
+}
+
+/** Earlier releases ignored this key, so an unusable header is left out with a warning. */
+function readHeaders(entry: Entry, problems: NatsProblems): string[] {
+  if (!(entry.value instanceof ConfigMap)) {
+    problems.warn(entry, '"headers" must be a map of names and strings');
+    return [];
+  }
+  return [...entry.value.entries.values()].flatMap((part) => {
+    const refusal = refusalOfHeader(part);
+    if (refusal === undefined) return [`${part.key}: ${part.value}`];
+    problems.warn(part, `header ${JSON.stringify(part.key)} is not sent: ${refusal}`);
+    return [];
+  });
+}
+
+function refusalOfHeader({ key, value }: Entry): string | undefined {
+  if (!HEADER_NAME.test(key)) return "HTTP does not allow this name";
+  if (HANDSHAKE_HEADER.test(key)) return "the handshake reserves this name";
+  const isLine = typeof value === "string" && !/(?!\t)\p{Cc}/u.test(value);
+  return isLine ? undefined : "write its value as a quoted string on one line";
 }
 
 /** Reads one origin or an array. */

@@ -104,3 +104,12 @@ Deno.test("websocket: a reload changes everything except the address", () => {
   const applied = reload({ allowedOrigins: ["https://a.test"] });
   assert.ok(applied.kind === "applied" && applied.lines.includes("Reloaded: websocket"));
 });
+
+Deno.test("websocket: a header that would break the handshake is left out with a warning", () => {
+  for (const header of ["Upgrade: h2", "sec-websocket-accept: a", '"a b": c', 'A: "b\\r\\nC: d"', "A: 1"]) {
+    const result = parsed(`websocket { headers { Good: "a; b", ${header} } }`);
+    assert.ok(result.kind === "run", header);
+    assert.deepEqual(result.options.nats.webSocket.headers, ["Good: a; b"]);
+    assert.match([result.stderr, ...result.warnings].join(), /header ".*" is not sent/);
+  }
+});

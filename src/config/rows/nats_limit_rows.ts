@@ -295,7 +295,15 @@ const otherRows: readonly OptionRow[] = [
   },
   { ...IDLE, keys: ["no_fast_producer_stall"], help: "a publisher is always slowed down, and nothing is dropped" },
   { ...IDLE, keys: ["prof_block_rate"], help: "there is no profiling port" },
-  { ...IDLE, keys: ["feature_flags"], help: "ack and reply subjects always have nats-server's default format" },
+  {
+    ...KEY,
+    kind: "special",
+    keys: ["feature_flags"],
+    type: "map",
+    defaultText: "none",
+    help: "`js_ack_fc_v2` and `js_api_reply_v2` are refused with a warning, and subjects keep their default format. " +
+      "`js_raft_delete_range` and `js_snapshot_sources` have no effect",
+  },
   {
     ...KEY,
     field: "nats.serverTags",

@@ -121,7 +121,13 @@ export const webSocketRows: readonly OptionRow[] = [
     help: "Name of the cookie with the token",
     defaultText: "none",
   },
-  { ...WEB_SOCKET, keys: ["headers"], help: "No effect", type: "map", defaultText: "none" },
+  {
+    ...WEB_SOCKET,
+    keys: ["headers"],
+    help: "HTTP headers to add to the response of the handshake",
+    type: "map",
+    defaultText: "none",
+  },
   { ...WEB_SOCKET, keys: ["ping_interval"], help: "No effect", type: "duration", defaultText: "that of all clients" },
   { ...AUTHORIZATION, field: "nats.webSocket.user", keys: ["user", "username"], help: "User name" },
   {

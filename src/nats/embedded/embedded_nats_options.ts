@@ -221,6 +221,8 @@ export interface WebSocketPortOptions extends OriginRules {
   /** The credentials for this port; those of the client port by default. */
   readonly authorization?: AuthorizationOptions;
   readonly cookies?: CredentialCookies;
+  /** The lines that are added to the handshake's response, each as `Name: value`. */
+  readonly headers?: readonly string[];
 }
 
 /** The source of account JWTs. */

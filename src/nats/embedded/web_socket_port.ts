@@ -107,6 +107,7 @@ export class WebSocketPort {
       onInput: (bytes) => loginBuffers.hold(holder, bytes),
       allowsCompression: () => compression || (isLeaf && options.leafNodes?.port?.compression?.mode !== "off"),
       timeout: handshakeTimeout,
+      headers: rules.headers,
       maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + overhead,
       protocolOf: ({ protocols = [] }) => protocolAmong(protocols, isMqtt),
       isBinaryOnly: () => isMqtt,

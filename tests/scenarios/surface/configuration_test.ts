@@ -53,6 +53,8 @@ Deno.test("each configuration key changes an option, is announced as inert, or i
     );
     const isListed = row.place === "@"
       ? rowOfKey("nats", row.name)?.idle
+      : row.place.startsWith("feature_flags")
+      ? rowOfKey("nats", "feature_flags")?.help.includes(row.name)
       : rowOfKey("nats.tls", row.name)?.help.startsWith("No effect");
     if (row.status === "inert") return isWarned || isListed ? undefined : "neither the log nor the manual says so";
     if (isWarned || isListed) return "it is said to have no effect";
