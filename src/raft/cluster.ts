@@ -40,6 +40,8 @@ const MAX_STALL: Millis = 300;
 export interface ClusterEvents {
   /** This node is no longer the leader. */
   follow(): void;
+  /** The node's loop has ended a turn. */
+  turned(): void;
   /** This node has failed and must stop. */
   failed(): void;
 }
@@ -156,6 +158,10 @@ export class Cluster {
     const role = this.#running?.node.raft.role ?? "follower";
     if (role === "leader") return "Leader";
     return role === "follower" ? "Follower" : "Candidate";
+  }
+
+  get isTransferring(): boolean {
+    return !this.#stopped && this.#running?.node.raft.isTransferring === true;
   }
 
   propose(kind: DataKind, payloads: readonly Uint8Array[]): ProposalResult {
@@ -314,7 +320,10 @@ export class Cluster {
       },
       events: {
         roleChange: (change) => this.#roleChange(change),
-        turned: (leading) => this.leadership.turned(leading),
+        turned: (leading) => {
+          this.leadership.turned(leading);
+          this.#events.turned();
+        },
         membershipChange: (membership) => {
           this.#roster.change(membership);
           this.#notices.membership(membership);

@@ -29,6 +29,7 @@ import { encodeReplies, PendingCommit, Proposals } from "./node/mod.ts";
 import { MAX_ENTRY_BYTES } from "./wire/mod.ts";
 import { Cluster } from "./cluster.ts";
 import { DeliveryReports } from "./delivery_reports.ts";
+import { HeldProposals } from "./held_proposals.ts";
 import { type CheckedOptions, checkOptions, type RaftOptions } from "./raft_options.ts";
 import type { RaftPorts } from "./ports.ts";
 import { describe, type RaftJournalStatus } from "./status.ts";
@@ -63,6 +64,7 @@ export class RaftJournal implements ClusterJournal {
   readonly logPath: string;
   readonly #proposals = new Proposals();
   readonly #reports: DeliveryReports;
+  readonly #held: HeldProposals;
   readonly #cluster: Cluster;
   #stopping: Promise<void> | undefined;
   #stopped = false;
@@ -71,8 +73,15 @@ export class RaftJournal implements ClusterJournal {
     this.nodeId = directory.member.nodeId;
     this.logPath = directory.logPath;
     this.#reports = new DeliveryReports(ports.clock, (facts) => this.#propose(facts));
+    this.#held = new HeldProposals(ports.clock, 2 * options.electionTimeout);
     this.#cluster = new Cluster(options, ports, directory, this.#proposals, {
-      follow: () => this.#reports.drop(),
+      follow: () => {
+        this.#reports.drop();
+        this.#held.refuse(refusal("not leader"));
+      },
+      turned: () => {
+        if (!this.#held.isEmpty && this.mayServe) this.#held.releaseSoon();
+      },
       failed: () => this.#stopped = true,
     });
   }
@@ -83,6 +92,14 @@ export class RaftJournal implements ClusterJournal {
   }
 
   commit(operations: readonly Operation[]): Promise<readonly Outcome[]> {
+    return this.#afterTransfer(() => this.#commit(operations));
+  }
+
+  #afterTransfer<T>(propose: () => Promise<T>): Promise<T> {
+    return this.#held.isEmpty && !this.#cluster.isTransferring ? propose() : this.#held.hold(propose);
+  }
+
+  #commit(operations: readonly Operation[]): Promise<readonly Outcome[]> {
     // The other nodes receive the same requests and may execute them.
     if (this.#stopped) return Promise.reject(new NotCommitted("not-leader", Text.notLeader));
     const demand = demandOf(operations);
@@ -111,7 +128,11 @@ export class RaftJournal implements ClusterJournal {
     return this.#cluster.space?.refusalOf({ bytes, usesHeadroom: false }) === undefined;
   }
 
-  async commitReplies(keys: readonly RequestKey[]): Promise<void> {
+  commitReplies(keys: readonly RequestKey[]): Promise<void> {
+    return this.#afterTransfer(() => this.#commitReplies(keys));
+  }
+
+  async #commitReplies(keys: readonly RequestKey[]): Promise<void> {
     const result = this.#cluster.propose("facts", [encodeReplies(keys)]);
     if (result.kind === "refused") {
       // A node with a full disk replays no request, so no record is needed if that holds for every possible successor.

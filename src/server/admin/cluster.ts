@@ -31,7 +31,10 @@ export function clusterCommands({ journal }: AdminDependencies): AdminHandlers {
       }
       await journal.handOver(to);
       // This reply is sent only if this node still leads. Otherwise the new leader replies to the caller's retry.
-      return { kind: "refused", text: "nobody took over: the other nodes are down, or not up to date" };
+      const text = to === undefined
+        ? "nobody took over: the other nodes are down, or not up to date"
+        : `node ${JSON.stringify(to)} did not take over: it is down, or not up to date`;
+      return { kind: "refused", text };
     },
   };
 }
