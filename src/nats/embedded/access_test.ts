@@ -53,6 +53,7 @@ Deno.test("only the server says who has sent a request", async () => {
       [await open(server, "a"), "HPUB", ["A"]],
       [await openLeaf(server, "a"), "HMSG", ["A"]],
       [await open(server, "s"), "HPUB", []],
+      [await openLeaf(server, "s"), "HMSG", ["S"]],
     ] as const;
     for (const [sender, verb, expected] of senders) {
       for (const block of FORGED_BLOCKS) {
@@ -62,6 +63,23 @@ Deno.test("only the server says who has sent a request", async () => {
         assert.match(heard, /^HMSG svc 1 \d+ \d+\r\nNATS\/1\.0\r\n([^\r\n]+\r\n)*\r\nx\r\n$/);
       }
     }
+  });
+});
+
+Deno.test("a service on a leaf node learns the requester's account from its hub", async () => {
+  const config = `no_auth_user: s, accounts {
+    S: { users: [{ user: s, password: p }], exports: [{ service: svc }] }
+    A: { users: [{ user: a, password: p }], imports: [{ service: { account: S, subject: svc } }] }
+  }`;
+  await withEmbedded(hubFrom(config), async (hub) => {
+    await withEmbedded(leafOptions(leafPort(hub)), async (edge) => {
+      const [service, requester] = [await open(edge, "", "SUB svc 1\r\n"), await open(hub, "a")];
+      const heard = await eventually(async () => {
+        await requester.ask("PUB svc reply 0\r\n\r\n");
+        return await service.ask("") || undefined;
+      }, "the request");
+      assert.match(heard, /Nats-Request-Info: \{"acc":"A"/);
+    });
   });
 });
 

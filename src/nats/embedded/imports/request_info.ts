@@ -18,6 +18,13 @@ export function withoutRequestInfo(message: Message): Message {
   return copy;
 }
 
+/** Returns the message with `account` as its requester if it names any, and otherwise the message itself. */
+export function withRequesterOf(account: string, message: Message): Message {
+  const copy = withoutRequestInfo(message);
+  if (copy !== message) setRequestInfo(copy, { acc: account });
+  return copy;
+}
+
 /** Replaces the header. The message must not be shared. */
 export function setRequestInfo(message: Message, requester: object): void {
   setHeaders(message, [...otherLines(headerText(message)), utf8(`${NAME}: ${JSON.stringify(requester)}`)]);

@@ -8,6 +8,7 @@ import { Failure, type FrameLimits, type FrameParser, token } from "../../wire/p
 import { leafVerbs, Verb } from "../../wire/verbs.ts";
 import type { Account, Relation, ServerLink } from "../delivery/mod.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
+import { withRequesterOf } from "../imports/mod.ts";
 import type { Message } from "../message.ts";
 import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
@@ -321,14 +322,20 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     }
     this.published(message.payloadEnd - message.payloadStart);
     if (!this.mayHear(message)) return this.#violated(message.subjectText);
-    const sent = mapped(message, account);
+    let sent = mapped(message, account);
     if (!this.#rights.maySend(sent, sent !== message)) {
       return this.#violated(sent.isRenamed ? sent.shownText : sent.subjectText);
     }
+    if (message.headerSize > 0 && !this.#speaksForOthers(account)) sent = withRequesterOf(account.name, sent);
     if (message.isMeasured) this.server.measures.expect(account, message);
     if (message.headerSize > 0 && hasTraceHeaders(message)) return this.#deliverTraced(account, sent);
     const interested = account.cache.find(sent.buffer, sent.subjectStart, sent.subjectEnd);
     this.server.delivery.fromServer(this, account.name, interested, sent, message.queues);
+  }
+
+  /** Whether the peer may name a requester of another account. */
+  #speaksForOthers({ name }: Account): boolean {
+    return this.relation === "hub" || name === this.server.options.systemAccount;
   }
 
   #deliverTraced(account: Account, sent: Message): void {
