@@ -46,6 +46,16 @@ for (const [what, rights, qos] of [["permission", NO_VIP, 1], ["user", undefined
     assert.deepEqual(await jobsOf(site, "junior"), []);
   });
 
+  siteTest(`the share of a member without the ${what} goes to one that joins later`, users(FREE), async (site) => {
+    await joinAndLeave(site, "junior");
+    await publishJobs(site, "1234", qos);
+    await reloadAll(site, rights);
+    await site.sleep(3_000);
+    await joinAndLeave(site, "senior");
+    await site.sleep(3_000);
+    assert.deepEqual(await jobsOf(site, "senior"), JOBS);
+  });
+
   for (const delay of [30, 0]) {
     siteTest(`a restart without the ${what} cancels a will with delay ${delay}`, users(FREE), async (site) => {
       const will = { topic: "jobs/vip", payload: "x", retain: true, properties: { willDelayInterval: delay } };
