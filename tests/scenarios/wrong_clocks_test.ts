@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { nanosFromMillis } from "../../src/protocol/units.ts";
 import { type MqttSite, type SiteNode, siteTest } from "../support/mqtt_site.ts";
+import { DISK, diskTest } from "./full_disks/disk_user.ts";
 
 const LIFETIME = 40;
 const [HOUR, DAY] = [3_600_000, 86_400_000];
@@ -154,6 +155,19 @@ siteTest("a clock that is set from 1970 while the server is down ends nothing ea
   setClock(node, 0);
   await node.restart();
   await checkLifetimes(site);
+});
+
+diskTest("a step is recorded on a disk that another program has filled", [DISK], async (user) => {
+  const { site } = user, node = site.leader!;
+  await begin(site);
+  // The server frees what it can, and the program takes that too.
+  for (let i = 0; i < 10; i++, await site.sleep(1_000)) user.takeRest(node);
+  setClock(node, DAY);
+  await site.sleep(3_000);
+  node.kill(true);
+  node.files.remove("/other");
+  node.start();
+  assert.deepEqual(await lasting(site, "early"), ALL);
 });
 
 siteTest("a server that starts in 1970 continues from its newest timestamp", {}, async (site) => {

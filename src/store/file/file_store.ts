@@ -229,7 +229,13 @@ class FileStore implements Store {
     this.#guard(() => {
       const { ports: { files }, options: { sync }, openFiles } = this.#context;
       if (!files.exists(this.#clients.handle.path)) openFiles.create(this.#clients.handle.path, sync);
-      this.#record.write(info);
+      try {
+        this.#record.write(info);
+      } catch (error) {
+        // Without the record of a clock step, the next process would let data expire early.
+        if (!(error instanceof FileFailed) || this.reserve?.spend(error) !== true) throw error;
+        this.#record.write(info);
+      }
     });
     this.#mark();
   }
