@@ -145,7 +145,7 @@ export class Publications {
     if (verdict.mayBeStored) return this.#refuse(publication, Reason.busy, verdict.text);
     if (receipt !== undefined) this.#forget(publication.session, publication.id);
     if (verdict.isForSpace) this.#refuseForSpace(publication, Reason.implementationSpecific, verdict.text, true);
-    else this.#refuse(publication, Reason.implementationSpecific, verdict.text);
+    else this.#refuseForStream(publication, verdict.text);
   }
 
   #route(publication: Publication, isNewToNats: boolean): void {
@@ -185,6 +185,17 @@ export class Publications {
     const mayBeStored = message.qos === 2 ? isDuplicate === true && message.retain : isDuplicate === true ||
       (isRepeated === true && (isCaptured || this.#parts.accepted.has(peer.token, number) !== false));
     this.#refuse(publication, mayBeStored ? Reason.busy : reason, text);
+  }
+
+  /**
+   * A stored first copy can be the cause, e.g. with an expected sequence. The stream would then refuse every repetition, so
+   * the connection stays open, and the reason code says that the outcome is unknown. QoS 2 has found its first copy by id.
+   */
+  #refuseForStream(publication: Publication, text: string): void {
+    const { peer, message, isRepeated, isDuplicate } = publication;
+    if (peer.takesRefusals && message.qos === 1 && (isRepeated === true || isDuplicate === true)) {
+      this.#refuse(publication, Reason.unspecified, `${text}; it may have stored an earlier copy`);
+    } else this.#refuse(publication, Reason.implementationSpecific, text);
   }
 
   #refuse({ peer, session, number }: Publication, reason: number, text: string): void {

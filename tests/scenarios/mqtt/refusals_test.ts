@@ -73,8 +73,26 @@ siteTest("a client's duplicate is refused only if no copy can be stored", { conf
   await leaveSubscriber(site);
   await (await site.leader!.nats()).api("STREAM.CREATE.S", { name: "S", subjects: ["s"], max_msg_size: 1 });
   const publisher = await site.connect("pub");
-  assert.equal(await publisher.publish("s", "too large", 1, { dup: true }), 0x83);
+  assert.equal(await publisher.publish("s", "too large", 1, { dup: true }), 0x80);
   assert.equal(await publisher.publish("a", LARGE), 0);
   publisher.send({ cmd: "publish", topic: "a", payload: LARGE, qos: 1, messageId: 2, dup: true });
   assert.equal(await publisher.closeReason(), 0x89);
+});
+
+const IF_EMPTY = { properties: { userProperties: { "Nats-Expected-Last-Sequence": "0" } } };
+
+siteTest("a repetition that fails a condition because of its first copy has an unknown outcome", {
+  nodes: 3,
+}, async (site) => {
+  const [leader, [follower]] = [site.leader!, site.followers];
+  await (await leader.nats()).api("STREAM.CREATE.S", { name: "S", subjects: ["s"] });
+  const publisher = await follower!.connect("pub");
+  site.cut.add(`${leader.name}>${follower!.name}`);
+  const reason = publisher.publish("s", "1", 1, IF_EMPTY);
+  await site.sleep(100);
+  leader.kill();
+  assert.equal(await reason, 0x80);
+  assert.equal(await publisher.publish("s", "1", 1, { ...IF_EMPTY, dup: true }), 0x80);
+  assert.equal(await publisher.publish("s", "2", 1, IF_EMPTY), 0x83);
+  assert.equal((await (await follower!.nats()).api("STREAM.INFO.S")).state.messages, 1);
 });

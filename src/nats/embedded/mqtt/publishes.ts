@@ -7,6 +7,7 @@ import { admitMessage, type Refusal } from "./rights.ts";
 
 /** The reasons that PUBACK and PUBREC can have. Any other closes the connection. */
 const ACK_REASONS: ReadonlySet<number> = new Set([
+  Reason.unspecified,
   Reason.implementationSpecific,
   Reason.notAuthorized,
   Reason.invalidTopic,
