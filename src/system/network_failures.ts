@@ -58,7 +58,8 @@ export async function withTimeLimit<T>(promise: Promise<T>, timeout: Millis, act
   const limit = new Promise<never>((_resolve, reject) => {
     timer = setTimeout(
       () => reject(new NetworkFailed("ETIMEDOUT", `${action}: no reply in ${Math.max(0, Math.round(timeout))} ms`)),
-      timeout,
+      // A caller's deadline may have passed, and the runtime prints a warning for a negative delay.
+      Math.max(0, timeout),
     );
   });
   try {
