@@ -85,8 +85,14 @@ export type NatsPublishResult =
   | { readonly queued: number; readonly missed: number }
   | { readonly error: { readonly code: number; readonly description: string } };
 
+export interface NatsPublish {
+  readonly message: MqttMessage;
+  /** Set if a consumer has delivered the message. The consumer repeats it after a refusal. */
+  readonly ackSubject: string | undefined;
+}
+
 /** `done` is not called if the outcome is unknown. */
-export type NatsPublishHandler = (message: MqttMessage, done: (result: NatsPublishResult) => void) => void;
+export type NatsPublishHandler = (publish: NatsPublish, done: (result: NatsPublishResult) => void) => void;
 
 export interface MqttHost extends RightsSource {
   /** A reload can change them. */

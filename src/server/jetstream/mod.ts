@@ -7,4 +7,5 @@ export { JetStream, type JetStreamDependencies } from "./service.ts";
 export { detachedLoaders, type StreamLoader } from "./load/stream_loader.ts";
 export type { PageQuery } from "./page.ts";
 export { channelNameFor } from "./api/stream_channel_name.ts";
+export { deliveryIn } from "./mirror/mirror_protocol.ts";
 export { readStored } from "./read/stored_copy.ts";

@@ -146,9 +146,9 @@ export class Broker implements MqttInspector {
     for (const [name, stop] of this.#services) if (!this.#isEnabled(name) && this.#services.delete(name)) stop();
     for (const name of accounts.names()) {
       if (this.#services.has(name)) continue;
-      const stop = host.servePublishes(name, (message, done) => {
+      const stop = host.servePublishes(name, (publish, done) => {
         if (!this.#isEnabled(name)) return;
-        (this.#accounts.get(name) ?? this.#open(name, 0, false)).broker.natsPublishes.receive(message, done);
+        (this.#accounts.get(name) ?? this.#open(name, 0, false)).broker.natsPublishes.receive(publish, done);
       });
       this.#services.set(name, stop);
     }

@@ -2,9 +2,12 @@
  * The messages for which a NATS client or a consumer asks for QoS 1. Only MQTT sessions get them: a stream that feeds the
  * broker would otherwise capture its own messages.
  */
-import type { NatsPublishResult } from "../../ports/mqtt.ts";
+import type { NatsPublish, NatsPublishResult } from "../../ports/mqtt.ts";
 import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
+import { millisFromNanos } from "../../protocol/units.ts";
+import { deliveryIn } from "../jetstream/mod.ts";
 import type { AccountParts } from "./account_parts.ts";
+import { aged } from "./records.ts";
 
 /** Further messages are refused while those that await their turn have this size. */
 const WAITING_BYTES = 32 * 1024 * 1024;
@@ -23,21 +26,26 @@ export class NatsPublishes {
   }
 
   /** Calls `done` after the commit. */
-  receive(message: MqttMessage, done: Done): void {
+  receive(request: NatsPublish, done: Done): void {
+    const { message } = request;
     const size = MESSAGE_BYTES + message.subject.length + message.properties.length + message.payload.length;
     if (this.#waitingBytes > WAITING_BYTES) return done(refusal("too many publishes are waiting"));
     this.#waitingBytes += size;
     this.#run((parts) => {
       this.#waitingBytes -= size;
-      publish(parts, message, done);
+      publish(parts, request, done);
     });
   }
 }
 
-function publish(parts: AccountParts, message: MqttMessage, done: Done): void {
+function publish(parts: AccountParts, request: NatsPublish, done: Done): void {
   const { log, router, retained, subscriptions, counters, problems, traffic, account } = parts;
-  const recipients = subscriptions.recipientsOf(message, undefined);
-  const text = router.refusalOf(message, recipients);
+  const message = currentMessage(parts, request);
+  // An expired message still replaces the retained one.
+  const recipients = message.lifetime === 0 ? [] : subscriptions.recipientsOf(message, undefined);
+  // Nobody reads a consumer's count of missed queues, so its stream keeps the message until every queue has space.
+  const text = router.refusalOf(message, recipients) ??
+    (request.ackSubject === undefined ? undefined : router.refusalToQueue(message, recipients));
   if (text !== undefined) {
     counters.refused++;
     problems.error(() => `MQTT: a message from NATS in account ${JSON.stringify(account)} is not stored: ${text}`);
@@ -50,6 +58,12 @@ function publish(parts: AccountParts, message: MqttMessage, done: Done): void {
   router.route(message, recipients);
   const missed = traffic.missed - missedBefore;
   log.afterQuorum(() => done({ queued: recipients.filter(({ qos }) => qos > 0).length - missed, missed }));
+}
+
+/** The lifetime of a consumer's message began when its stream stored it. */
+function currentMessage({ clock }: AccountParts, { message, ackSubject }: NatsPublish): MqttMessage {
+  const delivery = message.lifetime === undefined || ackSubject === undefined ? undefined : deliveryIn(ackSubject);
+  return delivery === undefined ? message : aged(message, millisFromNanos(clock.ageOf(delivery.time)));
 }
 
 function refusal(description: string): NatsPublishResult {

@@ -3,6 +3,7 @@ import type { AccountTap } from "../../ports/mqtt.ts";
 import { type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { AccountDependencies } from "./dependencies.ts";
+import type { Queue } from "./queue.ts";
 import { type BodyRecord, encodeRecord, type Entry, Kind, RECORD_BYTES, recordSizeOf } from "./records.ts";
 import type { Retained } from "./retained.ts";
 import type { Record, SessionLog } from "./session_log.ts";
@@ -36,6 +37,16 @@ export class Router {
     const { maxRetained } = this.#deps.host.limits;
     if (!isRetained(message) || this.#retained.count < maxRetained || this.#retained.has(message.subject)) return;
     return `the account has ${maxRetained} retained messages: delete some, or raise max_retained_messages`;
+  }
+
+  /** Returns why a recipient would miss the message. */
+  refusalToQueue(message: MqttMessage, recipients: readonly Recipient[]): string | undefined {
+    for (const { qos, session: { queue, record } } of recipients) {
+      const limit = qos > 0 ? this.#exceededLimit(queue, message) : undefined;
+      if (limit === undefined) continue;
+      return `the queue of client ${JSON.stringify(record.clientId)} is full, so the consumer waits: ` +
+        `connect the client, remove its session, or raise ${limit}`;
+    }
   }
 
   /** Publishes to the NATS clients and streams of the account. */
@@ -102,17 +113,25 @@ export class Router {
     log.after(() => offers.forEach((queued) => queued.entry.session.queue.offer(queued)));
   }
 
-  #hasSpace({ session: { queue, record } }: Recipient, { payload }: MqttMessage): boolean {
-    const { host: { limits }, counters, problems, account } = this.#deps;
-    const isFull = queue.count >= limits.maxQueuedMessages;
-    if (!isFull && queue.bytes + payload.length <= limits.maxQueuedBytes) return true;
+  /** Returns the key of the limit that keeps the message out of the queue. `doctor` then reports the queue as full. */
+  #exceededLimit(queue: Queue, { payload }: MqttMessage): string | undefined {
+    const { maxQueuedMessages, maxQueuedBytes } = this.#deps.host.limits;
+    const isLong = queue.count >= maxQueuedMessages;
+    if (!isLong && queue.bytes + payload.length <= maxQueuedBytes) return undefined;
+    queue.missedSize = payload.length;
+    return isLong ? "max_queued_messages" : "max_queued_bytes";
+  }
+
+  #hasSpace({ session: { queue, record } }: Recipient, message: MqttMessage): boolean {
+    const { counters, problems, account } = this.#deps;
+    const limit = this.#exceededLimit(queue, message);
+    if (limit === undefined) return true;
     counters.overflowed++;
     this.#deps.traffic.missed++;
     queue.missed++;
-    queue.missedSize = payload.length;
     problems.error(() =>
       `MQTT: the queue of client ${JSON.stringify(record.clientId)} in account ${JSON.stringify(account)} is full, ` +
-      `so it misses new messages: connect it, or raise ${isFull ? "max_queued_messages" : "max_queued_bytes"}`
+      `so it misses new messages: connect it, or raise ${limit}`
     );
     return false;
   }

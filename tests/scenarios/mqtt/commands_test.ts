@@ -1,6 +1,6 @@
 /** NATS clients and streams publish with QoS 1, so that an absent device gets their messages. */
 import assert from "node:assert/strict";
-import { type SiteNode, siteTest } from "../../support/mqtt_site.ts";
+import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt_site.ts";
 import { PERSISTENT, textOf } from "../../support/mqtt_wire.ts";
 import type { NatsWire } from "../../support/nats_wire.ts";
 
@@ -116,4 +116,45 @@ siteTest("a hub's commands cross a leaf outage, a restart and the device's absen
   await site.sleep(60_000);
   assert.deepEqual(await (await edge.connect("device", PERSISTENT)).drain(), sent);
   assert.equal((await (await edge.nats()).api("STREAM.INFO.COMMANDS")).state.messages, 0);
+});
+
+async function createFeed(nats: NatsWire): Promise<void> {
+  await nats.api("STREAM.CREATE.COMMANDS", { name: "COMMANDS", subjects: ["cmd.>"], retention: "workqueue" });
+  const config = { durable_name: "mqtt", deliver_subject: "$MQTT.feed", ack_policy: "explicit", max_ack_pending: 1 };
+  await nats.api("CONSUMER.CREATE.COMMANDS.mqtt", { stream_name: "COMMANDS", config });
+}
+
+/** Returns what the device gets while the consumer repeats its deliveries. */
+async function commandsOfDevice(site: MqttSite): Promise<string[]> {
+  const device = await site.connect("device", PERSISTENT);
+  const texts: string[] = [];
+  for (let round = 0; round < 5; round++) {
+    texts.push(...await device.drain());
+    await site.sleep(1_500);
+  }
+  return texts;
+}
+
+for (const mqtt of ["max_queued_messages: 2", "max_queued_bytes: 2500"]) {
+  siteTest(`a feed waits for a queue that is full at ${mqtt}`, { mqtt }, async (site) => {
+    const nats = await site.leader!.nats();
+    await createFeed(nats);
+    await leaveDevice(site.leader!);
+    const names = [..."abcde"];
+    for (const name of names) await request(nats, `cmd.${name}`, "x".repeat(1_000));
+    await site.sleep(5_000);
+    assert.equal((await nats.api("STREAM.INFO.COMMANDS")).state.messages, 3);
+    assert.deepEqual((await commandsOfDevice(site)).map((text) => text[4]), names);
+  });
+}
+
+siteTest("a command expires while it waits in the stream", { mqtt: "max_queued_messages: 1" }, async (site) => {
+  const nats = await site.leader!.nats();
+  await createFeed(nats);
+  await leaveDevice(site.leader!);
+  await request(nats, "cmd.a", "first");
+  await request(nats, "cmd.a", "stale", "Mqtt-Message-Expiry: 3");
+  await request(nats, "cmd.a", "fresh", "Mqtt-Message-Expiry: 60");
+  await site.sleep(5_000);
+  assert.deepEqual(await commandsOfDevice(site), ["cmd/a first", "cmd/a fresh"]);
 });

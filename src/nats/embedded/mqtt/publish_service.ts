@@ -54,8 +54,9 @@ export class PublishService implements Target {
     const requested = this.#messageOf(message, isFeed);
     const done = (result: NatsPublishResult) =>
       reply(isAck ? ("error" in result ? RETRY : "+ACK") : JSON.stringify(result));
-    if (typeof requested !== "string") this.#deps.handler(requested, done);
-    else {
+    if (typeof requested !== "string") {
+      this.#deps.handler({ message: requested, ackSubject: isAck ? message.replyText : undefined }, done);
+    } else {
       if (isAck) this.#deps.report(`a consumer of ${MQTT_FEED} skips a message: ${requested}`);
       clock.soon(() => isAck ? reply("+TERM") : done({ error: { code: 400, description: requested } }));
     }
