@@ -27,6 +27,8 @@ export function dialInsistently(
   };
   const dial = async () => {
     const timeout = end - clock.now();
+    // After a stall of this process, the time may be over. The earlier attempts then decide.
+    if (timeout <= 0 && inFlight > 0) return;
     if (timeout > INTERVAL) cancel = clock.wakeAt(clock.now() + INTERVAL, dial);
     inFlight++;
     try {
