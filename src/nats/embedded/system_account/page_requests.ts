@@ -34,7 +34,19 @@ const SWITCHES = new Map([
   ...[["consumer", "consumers"], ["config", "config"], ["leader_only", "leader-only"]] as const,
   ...[["details", "details"], ["raft", "raft"], ["stream_leader_only", "stream-leader-only"]] as const,
 ]);
-const VALUES = ["sort", "cid", "user", "acc", "offset", "limit", "test", "filter_subject", "stream", "consumer"];
+const VALUES = [
+  "sort",
+  "cid",
+  "user",
+  "acc",
+  "offset",
+  "limit",
+  "test",
+  "mqtt_client",
+  "filter_subject",
+  "stream",
+  "consumer",
+];
 
 /** `page` may have parameters of its own. */
 export function parametersOf(page: string, options: Fields, account?: string): URLSearchParams {
