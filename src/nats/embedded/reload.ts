@@ -70,7 +70,7 @@ export function reloadSessions(
     const fault = tlsFaultNow(session, port?.tls);
     if (fault !== undefined) {
       host.log.error(`${session} - TLS handshake error: ${fault}`);
-      session.close("TLS Handshake Failure");
+      session.dismiss("TLS Handshake Failure", fault);
     } else if (asBefore) session.applyLimits();
     else void reauthorize(session, host);
   }
@@ -122,7 +122,7 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
   const part = (why: string) => {
     host.log.notice(`${session} - closed by the reload: ${why}`);
     session.revoked();
-    session.close("Client Closed");
+    session.dismiss("Client Closed", why);
   };
   if (session.review === undefined && name !== "" && !host.clientPorts.knowsUser(name, session)) {
     return part(`there is no user ${JSON.stringify(name)} any more`);
@@ -143,6 +143,7 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
   // The new rights also decide on an MQTT client's will.
   session.admit(admission);
   if (!isRescoped) return;
-  host.log.notice(`${session} - closed: the scope of its signing key has changed`);
-  session.close("Authentication Failure");
+  const why = "the scope of its signing key has changed";
+  host.log.notice(`${session} - closed: ${why}`);
+  session.dismiss("Authentication Failure", why);
 }

@@ -99,6 +99,24 @@ for (const [what, rights] of [["permission", NO_SECRETS], ["user", ""]] as const
   });
 }
 
+siteTest("a client whose user a reload removes is told so", users('publish: ">"'), async (site) => {
+  const limited = await site.connect("a", as("limited"));
+  await site.nodes[0]!.reload(users(""));
+  assert.equal(await limited.closeReason(), 0x87);
+});
+
+siteTest("a client that an administrator disconnects is told so", {
+  config: "accounts { $SYS { users: [{ user: sys, password: sys }] } }",
+}, async (site) => {
+  const device = await site.connect("device");
+  const admin = await site.nodes[0]!.nats({ user: "sys", pass: "sys" });
+  await admin.subscribe("reply");
+  await admin.publish("$SYS.REQ.SERVER.PING.CONNZ", '{"mqtt_client":"device"}', { reply: "reply" });
+  const { server_id: server, connections: [{ cid }] } = JSON.parse((await admin.next()).payload).data;
+  await admin.publish(`$SYS.REQ.SERVER.${server}.KICK`, JSON.stringify({ cid }), { reply: "reply" });
+  assert.equal(await device.closeReason(), 0x98);
+});
+
 siteTest("allow_responses admits one reply", users("allow_responses: true"), async (site) => {
   const [admin, service] = [await site.connect("admin", as("admin")), await site.connect("a", as("limited"))];
   await service.subscribe("ask");

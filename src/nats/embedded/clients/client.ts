@@ -182,6 +182,11 @@ export abstract class Client extends Session<ClientHost> implements Target {
   /** Called before the connection is closed because its user is no longer admitted. */
   revoked(): void {}
 
+  /** Closes a connection that a reload no longer admits. A NATS client is not told `why`, so that it reconnects. */
+  dismiss(reason: string, _why: string): void {
+    this.close(reason);
+  }
+
   /** Admits the client, or closes it if its account is full. */
   protected enter(admission: Admission): void {
     this.admit(admission);

@@ -104,9 +104,17 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
     super.close(reason, true);
   }
 
+  override dismiss(reason: string, why: string): void {
+    if (this.closed) return;
+    this.#tell(Reason.notAuthorized, why);
+    super.close(reason, true);
+  }
+
   override close(reason: string, flush = false): void {
     if (reason === "Server Shutdown" && !this.closed) {
       this.#tell(this.isAccepted ? Reason.shuttingDown : Reason.unavailable, "the server shuts down");
+    } else if (reason === "Kicked" && !this.closed && this.isAccepted) {
+      this.#tell(Reason.administrativeAction, "an administrator has closed the connection");
     }
     super.close(reason, flush);
   }
