@@ -1,5 +1,5 @@
 /** `doctor`: prints the problems of a running server or cluster, each with its cause and its remedy. */
-import { sleep } from "../../ports/clock.ts";
+import { type Clock, sleep } from "../../ports/clock.ts";
 import { bySeverity, type Diagnosis, type Examined, type Finding, type FindingCode } from "../../protocol/diagnosis.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
@@ -11,13 +11,15 @@ import { shown } from "./table.ts";
 const UNHEALTHY = 3;
 /** The findings that end by themselves once every node, hub and origin runs. */
 const TRANSIENT: readonly FindingCode[] = [
+  "no_leader",
   "node_silent",
   "node_behind",
-  "upgrade_pending",
   "leaf_disconnected",
   "source_silent",
   "source_failing",
 ];
+/** A running node announces its release within this time. An upgrade that is pending for longer needs the operator. */
+const ANNOUNCEMENT_TIME: Millis = 5_000;
 const RETRY_PAUSE: Millis = 250;
 
 export const doctor = singleCommand({
@@ -33,7 +35,8 @@ export const doctor = singleCommand({
   words: [0, 2],
   wait: "5s",
   async run(call) {
-    const diagnosis = await examineWhenCurrent(call).catch((error: unknown) => {
+    const wait = durationOf(call.option("wait") ?? "0s");
+    const diagnosis = await examineUntilSettled(() => examine(call), call.clock, wait).catch((error: unknown) => {
       if (error instanceof CommandFailed && error.code === NO_REPLY) {
         call.tell({ findings: [noReply(call)] }, textOf(noReply(call)));
       }
@@ -48,13 +51,22 @@ export const doctor = singleCommand({
   },
 });
 
-/** With `--wait`, repeats the examination while a finding is transient. */
-async function examineWhenCurrent(call: Invocation): Promise<Diagnosis> {
-  const end = call.clock.now() + durationOf(call.option("wait") ?? "0s");
+/** Repeats the examination while a finding is transient, for at most `wait`. */
+export async function examineUntilSettled(
+  examine: () => Promise<Diagnosis>,
+  clock: Clock,
+  wait: Millis,
+): Promise<Diagnosis> {
+  const end = clock.now() + wait;
+  let settledAt: Millis | undefined;
   for (;;) {
-    const diagnosis = await examine(call);
-    if (call.clock.now() >= end || !diagnosis.findings.some(({ code }) => TRANSIENT.includes(code))) return diagnosis;
-    await sleep(call.clock, RETRY_PAUSE);
+    const diagnosis = await examine();
+    const codes = diagnosis.findings.map(({ code }) => code);
+    const now = clock.now();
+    settledAt = codes.some((code) => TRANSIENT.includes(code)) ? undefined : settledAt ?? now;
+    const grace = codes.includes("upgrade_pending") ? ANNOUNCEMENT_TIME : 0;
+    if (now >= end || (settledAt !== undefined && now - settledAt >= grace)) return diagnosis;
+    await sleep(clock, RETRY_PAUSE);
   }
 }
 
