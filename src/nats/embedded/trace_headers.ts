@@ -2,7 +2,7 @@
  * The headers that make a server trace a message. A server publishes its report wherever the destination header says, so
  * a message leaves for another server with that header only while it is traced, by a publisher who may publish there.
  */
-import { type ByteText, byteText, NO_BYTES, splitBytes } from "../../protocol/byte_text.ts";
+import { type ByteText, byteText, NO_BYTES, sliceBytes } from "../../protocol/byte_text.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
 import { latin1Bytes, textOf } from "../wire/frames.ts";
 import { setHeaders } from "./imports/mod.ts";
@@ -27,9 +27,21 @@ export function hasTraceHeaders({ payload, payloadStart, headerSize }: Message):
   return false;
 }
 
-/** Returns the header block's lines, beginning with the status line. */
-export function headerLines({ payload, payloadStart, headerSize }: Message): ByteText[] {
-  return splitBytes(textOf(payload, payloadStart, payloadStart + headerSize), "\r\n").filter((line) => line !== "");
+/** An empty line or a trace header, with the line break before it. */
+const REPLACED_LINE = /\r\n(?:Nats-Trace-(?:Dest|Hop):[^]*?)?(?=\r\n|$)/g;
+
+function headerText({ payload, payloadStart, headerSize }: Message): ByteText {
+  return textOf(payload, payloadStart, payloadStart + headerSize);
+}
+
+/** Yields the header block's lines, beginning with the status line. A list of them can take twenty times their size. */
+export function* headerLines(message: Message): Generator<ByteText> {
+  const text = headerText(message);
+  for (let start = 0, end; start < text.length; start = end + 2) {
+    end = text.indexOf("\r\n", start);
+    if (end < 0) end = text.length;
+    if (end > start) yield sliceBytes(text, start, end);
+  }
 }
 
 /**
@@ -48,7 +60,9 @@ export function withTraceHeaders(
   destination: ByteText | undefined,
   hop: ByteText | undefined,
 ): Message {
-  const [status = NO_BYTES, ...lines] = headerLines(message);
+  const [status = NO_BYTES] = headerLines(message);
+  const text = headerText(message);
+  const others = text.slice(text.indexOf(status) + status.length).replace(REPLACED_LINE, "") as ByteText;
   const copy = readdressed(message, message.buffer.subarray(message.subjectStart, message.subjectEnd));
   copy.crossed = message.crossed;
   copy.requester = message.requester;
@@ -56,7 +70,7 @@ export function withTraceHeaders(
     status,
     ...destination === undefined ? [] : [byteText`${TRACE_DESTINATION}: ${destination}`],
     ...hop === undefined ? [] : [byteText`${TRACE_HOP}: ${hop}`],
-    ...lines.filter((line) => !line.startsWith(`${TRACE_DESTINATION}:`) && !line.startsWith(`${TRACE_HOP}:`)),
+    ...others === "" ? [] : [sliceBytes(others, 2)],
   ]);
   return copy;
 }

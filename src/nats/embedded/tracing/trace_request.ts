@@ -47,7 +47,7 @@ function isSampled(headers: TraceRequest["headers"]): boolean {
 function headersOf(message: Message): Map<string, ByteText[]> {
   const headers = new Map<string, ByteText[]>();
   let count = 0;
-  for (const line of headerLines(message).slice(1)) {
+  for (const line of headerLines(message).drop(1)) {
     const colon = line.indexOf(":");
     const value = withoutBlanks(sliceBytes(line, colon + 1));
     if (colon <= 0 || value === "") continue;
