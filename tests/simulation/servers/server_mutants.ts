@@ -65,7 +65,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "changes the membership before it has committed an entry of its own term",
-    seed: 24,
+    seed: 28,
     changes: [{
       file: "raft/core/membership_changes.ts",
       find: 'if (!this.#leader.termCommitted) return "term not committed";',
@@ -94,7 +94,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
       replace:
         "step, time, first: Math.max(end.last, this.#recorder.channels.get(channel)?.messages.last ?? 0) + 1 });",
     }],
-    caughtBy: ["state machine safety", "stored once", "no gaps"],
+    caughtBy: ["state machine safety", "stored once", "no gaps", "dead letters"],
     favourites: ["kill", "restartAll"],
   },
   {
@@ -176,7 +176,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "does not notice that its disk has lost what it acknowledged",
-    seed: 8,
+    seed: 9,
     changes: [{
       file: "raft/core/follower.ts",
       find: "if ((commit > log.lastIndex || differs) &&",
