@@ -20,7 +20,7 @@ export const NO_REPLY = 2;
 /** Remedies for connection errors that a retry would not fix. */
 const REMEDIES = new Map<unknown, string>([
   ["BAD_URL", "write it as nats://host:4222"],
-  ["AUTHORIZATION", "give credentials with -user and -pass, or the server's file with -c"],
+  ["AUTHORIZATION", "give credentials with -user and -pass, or with -c a file whose streaming block has them"],
   ["BAD_CREDENTIALS", "check the credential files in the server's options"],
   ["CERTIFICATE", "give its CA with -tls_client_cacert, and use the host name in its certificate"],
   ["SECURE_NOT_AVAILABLE", "leave out -secure"],
