@@ -9,7 +9,8 @@
  * - The other files are chunks of the first two, loaded on demand.
  */
 import { fileURLToPath } from "node:url";
-import type { Build } from "../src/config/version.ts";
+import { ARCHIVED_COMMIT, type Build } from "../src/config/version.ts";
+import { sourceCommit } from "../src/system/source_commit.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
@@ -92,23 +93,34 @@ function asSource(name: string): string {
   return name.replace(/\.js$/, ".ts");
 }
 
-/** Returns the current commit, with a plus if there are local changes, and the current time or SOURCE_DATE_EPOCH. */
+/** Returns the commit of the sources, and the current time or SOURCE_DATE_EPOCH. */
 async function currentBuild(): Promise<Build> {
-  const git = async (...args: string[]) => {
-    const command = new Deno.Command("git", { args, cwd: root, stdin: "null", stderr: "null" });
-    try {
-      const { success, stdout } = await command.output();
-      return success ? new TextDecoder().decode(stdout).trim() : "";
-    } catch (error) {
-      if (error instanceof Deno.errors.NotFound) return "";
-      throw error;
-    }
-  };
-  const commit = await git("rev-parse", "--short=10", "HEAD");
-  const changes = await git("status", "--porcelain", "--untracked-files=no");
   const seconds = Deno.env.get("SOURCE_DATE_EPOCH");
   const date = seconds === undefined ? new Date() : new Date(Number(seconds) * 1_000);
-  return { commit: (commit || "unknown") + (changes === "" ? "" : "+"), date: date.toISOString().slice(0, 19) + "Z" };
+  const commit = await commitLabel(ARCHIVED_COMMIT, sourceCommit(), hasLocalChanges);
+  return { commit, date: date.toISOString().slice(0, 19) + "Z" };
+}
+
+/** A plus marks local changes. Only a checkout is asked for them: an archive may lie inside another repository. */
+export async function commitLabel(
+  archived: string,
+  checkedOut: string,
+  hasChanges: () => Promise<boolean>,
+): Promise<string> {
+  if (archived !== "") return archived.slice(0, 10);
+  if (checkedOut === "") return "unknown";
+  return checkedOut.slice(0, 10) + (await hasChanges() ? "+" : "");
+}
+
+async function hasLocalChanges(): Promise<boolean> {
+  const args = ["status", "--porcelain", "--untracked-files=no"];
+  try {
+    const { stdout } = await new Deno.Command("git", { args, cwd: root, stdin: "null", stderr: "null" }).output();
+    return stdout.length > 0;
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return false;
+    throw error;
+  }
 }
 
 /** Fills in the placeholders of `src/config/version.ts`. */

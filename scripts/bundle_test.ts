@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { hashSync } from "bcryptjs";
-import { makeBundles, THREADS } from "./bundle.ts";
+import { commitLabel, makeBundles, THREADS } from "./bundle.ts";
 
 Deno.test("bundle: the command, the library, their threads and drivers run without the sources", async () => {
   const folder = await Deno.makeTempDir();
@@ -39,6 +39,14 @@ Deno.test("bundle: the command, the library, their threads and drivers run witho
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
+});
+
+Deno.test("bundle: the commit is that of the archive or of the checkout", async () => {
+  const [archived, checkedOut] = ["a".repeat(40), "c".repeat(40)];
+  assert.equal(await commitLabel(archived, "", async () => true), "aaaaaaaaaa");
+  assert.equal(await commitLabel("", checkedOut, async () => false), "cccccccccc");
+  assert.equal(await commitLabel("", checkedOut, async () => true), "cccccccccc+");
+  assert.equal(await commitLabel("", "", async () => true), "unknown");
 });
 
 async function run(folder: string, args: string[]): Promise<string> {

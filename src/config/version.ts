@@ -28,12 +28,15 @@ export const RELEASE = "1.6.0";
 /** `git archive`, which also makes GitHub's source archives, substitutes the commit here. */
 const ARCHIVED = "$Format:%H$";
 
+/** Empty unless the sources come from an archive. */
+export const ARCHIVED_COMMIT: string = ARCHIVED.startsWith("$") ? "" : ARCHIVED;
+
 /**
  * Returns the output of `-version`. `recorded` returns the commit that git or npm recorded with the sources, or an empty
  * string.
  */
 export function ownVersionText(recorded: () => string, jetstream = false): string {
-  return versionText(BUILD, ARCHIVED.startsWith("$") && BUILD.commit === "" ? recorded() : ARCHIVED, jetstream);
+  return versionText(BUILD, ARCHIVED_COMMIT === "" && BUILD.commit === "" ? recorded() : ARCHIVED, jetstream);
 }
 
 /** Scripts read the words of the first line by position, so the release and its commit come after them. */
