@@ -1,5 +1,6 @@
 /** Runs earlier releases from the repository's history, and unpacks the data that they stored. */
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { nameOf, type Release } from "../../scripts/releases.ts";
 import { unpack } from "./archives.ts";
@@ -20,7 +21,8 @@ function succeeds(program: string, ...args: string[]): boolean {
 /** A shallow clone or a source archive lacks the commit, which is reported. */
 export function hasRelease(release: Release): boolean {
   if (succeeds("git", "cat-file", "-e", `${release.commit}^{commit}`)) return true;
-  reportSkip(`this clone lacks the commit ${release.commit} of ${nameOf(release)}; run git fetch --unshallow`);
+  const remedy = existsSync(`${root}.git`) ? "run git fetch --unshallow" : "use a full git clone";
+  reportSkip(`these sources lack the commit ${release.commit} of ${nameOf(release)}; ${remedy}`);
   return false;
 }
 
