@@ -29,6 +29,9 @@ import { type Record, SessionLog } from "./session_log.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Recipient } from "./subscriptions.ts";
 
+/** Follows the sequence in the progress record of a finished merge. A newer backup continues after that sequence. */
+const COMPLETE = "complete";
+
 export function isMergeDue({ machine, log }: AccountParts): boolean {
   const channel = machine.state.streams.get(RESTORED_BROKER_STREAM);
   return channel !== undefined && hasIndex(channel) && channel.stream.index.isComplete && log.isWritable;
@@ -79,8 +82,9 @@ class Merge {
     const live = machine.state.streams.get(STREAM_NAME);
     let mark = log.index.subject(this.#progress)?.last ?? 0;
     const stored = mark === 0 || live === undefined ? undefined : await readStored(this.#parts, live, mark);
-    const done = Number(new TextDecoder().decode(stored?.data));
-    if (done > last) return;
+    const [sequence, state] = new TextDecoder().decode(stored?.data).split(" ");
+    const done = Number(sequence);
+    if (state === COMPLETE && done >= last) return;
     await this.#mergeRetained();
     await this.#mergeSessions();
     const advance = (next: Sequence) => {
@@ -92,15 +96,15 @@ class Merge {
       if (fields === undefined || message === undefined || message.lifetime === 0) continue;
       const recipients = await this.#recipientsOf(body, fields.count);
       if (!this.#exists()) return;
-      advance(router.route(message, recipients, this.#progressAt(body)));
+      advance(router.route(message, recipients, this.#progressAt(String(body))));
       await this.#yield();
     }
-    if (this.#exists()) advance(log.append(...this.#progressAt(last + 1)));
+    if (this.#exists()) advance(log.append(...this.#progressAt(`${last} ${COMPLETE}`)));
     await log.settled();
   }
 
-  #progressAt(sequence: Sequence): Record {
-    return [this.#progress, new TextEncoder().encode(String(sequence))];
+  #progressAt(text: string): Record {
+    return [this.#progress, new TextEncoder().encode(text)];
   }
 
   async #mergeRetained(): Promise<void> {

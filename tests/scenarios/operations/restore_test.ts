@@ -83,6 +83,23 @@ scenario("restore merges the MQTT state of a backup with that of devices that ha
   assert.deepEqual(await early.take(2), ["state/a new", "state/b old"]);
 });
 
+scenario("a newer backup adds the messages that an older one lacked", async (fixture) => {
+  const config = "mqtt { host: 127.0.0.1, port: -1 }";
+  const [old, fresh] = [await started(fixture, config, "old"), await started(fixture, config, "fresh")];
+  const { client } = await old.device("absent");
+  await client.subscribeAsync("commands", { qos: 1 });
+  await client.endAsync();
+  const sender = (await old.device("sender")).client;
+  await fresh.device("early");
+  for (const payload of ["1", "2"]) {
+    await sender.publishAsync("commands", payload, { qos: 1 });
+    await old.admin("backup", `${fixture.folder}/${payload}`);
+    await fresh.admin("restore", `${fixture.folder}/${payload}`);
+  }
+  await (await fresh.device("sender")).client.publishAsync("commands", "3", { qos: 1 });
+  assert.deepEqual(await (await fresh.device("absent")).take(3), ["commands 1", "commands 2", "commands 3"]);
+});
+
 scenario("a merge whose stream is deleted continues at the next restore", async (fixture) => {
   const [config, total] = ["mqtt { host: 127.0.0.1, port: -1, max_queued_messages: 10000 }", 3_000];
   const old = await started(fixture, config, "old");
