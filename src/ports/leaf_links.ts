@@ -30,7 +30,23 @@ export interface LeafConnectionState {
   readonly idle: Millis;
 }
 
+/** The messages that leaf connections have dropped since the start, including connections that are closed. */
+export interface LeafDrops {
+  readonly total: number;
+  readonly last: LeafDrop | undefined;
+}
+
+export interface LeafDrop {
+  /** The peer's server name. */
+  readonly name: string;
+  /** This server's `max_pending`, or the peer's `max_payload`. */
+  readonly limit: "max_pending" | "max_payload";
+  /** Monotonic time. */
+  readonly at: Millis;
+}
+
 export interface LeafLinks {
+  readonly drops: LeafDrops;
   remotes(): readonly LeafRemoteState[];
   connections(): readonly LeafConnectionState[];
   /** Pings each connected remote. */

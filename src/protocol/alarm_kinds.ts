@@ -13,6 +13,22 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
       "Messages in local streams wait meanwhile.",
   },
   {
+    pattern: /^(node ".*?": )?the leaf connection with .* has dropped /,
+    code: "leaf_dropping",
+    remedy: "Raise that limit, or store these messages in a stream that the other side sources. " +
+      "This warning ends five minutes after the last drop.",
+  },
+  {
+    pattern: /^(node ".*?": )?the flag -restore_mode /,
+    code: "configuration",
+    remedy: 'Run "restore", and then start the server without this flag.',
+  },
+  {
+    pattern: /^node .* cannot reach node /,
+    code: "route_down",
+    remedy: "Repair the route between the two; their logs have its error. Do not stop the leader before that.",
+  },
+  {
     pattern: /left on the disk of |no space|^the disk of node .* is (almost )?full/i,
     code: "disk_low",
     remedy: 'Enlarge the disk, delete other files on it, or remove messages ("nats stream purge", "channel purge"). ' +

@@ -29,10 +29,12 @@ export const FINDING_CODES = [
   "not_serving",
   "node_silent",
   "node_behind",
+  "route_down",
   "upgrade_pending",
   "data_lost",
   "disk_low",
   "leaf_disconnected",
+  "leaf_dropping",
   "alarm",
   "configuration",
 ] as const;

@@ -170,9 +170,10 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
   const clocks = new Clocks(clock, log);
   const { nodeId } = member;
   const voters = () => votersOf(context.roster.newest.membership);
-  const time = new AgreedTime({ clock, self: nodeId, discovery: context.links.discovery, voters });
+  const { discovery } = context.links;
+  const time = new AgreedTime({ clock, self: nodeId, discovery, voters });
   const { losses } = directory.report;
-  const alarms = new Alarms({ clock, nodeId, node, replica, divergence, membershipWatch, clocks, losses });
+  const alarms = new Alarms({ clock, nodeId, node, replica, divergence, membershipWatch, clocks, discovery, losses });
   const readIndex = new ReadIndex({
     ...{ bus: context.links.control, clock, clusterId, nodeId, incarnation: member.incarnation, boot: context.boot },
     ...{ node, applier, transport, stopped, prepare: context.beforeRead },

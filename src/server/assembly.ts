@@ -158,7 +158,8 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   const health = new HealthMonitor({
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
-    leafRemotes: deps.leafRemotes,
+    leaves: deps.leaves,
+    isRestoreMode: deps.isRestoreMode,
   });
   const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, arrivals };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);

@@ -5,7 +5,7 @@
 import type { Clock } from "../ports/clock.ts";
 import type { DiskSpace } from "../ports/files.ts";
 import type { HealthProblems } from "../ports/journal.ts";
-import type { LeafRemoteState } from "../ports/leaf_links.ts";
+import type { LeafLinks, LeafRemoteState } from "../ports/leaf_links.ts";
 import { type Store, StoreFailed } from "../ports/store.ts";
 import { isLow as isLowOnRoom, roomOn } from "../protocol/disk_budget.ts";
 import { formatBytes } from "../protocol/measures.ts";
@@ -30,7 +30,8 @@ export interface HealthDependencies {
   /** Empty on a standalone server. */
   readonly nodeId: string;
   readonly places: () => readonly Place[];
-  readonly leafRemotes?: (() => readonly LeafRemoteState[]) | undefined;
+  readonly leaves?: (() => LeafLinks | undefined) | undefined;
+  readonly isRestoreMode?: boolean | undefined;
 }
 
 /** Disk space is low when it is below both this share and `ENOUGH_BYTES`, or near the headroom. */
@@ -40,6 +41,9 @@ const ENOUGH_BYTES = 1024 ** 3;
 const LACK_OF_ROOM = /^no space left on the disk of (?!node )/;
 /** How long the warning about missed messages stays. */
 const MISSED_WARNING_DURATION: Millis = 3_600_000;
+/** The same for messages that a leaf connection has dropped. */
+const DROP_WARNING_DURATION: Millis = 300_000;
+const RESTORE_MODE = "the flag -restore_mode keeps declared streams, MQTT, WebSocket and leaf connections off";
 
 interface Missed {
   readonly durable: Durable;
@@ -85,8 +89,12 @@ export class HealthMonitor {
     const low = found.filter((place) => place !== full && isLow(place)).map(lowSpaceText);
     const { problem } = this.#deps.deadLetters;
     const letters = machine.leading && problem !== "" ? [problem] : [];
-    const remotes = this.#deps.leafRemotes?.().flatMap(remoteText) ?? [];
-    const warnings = [...[...low, ...remotes].map((text) => this.#named(text)), ...this.#missedText(), ...letters];
+    const leaves = this.#deps.leaves?.();
+    const links = leaves === undefined
+      ? []
+      : [...leaves.remotes().flatMap(remoteText), ...dropText(leaves, clock.now())];
+    const own = [...low, ...links, ...this.#deps.isRestoreMode === true ? [RESTORE_MODE] : []];
+    const warnings = [...own.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
     if (cause === "") return { failure: "", warnings };
     // Followers refuse no publishes.
     if (machine.leading) return { failure: this.#named(`Publishes are refused: ${cause}`), warnings };
@@ -144,6 +152,14 @@ function subscriberText({ channel, clientId, durableName, queueName }: Durable):
 function remoteText({ name, account, error }: LeafRemoteState): string[] {
   const remote = `the leaf remote ${JSON.stringify(name)} of account ${JSON.stringify(account)}`;
   return error === undefined ? [] : [`${remote} is not connected: ${error}`];
+}
+
+function dropText({ drops: { last } }: LeafLinks, now: Millis): string[] {
+  if (last === undefined || now - last.at >= DROP_WARNING_DURATION) return [];
+  const reason = last.limit === "max_pending"
+    ? "the link is too slow, and max_pending is reached"
+    : "they exceed that server's max_payload";
+  return [`the leaf connection with ${JSON.stringify(last.name)} has dropped messages: ${reason}`];
 }
 
 function isLow({ free, size }: Place): boolean {

@@ -2,7 +2,7 @@
 import type { Clock } from "../ports/clock.ts";
 import type { DiskSpace } from "../ports/files.ts";
 import type { Journal } from "../ports/journal.ts";
-import type { LeafRemoteState } from "../ports/leaf_links.ts";
+import type { LeafLinks } from "../ports/leaf_links.ts";
 import type { Log } from "../ports/log.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Random } from "../ports/random.ts";
@@ -42,7 +42,8 @@ export interface ServerDependencies {
   readonly failover?: FailoverModule | undefined;
   /** Loads the code that executes admin commands; absent if they are disabled. */
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
-  readonly leafRemotes?: () => readonly LeafRemoteState[];
+  readonly leaves?: () => LeafLinks | undefined;
+  readonly isRestoreMode?: boolean;
   /** Called when a restore of streams has succeeded or failed. It may have deleted declared streams. */
   readonly restoreEnded?: () => void;
   /** Examines this server for the `doctor` command. */

@@ -334,6 +334,7 @@ const raisedBy: Readonly<Record<string, readonly string[]>> = {
   StreamingStoreLoss: ["nss_server_losses 1"],
   StreamingFilesNearLimit: ["nss_server_open_fds 1000", "nss_server_max_fds 1024"],
   StreamingLeafRemoteDown: ['nss_leaf_remote_connected{remote="hub:7422"} 0'],
+  StreamingLeafDropsMessages: ['nss_problem{code="leaf_dropping"} 1'],
   StreamingSourceStopped: ['nss_source_error_code{stream="ALL"} 10045'],
   StreamingSourceBehind: ['nss_source_lag_messages{stream="ALL"} 5000'],
   StreamingMqttQueueFull: ['nss_mqtt_queue_full{client_id="pump"} 1'],

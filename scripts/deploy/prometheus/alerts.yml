@@ -116,6 +116,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} is not connected to {{ $labels.remote }}: {{ range printf "nss_leaf_remote_error{instance=%q,index=%q}" $labels.instance $labels.index | query }}{{ .Labels.error }}{{ end }}'
+      - alert: StreamingLeafDropsMessages
+        expr: max by (job) (nss_problem{code="leaf_dropping"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A leaf connection drops messages: doctor names it"
       - alert: StreamingSourceStopped
         expr: nss_source_error_code > 0 or nss_source_last_contact_seconds > 60
         for: 5m
@@ -150,7 +155,7 @@ groups:
           summary: "A disk is almost full, and publishes will be refused: doctor names it"
       # Every other error and warning of `doctor` that lasts.
       - alert: StreamingProblem
-        expr: max by (job, code, about) (nss_problem{code!~"disk_low|leaf_disconnected|source_.*|queue_full|alarm|no_leader|not_serving|data_lost"}) > 0
+        expr: max by (job, code, about) (nss_problem{code!~"disk_low|leaf_.*|source_.*|queue_full|alarm|no_leader|not_serving|data_lost"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -5,13 +5,14 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { NodeId, PeerStatus } from "../core/mod.ts";
-import type { Presence } from "../members/mod.ts";
+import { type NodeId, type PeerStatus, votersOf } from "../core/mod.ts";
+import type { Discovery, Presence } from "../members/mod.ts";
 import type { RaftNode } from "../node/mod.ts";
 import type { Clocks } from "./clocks.ts";
 import type { Divergence } from "./divergence.ts";
 import type { MembershipWatch } from "./membership_watch.ts";
 import { evenVotersWarning } from "./notices.ts";
+import { Reachability } from "./reachability.ts";
 
 export interface Findings {
   readonly alarms: readonly string[];
@@ -29,6 +30,7 @@ export interface AlarmDependencies {
   readonly divergence: Divergence;
   readonly membershipWatch: MembershipWatch;
   readonly clocks: Clocks;
+  readonly discovery: Discovery;
   /** Descriptions of the data that no node has any more. */
   readonly losses: readonly string[];
 }
@@ -45,16 +47,23 @@ const ALARMS_MAX = 50;
 export class Alarms {
   readonly #deps: AlarmDependencies;
   readonly #heard = new Map<NodeId, { readonly findings: Findings; readonly at: Millis }>();
+  readonly #reachability: Reachability;
   #told = "";
   #toldAt: Millis = -Infinity;
 
   constructor(deps: AlarmDependencies) {
     this.#deps = deps;
+    this.#reachability = new Reachability(deps.clock, deps.discovery);
   }
 
   /** Records a member's report. */
   heard({ nodeId, findings }: Presence): void {
     this.#heard.set(nodeId, { findings: findingsIn(findings), at: this.#deps.clock.now() });
+    this.#reachability.heard(nodeId);
+    const { node: { raft }, nodeId: self } = this.#deps;
+    if (nodeId !== raft.leader) return;
+    const excluded = [self, nodeId, ...this.#of(nodeId).silent.map(([id]) => id)];
+    void this.#reachability.check(votersOf(raft.status().membership.membership).filter((id) => !excluded.includes(id)));
   }
 
   /** The cluster's problems as this node knows them. */
@@ -92,6 +101,7 @@ export class Alarms {
     const lost = membershipWatch.lostState;
     // The leader compares all members' clocks with its own and announces the differences.
     const skews = leader === "" || leader === nodeId ? clocks.skewsFrom(nodeId) : [];
+    const unreachable = leader === "" || leader === nodeId ? [] : this.#reachability.unreachable;
     return {
       alarms: [
         ...(leader === "" ? ["no leader"] : []),
@@ -99,6 +109,9 @@ export class Alarms {
         ...evenVotersWarning(membership.membership),
         ...divergence.different.map((id) => `the state of node ${JSON.stringify(id)} differs from the leader's`),
         ...peers.flatMap(peerAlarms),
+        ...unreachable.map((id) =>
+          `node ${JSON.stringify(nodeId)} cannot reach node ${JSON.stringify(id)}, although the leader can`
+        ),
         ...skews,
         ...(node.raft.distrustsLog
           ? [`node ${JSON.stringify(nodeId)} does not vote: its log may lack what it acknowledged`]

@@ -69,6 +69,8 @@ function remoteMetrics({ leaves }: Monitored, address: string): string {
     ["nss_leaf_remote_connected", "gauge", "1 while a leaf remote works", ({ error }) => Number(error === undefined)],
   ]) + table(remotes, ({ labels, error = "" }) => labelText({ ...labels, error }), [
     ["nss_leaf_remote_error", "gauge", "Its last error, in a label", ({ error }) => error === undefined ? error : 1],
+  ]) + table(leaves === undefined ? [] : [leaves.drops], () => labelText({ server_id: address }), [
+    ["nss_leaf_dropped_total", "counter", "Messages that leaf connections have dropped", ({ total }) => total],
   ]);
 }
 

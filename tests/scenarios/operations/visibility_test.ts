@@ -4,7 +4,7 @@ import type { Finding } from "../../../src/protocol/diagnosis.ts";
 import { firing, series, testRules } from "../../support/alert_rules.ts";
 import { MqttSite, type SiteNode, type SiteOptions, siteTest } from "../../support/mqtt_site.ts";
 import { PERSISTENT } from "../../support/mqtt_wire.ts";
-import { admin, ALL, ask, HUB, order, payloadsOf, startEdge } from "./edge_site.ts";
+import { admin, ALL, ask, edgeConfig, HUB, order, payloadsOf, startEdge } from "./edge_site.ts";
 
 /** Expects one problem with these alerts, or none. Returns the text of its finding. */
 type Expect = (node: SiteNode, code?: string, ...alerts: string[]) => Promise<string>;
@@ -62,6 +62,46 @@ conditionTest("a source whose edge host is down", { config: HUB }, async (site, 
   await site.sleep(30_000);
   await expect(hub);
 });
+
+for (
+  const [limit, hubLimit, edgeLimit] of [["max_pending", "", "max_pending: 8KB"], [
+    "max_payload",
+    "max_payload: 1KB",
+    "",
+  ]]
+) {
+  conditionTest(`a leaf connection that drops at ${limit}`, { config: `${HUB}\n${hubLimit}` }, async (site, expect) => {
+    const config = `${edgeConfig()}\nstreaming { id: shop }\nmax_payload: 8KB\n${edgeLimit}`;
+    const edge = await site.startOther("shop", config);
+    await (await site.nodes[0]!.nats()).subscribe("readings");
+    await site.sleep(1_000);
+    await expect(edge);
+    const sender = await edge.nats();
+    for (let i = 0; i < 20; i++) void sender.publish("readings", "x".repeat(4_000));
+    await site.sleep(1_000);
+    const text = await expect(edge, "leaf_dropping", "StreamingLeafDropsMessages");
+    assert.match(text, new RegExp(`${limit}[^]*^nss_leaf_dropped_total.* [1-9]`, "m"));
+    await site.sleep(300_000);
+    await expect(edge);
+  });
+}
+
+siteTest(
+  "doctor reports a lost route between two followers, but not for a stopped node",
+  { nodes: 3 },
+  async (site) => {
+    const codes = async () => (await admin(site.leader!, "doctor.info")).findings.map(({ code }: Finding) => code);
+    await site.until(async () => (await codes()).length === 0);
+    const [one, other] = site.followers as [SiteNode, SiteNode];
+    site.cut.add(`${one.name}>${other.name}`).add(`${other.name}>${one.name}`);
+    await site.sleep(25_000);
+    assert.deepEqual(await codes(), ["route_down", "route_down"]);
+    site.cut.clear();
+    await site.until(async () => (await codes()).length === 0);
+    other.kill();
+    for (let i = 0; i < 12; i++) assert.deepEqual(await codes(), ["node_silent"]);
+  },
+);
 
 for (const limit of ["max_queued_messages: 3", "max_queued_bytes: 3500"]) {
   conditionTest(`an MQTT queue at ${limit}`, { mqtt: limit }, async (site, expect) => {

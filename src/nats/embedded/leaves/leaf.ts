@@ -1,6 +1,7 @@
 /** A connection between a hub and a leaf node, on either side: the exchange of interest and messages. */
 import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
+import type { LeafDrop } from "../../../ports/leaf_links.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, PING, PONG, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
@@ -51,6 +52,8 @@ export interface LeafRegistry {
   markOf(account: Account): ByteText;
   /** Called when the connection has joined its account. */
   joined(leaf: Leaf): void;
+  /** Called for each message that exceeds a limit on its way to the peer. */
+  dropped(leaf: Leaf, limit: LeafDrop["limit"]): void;
   /** Called once, whether it had joined or not. */
   closed(leaf: Leaf, reason: string): void;
 }
@@ -246,6 +249,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
         `${this} - A message of ${message.size} bytes on ${readable(quoted(message.subjectText))} is left out: ` +
         `${JSON.stringify(this.remoteName)} takes ${maxPayload} at most`
       );
+      this.board.dropped(this, "max_payload");
       return false;
     }
     const { maxPending } = this.server.limits;
@@ -271,6 +275,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
       this.server.log.warn(`${this} - ${this.#leftOut} messages were left out, as the line was too slow`);
       this.#leftOut = 0;
     }
+    if (isFull) this.board.dropped(this, "max_pending");
     return !isFull;
   }
 

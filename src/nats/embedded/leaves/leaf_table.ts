@@ -57,6 +57,7 @@ export interface LeafTable extends LeafLinks {
 
 /** A server that is neither a hub nor a leaf. */
 export const noLeaves: LeafTable = {
+  drops: { total: 0, last: undefined },
   list: () => [],
   remotes: () => [],
   connections: () => [],

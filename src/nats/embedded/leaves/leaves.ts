@@ -2,7 +2,7 @@
 import { utf8 } from "../../wire/frames.ts";
 import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Cancel } from "../../../ports/clock.ts";
-import type { LeafConnectionState, LeafRemoteState } from "../../../ports/leaf_links.ts";
+import type { LeafConnectionState, LeafDrop, LeafDrops, LeafRemoteState } from "../../../ports/leaf_links.ts";
 import type { Address, Connection, Listener } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Account } from "../delivery/mod.ts";
@@ -34,6 +34,7 @@ export function checkLeafNodes({ remotes = [] }: LeafNodeOptions): void {
 
 export class Leaves implements LeafTable, LeafRegistry {
   readonly past = { inMessages: 0, outMessages: 0, inBytes: 0, outBytes: 0 };
+  drops: LeafDrops = { total: 0, last: undefined };
   #options: LeafNodeOptions;
   readonly #host: LeafHost;
   readonly #deps: LeavesDependencies;
@@ -202,6 +203,10 @@ export class Leaves implements LeafTable, LeafRegistry {
     this.#leaves.add(leaf);
     this.#host.routeAdded();
     this.#host.leafJoined(leaf);
+  }
+
+  dropped({ remoteName: name }: Leaf, limit: LeafDrop["limit"]): void {
+    this.drops = { total: this.drops.total + 1, last: { name, limit, at: this.#host.clock.now() } };
   }
 
   closed(leaf: Leaf, reason: string): void {
