@@ -77,7 +77,7 @@ export interface ReportedSubscription {
 }
 
 /** What the leader has just done for a subscription; see {@link DeliveryFact}. */
-export type DeliveryNews = Pick<DeliveryFact, "sent" | "acknowledged" | "redeliveries" | "delivered">;
+export type DeliveryNews = Pick<DeliveryFact, "sent" | "acknowledged" | "redeliveries" | "undeliverable" | "delivered">;
 
 /**
  * An operation was not committed, or its outcome is unknown. `message` is the text for the client.

@@ -149,6 +149,7 @@ const FactBody = message({
   lastSent: uint64(7),
   redeliveries: packed(8),
   delivered: uint64(9),
+  undeliverable: packed(10),
 });
 const FactsBody = message({ facts: repeated(1, FactBody) });
 
@@ -258,10 +259,11 @@ function kindByte(operation: Operation): number {
 /** Encodes delivery facts in order. */
 export function encodeFacts(facts: readonly DeliveryFact[]): Uint8Array {
   return FactsBody.encode({
-    facts: facts.map(({ complete, redeliveries = [], delivered = 0, ...fact }) => ({
+    facts: facts.map(({ complete, redeliveries = [], undeliverable = [], delivered = 0, ...fact }) => ({
       ...fact,
       delivered,
       redeliveries: [...redeliveries],
+      undeliverable: [...undeliverable],
       sent: [...fact.sent],
       acknowledged: [...fact.acknowledged],
       isComplete: complete !== undefined,
@@ -272,10 +274,13 @@ export function encodeFacts(facts: readonly DeliveryFact[]): Uint8Array {
 
 /** Throws Malformed. */
 export function decodeFacts(encoded: Uint8Array): DeliveryFact[] {
-  return FactsBody.decode(encoded).facts.map(({ isComplete, lastSent, redeliveries, delivered, ...fact }) => ({
+  return FactsBody.decode(encoded).facts.map((
+    { isComplete, lastSent, redeliveries, undeliverable, delivered, ...fact },
+  ) => ({
     ...fact,
     ...(isComplete ? { complete: { lastSent } } : {}),
     ...(redeliveries.length === 0 ? {} : { redeliveries }),
+    ...(undeliverable.length === 0 ? {} : { undeliverable }),
     ...(delivered === 0 ? {} : { delivered }),
   }));
 }

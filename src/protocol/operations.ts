@@ -364,6 +364,11 @@ export interface DeliveryFact {
   readonly complete?: { readonly lastSent: Sequence };
   /** For a consumer's group: the redelivery counts, as pairs of sequence and count. */
   readonly redeliveries?: readonly number[];
+  /**
+   * For a consumer: pairs of a sequence and 1 if the message has reached `max_deliver`, or 0 if it no longer counts as
+   * such. A node of an earlier release skips this field.
+   */
+  readonly undeliverable?: readonly number[];
   /** For a consumer: its last delivery sequence. */
   readonly delivered?: number;
 }

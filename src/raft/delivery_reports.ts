@@ -25,6 +25,8 @@ interface Change {
   isAhead: boolean;
   /** The redelivery counts of a consumer's group. */
   redeliveries: Map<Sequence, number> | undefined;
+  /** See {@link DeliveryFact.undeliverable}. Later pairs override earlier ones. */
+  undeliverable: number[] | undefined;
   /** A consumer's last delivery number, or 0. */
   delivered: number;
 }
@@ -52,14 +54,15 @@ export class DeliveryReports {
   }
 
   add(subscription: ReportedSubscription, news: DeliveryNews): void {
-    const { sent, acknowledged, redeliveries = [], delivered = 0 } = news;
+    const { sent, acknowledged, redeliveries = [], undeliverable, delivered = 0 } = news;
     const change = this.#changeOf(subscription);
     for (const sequence of sent) change.sent.push(sequence);
     for (const sequence of acknowledged) if (sequence <= change.known) change.done.push(sequence);
     if (redeliveries.length > 0) change.redeliveries ??= new Map();
     for (let i = 0; i < redeliveries.length; i += 2) change.redeliveries!.set(redeliveries[i]!, redeliveries[i + 1]!);
+    if (undeliverable !== undefined) (change.undeliverable ??= []).push(...undeliverable);
     if (delivered > 0) change.delivered = delivered;
-    this.#awaitReport(sent.length + acknowledged.length + redeliveries.length);
+    this.#awaitReport(sent.length + acknowledged.length + redeliveries.length + (undeliverable?.length ?? 0));
   }
 
   #awaitReport(count: number): void {
@@ -137,7 +140,15 @@ export class DeliveryReports {
     let change = this.#changes.get(subscription);
     if (change === undefined) {
       const known = this.#known.get(subscription.group ?? subscription) ?? Infinity;
-      change = { known, sent: [], done: [], isAhead: false, redeliveries: undefined, delivered: 0 };
+      change = {
+        known,
+        sent: [],
+        done: [],
+        isAhead: false,
+        redeliveries: undefined,
+        undeliverable: undefined,
+        delivered: 0,
+      };
       this.#changes.set(subscription, change);
     }
     return change;
@@ -147,19 +158,20 @@ export class DeliveryReports {
 /** Appends the facts that describe the subscription's change. */
 function tell(subscription: ReportedSubscription, change: Change, facts: DeliveryFact[]): void {
   const { channel: { name: channel, incarnation }, id: subscriptionId, pending, group } = subscription;
-  const { sent, done, isAhead, redeliveries, delivered } = change;
+  const { sent, done, isAhead, redeliveries, undeliverable, delivered } = change;
   const about = { channel, incarnation, subscriptionId };
   // Deliveries are reported separately from acks, because a queue group's follower searches the acks for each delivery.
   if (sent.length > 0) facts.push({ ...about, sent, acknowledged: [] });
   // The newest delivery advances the position even if it is already acknowledged.
   const { lastSent } = subscription;
   const newest = isAhead && !pending.has(lastSent) && lastSent === (group ?? subscription).lastSent ? [lastSent] : [];
-  if (newest.length + done.length + (redeliveries?.size ?? 0) + delivered === 0) return;
+  if (newest.length + done.length + (redeliveries?.size ?? 0) + delivered === 0 && undeliverable === undefined) return;
   facts.push({
     ...about,
     sent: newest,
     acknowledged: ascending([...done, ...newest]),
     ...(redeliveries === undefined ? {} : { redeliveries: [...redeliveries].flat() }),
+    ...(undeliverable === undefined ? {} : { undeliverable }),
     ...(delivered === 0 ? {} : { delivered }),
   });
 }

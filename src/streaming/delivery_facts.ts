@@ -47,9 +47,18 @@ function learnOfConsumer(sub: Subscription, fact: DeliveryFact, now: Millis): vo
     if (pending.has(sequence)) pending.set(sequence, now + waitOfLatest(sub, sequence));
   };
   learnOf(sub, fact);
+  if (sub.consumer !== undefined) learnUndeliverable(sub.consumer.dispatch.undeliverable, fact);
   if (fact.complete !== undefined) return pending.forEach((deadline, sequence) => deadline > 0 || start(sequence));
   fact.sent.forEach(start);
   fact.redeliveries?.forEach((sequence, i) => i % 2 === 0 && start(sequence));
+}
+
+function learnUndeliverable(known: Set<Sequence>, { complete, undeliverable = [] }: DeliveryFact): void {
+  if (complete !== undefined && known.size > 0) known.clear();
+  for (let i = 0; i < undeliverable.length; i += 2) {
+    if (undeliverable[i + 1] === 0) known.delete(undeliverable[i]!);
+    else known.add(undeliverable[i]!);
+  }
 }
 
 function learnOf(subscription: Subscription, fact: DeliveryFact): void {
@@ -122,7 +131,8 @@ export function* statement(state: State): Generator<DeliveryFact[], void, void> 
         complete: { lastSent: subscription.group?.lastSent ?? subscription.lastSent },
         ...repeatedBy(subscription),
       });
-      if (!budget.spend(1 + subscription.pending.size)) continue;
+      const undeliverable = subscription.consumer?.dispatch.undeliverable.size ?? 0;
+      if (!budget.spend(1 + subscription.pending.size + undeliverable)) continue;
       yield facts;
       facts = [];
     }
@@ -131,10 +141,14 @@ export function* statement(state: State): Generator<DeliveryFact[], void, void> 
 }
 
 /** Returns the replicated redelivery counts. A consumer's subscription reports them for its whole group. */
-function repeatedBy(subscription: Subscription): Pick<DeliveryFact, "redeliveries" | "delivered"> {
+function repeatedBy(subscription: Subscription): Pick<DeliveryFact, "redeliveries" | "delivered" | "undeliverable"> {
   const { consumer, group } = subscription;
   if (consumer !== undefined) {
-    return { redeliveries: [...consumer.group.redeliveries].flat(), delivered: consumer.delivered };
+    const counts = { redeliveries: [...consumer.group.redeliveries].flat(), delivered: consumer.delivered };
+    const { undeliverable } = consumer.dispatch;
+    return undeliverable.size === 0
+      ? counts
+      : { ...counts, undeliverable: [...undeliverable].flatMap((each) => [each, 1]) };
   }
   const redeliveries = group?.consumer === undefined ? repeatsOfPending(subscription) : [];
   return redeliveries.length === 0 ? {} : { redeliveries };

@@ -21,6 +21,7 @@ import {
   pendingInOrder,
   type QueueGroup,
   setDeadline,
+  setUndeliverable,
   storedDeadlines,
   type Subscription,
   waitOfLatest,
@@ -124,12 +125,22 @@ function* resumeChannel(promotion: Promotion, channel: Channel): Steps {
   for (const consumer of channel.consumers.values()) {
     if (consumer.sub.pending.size > 0) yield* resumeAckWaits(promotion, consumer);
     if (resumeUnfinished(context, consumer)) yield* numberPending(consumer, budget);
+    if (consumer.dispatch.undeliverable.size > 0) yield* checkUndeliverable(promotion, consumer);
     if (consumer.sub.channel.stream.contents.knowsSequences) consumer.storedAckState = undefined;
     resumeKeyOrder(context, consumer);
     expire(context, consumer.sub, now);
     if (budget.spend(1 + consumer.sub.pending.size)) yield;
   }
   if (budget.spend()) yield;
+}
+
+/** A message will be delivered again if the record of its release or of the cursor was lost. */
+function* checkUndeliverable({ context, budget }: Promotion, consumer: Consumer): Steps {
+  const { dispatch, group, sub } = consumer;
+  for (const sequence of dispatch.undeliverable) {
+    if (sub.pending.has(sequence) || sequence > group.lastSent) setUndeliverable(context, consumer, sequence, false);
+    if (budget.spend()) yield;
+  }
 }
 
 /** Returns when a message was stored, in monotonic time; `undefined` if it was removed. */

@@ -100,5 +100,6 @@ Deno.test("a reset in place covers every leader-only field", () => {
   spoil(dispatch);
   dispatch.deadlines.add(1, 5);
   dispatch.reset();
+  assert.ok(dispatch.undeliverable.delete(1), "followers keep these too");
   assert.deepEqual([dispatch, dispatch.deadlines.size], [new DispatchState(pending), 0]);
 });

@@ -9,6 +9,7 @@ import {
   type State,
   storeConsumer,
   type StreamChannel,
+  undeliverableKey,
 } from "./core/mod.ts";
 import { encodeStreamRecord, recordAllDeleted, recordOrigins } from "./streams/mod.ts";
 import { storeAllAcks } from "./retention/mod.ts";
@@ -26,6 +27,9 @@ export function standaloneRecords(state: State, channel: StreamChannel): Map<str
     storeConsumer(context, consumer);
     for (const [sequence, count] of consumer.group.redeliveries) {
       records.set(redeliveriesKey(consumer.sub, sequence), String(count));
+    }
+    for (const sequence of consumer.dispatch.undeliverable) {
+      records.set(undeliverableKey(consumer.group, sequence), "1");
     }
   }
   recordOrigins(context, channel, origins.keys());

@@ -45,6 +45,7 @@ import {
   registerStream,
   selectionOf,
   setDeadline,
+  setUndeliverable,
   type State,
   storeConsumer,
   storeDelivered,
@@ -290,7 +291,9 @@ function restoreDispatch(context: Context, consumer: Consumer, record: ConsumerR
   if (pending.size > 0) dispatch.ackState = "changed";
   dispatch.purgedUpTo = Math.min(record.purgedUpTo ?? 0, channel.last);
   for (const sequence of record.undeliverable ?? []) {
-    if (channel.stream?.contents.has(sequence) && !pending.has(sequence)) dispatch.undeliverable.add(sequence);
+    if (channel.stream?.contents.has(sequence) && !pending.has(sequence)) {
+      setUndeliverable(context, consumer, sequence, true);
+    }
   }
   // The selection was created without the pending messages, some of which an earlier filter may have matched.
   dropSelection(consumer);

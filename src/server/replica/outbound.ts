@@ -208,6 +208,9 @@ export class Outbound {
       case "advance":
         this.#recorder.advance(effect.channel, effect.next);
         return true;
+      case "undeliverable":
+        this.#reportUndeliverable(effect);
+        return true;
       case "repeated":
         this.#recordRepeated(effect);
         return true;
@@ -233,6 +236,11 @@ export class Outbound {
       const reason = messageOf(error);
       this.#log.error(`The stream in channel "${effect.channel}" cannot be served: ${reason}. Update or delete it`);
     }
+  }
+
+  #reportUndeliverable({ subscription, sequence, isSet }: Extract<Effect, { kind: "undeliverable" }>): void {
+    if (!this.#leading) return;
+    this.#journal.report(subscription, { sent: NONE, acknowledged: NONE, undeliverable: [sequence, Number(isSet)] });
   }
 
   #recordRepeated({ subscription, counts }: Extract<Effect, { kind: "repeated" }>): void {

@@ -18,6 +18,7 @@ import {
   keepDelivered,
   pinAckFloor,
   type Rollup,
+  setUndeliverable,
   type StreamChannel,
 } from "../core/mod.ts";
 import { forgetRedeliveries, release, storeRecord } from "../stan/mod.ts";
@@ -90,9 +91,8 @@ function* skipPurged(context: Context, channel: StreamChannel, filter: string): 
     const next = isCovered ? firstOfFilter ??= contents.firstOf(filter, 0) || channel.last + 1 : channel.expiredBefore;
     reportPurged(consumer, next);
     // Unlike other removals of messages that have reached `max_deliver`, this one does not count as an ack.
-    const { undeliverable } = consumer.dispatch;
-    for (const sequence of undeliverable.keys()) {
-      if (!contents.has(sequence) && sequence < next) undeliverable.delete(sequence);
+    for (const sequence of consumer.dispatch.undeliverable) {
+      if (!contents.has(sequence) && sequence < next) setUndeliverable(context, consumer, sequence, false);
     }
     if (next - 1 <= group.lastSent) continue;
     group.lastSent = sub.lastSent = next - 1;
@@ -147,7 +147,7 @@ export function* releaseAllRemoved(context: Context, consumer: Consumer, budget 
 
 function evict(context: Context, consumer: Consumer, sequence: Sequence): void {
   if (!context.leading || awaitsKeys(consumer)) return;
-  if (consumer.dispatch.undeliverable.delete(sequence)) context.emit({ kind: "removed undeliverable", consumer });
+  if (setUndeliverable(context, consumer, sequence, false)) context.emit({ kind: "removed undeliverable", consumer });
   if (consumer.dispatch.keys?.unsent.has(sequence) === true) return void releaseMessage(context, consumer, sequence);
   const number = consumer.numbers.get(sequence) ?? 0;
   const deliveries = (consumer.group.redeliveries.get(sequence) ?? 0) + 1;

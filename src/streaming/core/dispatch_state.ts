@@ -21,7 +21,8 @@ export class DispatchState {
   keys: KeyOrder | undefined;
   /**
    * The messages that reached `max_deliver`, are not acknowledged and are still in the stream. They count in
-   * `num_redelivered`. Invariant: none of them is pending.
+   * `num_redelivered`. Followers learn them from reports, so they outlive a leader. Invariant on a leader: none of them is
+   * pending.
    */
   readonly undeliverable = new Set<Sequence>();
   /** A purge or a rollup has left no message for the consumer up to here. Its info reports no lower position. */
@@ -41,7 +42,7 @@ export class DispatchState {
     this.deadlines = new DeadlineHeap(pending);
   }
 
-  /** Returns to the initial state. It allocates nothing for an idle consumer. */
+  /** Forgets what only a leader knows. It allocates nothing for an idle consumer. */
   reset(): void {
     this.demand =
       this.quota =
@@ -53,6 +54,5 @@ export class DispatchState {
     this.ackState = "stored";
     this.deadlines.clear();
     if (this.redeliveryQueue.size > 0) this.redeliveryQueue.clear();
-    if (this.undeliverable.size > 0) this.undeliverable.clear();
   }
 }

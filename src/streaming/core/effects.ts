@@ -30,6 +30,13 @@ export type Effect =
   /** Store and report redelivery counts, as pairs of sequence and count. A count of 0 deletes the entry. */
   | { readonly kind: "repeated"; readonly subscription: Subscription; readonly counts: readonly number[] }
   // Leader effects.
+  /** Report that a message has joined or left the undeliverable messages of a consumer. */
+  | {
+    readonly kind: "undeliverable";
+    readonly subscription: Subscription;
+    readonly sequence: Sequence;
+    readonly isSet: boolean;
+  }
   /**
    * Subscribe to acks on `subscription.ackInbox`. NATS must know this subscription before the client gets its reply.
    */

@@ -31,9 +31,12 @@ export {
   deliveredKey,
   forgetCounts,
   keepDelivered,
+  recoverUndeliverable,
   redeliveriesKey,
+  setUndeliverable,
   storeConsumer,
   storeDelivered,
+  undeliverableKey,
 } from "./consumer_records.ts";
 export { Context, DELIVERY_BATCH, type MachineSettings, type StreamChange } from "./context.ts";
 export {

@@ -23,6 +23,7 @@ import {
   readScheduleRecords,
   recordOf,
   recordRedeliveries,
+  recoverUndeliverable,
   redeliveriesKey,
   type State,
   type Stream,
@@ -108,6 +109,7 @@ function recoverChannel(work: Work, stored: StoredChannel): void {
   }
   restoreAcks(channel, metadata);
   recoverRedeliveries(channel, metadata);
+  recoverUndeliverable(channel, metadata);
 }
 
 function recoverStream(state: State, channel: Channel, metadata: ReadonlyMap<string, string>): void {

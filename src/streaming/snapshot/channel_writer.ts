@@ -90,16 +90,19 @@ function groupSnapshot({ group: { name }, lastSent, formerIds, consumer }: Group
 }
 
 /** An update replaces a consumer's configuration, so the reference suffices. */
-function copyConsumer({ name, config, created, sub, group, lastOnlyUpTo, delivered, committedAcks: acks }: Consumer) {
+function copyConsumer(consumer: Consumer) {
+  const { name, config, created, sub, group, lastOnlyUpTo, delivered, committedAcks: acks } = consumer;
+  const undeliverable = [...consumer.dispatch.undeliverable];
   const redeliveries = group.redeliveries.size === 0 ? undefined : [...group.redeliveries];
   const committedAcks = acks === undefined
     ? []
     : [{ upTo: acks.upTo, unacknowledged: runsOfSet(acks.unacknowledged), exhausted: runsOfSet(acks.exhausted) }];
-  return { name, config, created, sub: sub.id, delivered, redeliveries, lastOnlyUpTo, committedAcks };
+  return { name, config, created, sub: sub.id, delivered, redeliveries, lastOnlyUpTo, committedAcks, undeliverable };
 }
 
 function consumerSnapshot(copy: ReturnType<typeof copyConsumer>): ConsumerSnapshot {
   const redeliveries = copy.redeliveries?.sort(([a], [b]) => a - b).flat() ?? [];
+  copy.undeliverable.sort((a, b) => a - b);
   return { ...copy, config: JSON.stringify(copy.config), redeliveries };
 }
 

@@ -78,6 +78,8 @@ const ConsumerSnapshot = message({
   lastOnlyUpTo: uint64(7),
   /** One at most. */
   committedAcks: repeated(8, AcksSnapshot),
+  /** The messages that reached `max_deliver`, ascending. */
+  undeliverable: packed(9),
 });
 export type ConsumerSnapshot = Message<typeof ConsumerSnapshot>;
 

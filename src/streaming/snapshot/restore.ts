@@ -94,6 +94,7 @@ function restoredConsumer(channel: Channel, group: QueueGroup, from: ConsumerSna
   const sub = channel.subscriptions.get(from.sub);
   if (sub === undefined) return;
   const consumer = attachConsumer(channel, group, sub, { ...from, config: JSON.parse(from.config) });
+  for (const sequence of from.undeliverable) consumer.dispatch.undeliverable.add(sequence);
   selectInAdvance(consumer);
   for (const { upTo, unacknowledged, exhausted } of from.committedAcks) {
     const acks = consumer.committedAcks = new CommittedAcks(upTo);

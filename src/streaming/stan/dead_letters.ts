@@ -18,6 +18,7 @@ import {
   reserve,
   selectionOf,
   setDeadline,
+  setUndeliverable,
   type Subscription,
 } from "../core/mod.ts";
 import { forgetRedeliveries, proposesAcks, release } from "./pending.ts";
@@ -86,7 +87,9 @@ function emitExhausted(context: Context, owner: Subscription, sequence: Sequence
   const consumer = owner.group?.consumer;
   if (consumer === undefined) return;
   const { undeliverable } = consumer.dispatch;
-  if (!hasOwnDeadLetters(owner) && undeliverable.size < UNDELIVERABLE_MAX) undeliverable.add(sequence);
+  if (!hasOwnDeadLetters(owner) && undeliverable.size < UNDELIVERABLE_MAX) {
+    setUndeliverable(context, consumer, sequence, true);
+  }
   context.emit({ kind: "exhausted", consumer, sequence, deliveries: deliveriesOf(owner, sequence) });
 }
 

@@ -20,6 +20,7 @@ import {
   keepDelivered,
   type QueueGroup,
   recordDeadline,
+  setUndeliverable,
   type Subscription,
 } from "../core/mod.ts";
 import { askIfCapacity, forgetRedeliveries, proposeAck, release } from "./pending.ts";
@@ -180,7 +181,7 @@ export function acknowledge(context: Context, subscription: Subscription, sequen
   subscription.retryAfter = FIRST_RETRY;
   const { consumer } = subscription;
   if (consumer !== undefined && consumer.dispatch.undeliverable.size > 0) {
-    consumer.dispatch.undeliverable.delete(sequence);
+    setUndeliverable(context, consumer, sequence, false);
   }
   if (holder === undefined) {
     // A late ack still completes a message that retention has kept after `max_deliver`.

@@ -54,7 +54,7 @@ for (const [where, start] of [["standalone", standalone], ["cluster", threeNodes
     const { state } = await client.api("STREAM.INFO.jobs", { deleted_details: true });
     assert.deepEqual([state.messages, state.first_seq, state.deleted], [3, 1, [2]]);
     const { delivered, num_ack_pending, num_redelivered, num_pending } = await client.api("CONSUMER.INFO.jobs.w");
-    assert.deepEqual([delivered.consumer_seq, num_ack_pending, num_redelivered, num_pending], [5, 1, 1, 1]);
+    assert.deepEqual([delivered.consumer_seq, num_ack_pending, num_redelivered, num_pending], [5, 1, 2, 1]);
     assert.match(await next(), /\.jobs\.w\.1\.4\.6\./);
     assert.equal(await client.countIn("copy"), 3);
   });

@@ -137,6 +137,8 @@ virtualTest("a message is redelivered, exhausted, and kept", started({ retention
     /^warning exhausted consumer "w" .*max_deliver \(2\) ended the deliveries of message 1 /,
   );
   await servers.restart();
+  await assertFindings(servers, /^warning exhausted consumer "w" /);
+  await consumer.api("DELETE");
   await assertFindings(servers, /^warning exhausted stream "S": .* such as message 1\.$/);
   await servers.client.api("STREAM.MSG.DELETE.S", { seq: 1 });
   await assertFindings(servers);

@@ -1,7 +1,7 @@
 /** What retention and consumer info do with messages that reach `max_deliver`. */
 import assert from "node:assert/strict";
 import { publishTo, TestConsumer } from "./test_consumer.ts";
-import { standalone, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
+import { standalone, threeNodes, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
 
 /** Creates an interest stream with one message, which each of the consumers has received once. */
 async function delivered(servers: VirtualJetStream, names: readonly string[], config: object = {}) {
@@ -77,30 +77,54 @@ virtualTest(
 );
 
 for (const subjects of [["s.*"], ["s.x"]]) {
-  virtualTest(
-    `num_redelivered counts an exhausted message on ${subjects} until it is gone`,
-    standalone,
-    async (servers) => {
-      const { client } = servers;
-      await client.createStream({ name: "S", subjects, max_msgs: 4 });
-      const consumer = await TestConsumer.create(servers, "S", "a", { max_deliver: 2 });
-      await publishTo(servers, "s.x", "s.x", "s.x", "s.x");
-      for (const each of await consumer.fetch()) await consumer.ack(each, "-NAK");
-      const last = await consumer.fetch();
-      for (const each of last) await consumer.ack(each, "-NAK");
-      const counts = async () => {
-        const { num_redelivered, num_ack_pending } = await consumer.api("INFO");
-        return [num_redelivered, num_ack_pending];
-      };
-      assert.deepEqual(await counts(), [4, 0]);
-      await publishTo(servers, "s.x");
-      assert.deepEqual(await counts(), [3, 0], "evicted");
-      await client.api("STREAM.MSG.DELETE.S", { seq: 3 });
-      assert.deepEqual(await counts(), [2, 0], "deleted");
-      await consumer.ack(last[3]);
-      assert.deepEqual(await counts(), [1, 0], "acknowledged late");
-      await client.api("STREAM.PURGE.S");
-      assert.deepEqual(await counts(), [0, 0], "purged");
-    },
-  );
+  for (const start of [standalone, threeNodes]) {
+    virtualTest(
+      `num_redelivered counts an exhausted message on ${subjects} until it is gone: ${start.name}`,
+      start,
+      async (servers) => {
+        const { client } = servers;
+        await client.createStream({ name: "S", subjects, max_msgs: 4 });
+        const consumer = await TestConsumer.create(servers, "S", "a", { max_deliver: 2 });
+        await publishTo(servers, "s.x", "s.x", "s.x", "s.x");
+        for (const each of await consumer.fetch()) await consumer.ack(each, "-NAK");
+        const last = await consumer.fetch();
+        for (const each of last) await consumer.ack(each, "-NAK");
+        const read = async () => {
+          const { num_redelivered, num_ack_pending } = await consumer.api("INFO");
+          return [num_redelivered, num_ack_pending];
+        };
+        const counts = async () => {
+          const before = await read();
+          if (start === threeNodes) await client.api("STREAM.LEADER.STEPDOWN.S");
+          await servers.clock.advance(2_000);
+          assert.deepEqual(await read(), before, "after a leader change");
+          await servers.restart();
+          assert.deepEqual(await read(), before, "after a restart");
+          return before;
+        };
+        assert.deepEqual(await counts(), [4, 0]);
+        await publishTo(servers, "s.x");
+        assert.deepEqual(await counts(), [3, 0], "evicted");
+        await client.api("STREAM.MSG.DELETE.S", { seq: 3 });
+        assert.deepEqual(await counts(), [2, 0], "deleted");
+        await consumer.ack(last[3]);
+        assert.deepEqual(await counts(), [1, 0], "acknowledged late");
+        await client.api("STREAM.PURGE.S");
+        assert.deepEqual(await counts(), [0, 0], "purged");
+      },
+    );
+  }
 }
+
+virtualTest("a new consumer does not inherit the exhausted messages of its namesake", standalone, async (servers) => {
+  await servers.client.createStream({ name: "S", subjects: ["s.*"] });
+  await publishTo(servers, "s.x");
+  const first = await TestConsumer.create(servers, "S", "a", { max_deliver: 2 });
+  for (let i = 0; i < 2; i++) await first.ack((await first.fetch())[0], "-NAK");
+  assert.equal((await first.api("INFO")).num_redelivered, 1);
+  await first.api("DELETE");
+  const second = await TestConsumer.create(servers, "S", "a", { max_deliver: 2, ack_policy: "none" });
+  await second.fetch();
+  await servers.restart();
+  assert.equal((await second.api("INFO")).num_redelivered, 0);
+});
