@@ -79,21 +79,31 @@ export function isExhausted({ bytes, margin }: Room): boolean {
   return bytes + margin <= 0;
 }
 
+/** What a publish has in addition if it deletes a key or an object on a full disk. Not replicated. */
+export interface Deletion {
+  readonly usesHeadroom: true;
+  /** It adds at least as much as it removes, so it gets only a quarter of the headroom. */
+  readonly freesNothing: boolean;
+}
+
 /** The space that operations ask for. */
 export interface Demand {
   readonly bytes: number;
   /** See {@link Publish.usesHeadroom}. */
   readonly usesHeadroom: boolean;
+  /** See {@link Deletion.freesNothing}. */
+  readonly freesNothing?: boolean;
 }
 
-export function fits(room: Room, { bytes, usesHeadroom }: Demand): boolean {
+export function fits(room: Room, { bytes, usesHeadroom, freesNothing }: Demand): boolean {
+  if (usesHeadroom && freesNothing === true) return bytes <= room.bytes + room.margin / 2;
   return usesHeadroom ? bytes <= SMALL_WRITE || bytes <= room.bytes + room.margin : bytes <= room.bytes;
 }
 
 /** Returns what the operations add to a store, or `undefined` if they add no channel and no message. */
 export function demandOf(operations: readonly Operation[]): Demand | undefined {
   let bytes = 0;
-  let usesHeadroom = true;
+  let usesHeadroom = true, freesNothing = false;
   for (const operation of operations) {
     if (operation.kind === "publish") bytes += packedBytes(operation) + operation.messages.count * MESSAGE_OVERHEAD;
     // The records are not counted, and the smallest are about as long as their overhead.
@@ -101,8 +111,9 @@ export function demandOf(operations: readonly Operation[]): Demand | undefined {
     else if (operation.kind === "create channel") bytes += CHANNEL_BYTES;
     else continue;
     usesHeadroom &&= operation.kind === "publish" && operation.usesHeadroom === true;
+    freesNothing ||= "freesNothing" in operation && operation.freesNothing === true;
   }
-  return bytes === 0 ? undefined : { bytes, usesHeadroom };
+  return bytes === 0 ? undefined : { bytes, usesHeadroom, freesNothing };
 }
 
 export function packedBytes({ messages: { count, bounds } }: Publish): number {

@@ -84,12 +84,13 @@ export class LowSpace {
   }
 
   /** Returns why this leader cannot propose that much, or `undefined`. It may hand over to a node that can. */
-  refusalOf({ bytes, usesHeadroom }: Demand): StoreFailed | undefined {
+  refusalOf(asked: Demand): StoreFailed | undefined {
+    const { bytes, usesHeadroom } = asked;
     const { raft, directory, handOver } = this.#deps;
     if (raft.role !== "leader" || (this.#ledger?.term === raft.term && COPIES * bytes < this.#certain)) {
       return undefined;
     }
-    const demand = { bytes: COPIES * bytes, usesHeadroom };
+    const demand = { ...asked, bytes: COPIES * bytes };
     this.#measure();
     const [room, peers] = [this.#roomLeft(this.#report), this.#peers()];
     const lack = usesHeadroom ? undefined : this.#lack;

@@ -220,6 +220,23 @@ export class Publisher {
     return true;
   }
 
+  /**
+   * As {@link handlePlain}, for a deletion. A batch is refused as a whole, so on an almost full disk the deletion gets its
+   * own, which may use the headroom.
+   */
+  handleDeletion(channel: string, subject: Uint8Array, message: Inbound, freesNothing: boolean): boolean {
+    const bytes = this.#queue.size + 2 * BATCH_BYTES + this.#bus.maxPayload;
+    const hasSpace = this.#recorder.policy.refusalToGrow(channel, bytes) === undefined &&
+      this.#journal.hasSpaceFor?.(bytes) !== false;
+    if (hasSpace) return this.handlePlain(channel, subject, message, true);
+    this.flush();
+    if (this.#waitingBytes > this.#allowance.most) return false;
+    this.#queue.batchFor(channel, false).headroom = { usesHeadroom: true, freesNothing };
+    const isQueued = this.handlePlain(channel, subject, message, true);
+    this.flush();
+    return isQueued;
+  }
+
   /** As {@link handlePlain}, for the messages of an atomic batch: they are consecutive in one operation. */
   handleAtomic(channel: string, publishes: readonly PlainPublish[]): boolean {
     if (this.#waitingBytes + this.#queue.size > this.#allowance.most) return false;

@@ -34,6 +34,7 @@ import {
 import type { TakeLate } from "../../failover/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../../publish/mod.ts";
 import type { Advisories } from "../advisories.ts";
+import { bytesDeletedBy } from "./deletions.ts";
 import { refusalOfFastBatch } from "./fast_batch_limits.ts";
 import { type AbandonReason, type OpenBatch, OpenBatches } from "./open_batches.ts";
 import { admitPublish } from "./publish_admission.ts";
@@ -49,6 +50,8 @@ const encoder = new TextEncoder();
 /** Every header that makes a publish conditional has this prefix. */
 const CONDITION_PREFIX = encoder.encode("Nats-");
 const BATCH_PREFIX = encoder.encode("Nats-Batch-Id:");
+const ROLLUP_PREFIX = encoder.encode("Nats-Rollup:");
+const KEY_OPERATION_PREFIX = encoder.encode("KV-Operation:");
 const TOO_MANY_WAITING = notStored("too many publishes are waiting");
 const DUPLICATE_SUFFIX = encoder.encode(', "duplicate": true}');
 const NONE = new Uint8Array(0);
@@ -243,7 +246,13 @@ export class StreamPublishes implements PlainReplies {
     const endpoint = this.#endpoints.get(channel);
     if (known?.stream === undefined || endpoint === undefined) return;
     const { stream } = known;
-    const refusal = this.#refusalOf(stream, received);
+    const deleted = hasHeader(received, ROLLUP_PREFIX) || hasHeader(received, KEY_OPERATION_PREFIX)
+      ? bytesDeletedBy(received, storedSubject(endpoint, received), stream)
+      : undefined;
+    const size = storedSizeOf(received);
+    const freesSpace = deleted !== undefined && deleted > size;
+    const refusal = this.#refusalOf(stream, received) ??
+      (freesSpace ? undefined : refusalToGrow(this.#deps, stream, size));
     if (refusal !== undefined) return this.#refuse(stream, endpoint, received, refusal);
     const message = admitPublish(machine, known, received);
     if (message === undefined) return publisher.replies.record(keyOf(endpoint, received));
@@ -253,12 +262,12 @@ export class StreamPublishes implements PlainReplies {
     const headers = hasHeader(received, BATCH_PREFIX) ? headersOf(received) : undefined;
     if (headers?.batch !== undefined) return this.#admitAtomic(known, endpoint, received, headers, message);
     if ("err_code" in message) return this.#refuse(stream, endpoint, received, message);
-    this.#propose(
-      known,
-      endpoint,
-      message,
-      endpoint.literalSubject === undefined || hasHeader(message, CONDITION_PREFIX),
-    );
+    if (deleted === undefined) {
+      const isConditional = endpoint.literalSubject === undefined || hasHeader(message, CONDITION_PREFIX);
+      return this.#propose(known, endpoint, message, isConditional);
+    }
+    if (publisher.handleDeletion(channel, storedSubject(endpoint, message), message, !freesSpace)) return;
+    this.#refuse(stream, endpoint, message, TOO_MANY_WAITING);
   }
 
   #propose({ name, stream }: StreamChannel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
@@ -336,8 +345,7 @@ export class StreamPublishes implements PlainReplies {
     // STAN clients can subscribe to a channel-backed stream, so the message must fit into a STAN delivery.
     const isDeliverable = isIndexed({ stream }) ||
       size + subjectEnd - subjectStart + STAN_ENVELOPE_BYTES <= this.#deps.bus.maxPayload;
-    if ((maxSize > 0 && size > maxSize) || !isDeliverable) return ApiErrors.messageTooLarge;
-    return refusalToGrow(this.#deps, stream, size + subjectEnd - subjectStart + RECORD_OVERHEAD_BYTES);
+    return (maxSize > 0 && size > maxSize) || !isDeliverable ? ApiErrors.messageTooLarge : undefined;
   }
 
   committed(batch: PublishBatch, outcomes: readonly Outcome[]): void {
@@ -429,6 +437,10 @@ export class StreamPublishes implements PlainReplies {
   }
 }
 
+function storedSizeOf({ subjectStart, subjectEnd, headersStart, payloadEnd }: Inbound): number {
+  return subjectEnd - subjectStart + payloadEnd - headersStart + RECORD_OVERHEAD_BYTES;
+}
+
 function storedSubject(endpoint: Endpoint, message: Inbound): Uint8Array {
   const { literalSubject, transform } = endpoint;
   const subject = literalSubject ?? message.buffer.subarray(message.subjectStart, message.subjectEnd);
@@ -459,7 +471,7 @@ function refusalInPlaceOf(message: Inbound, error: ApiError): Inbound {
   return { ...head, buffer, headersStart: head.buffer.length, payloadStart: buffer.length, payloadEnd: buffer.length };
 }
 
-/** Whether `prefix`, which begins with `Nats-`, occurs anywhere in the headers. */
+/** Whether `prefix` occurs anywhere in the headers. */
 function hasHeader({ buffer, headersStart, payloadStart }: Inbound, prefix: Uint8Array): boolean {
   const last = payloadStart - prefix.length;
   for (let i = headersStart; i <= last; i++) {
