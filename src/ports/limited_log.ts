@@ -9,6 +9,10 @@ import type { Log } from "./log.ts";
 const SECOND: Millis = 1_000;
 const LINES_PER_SECOND = 100;
 const LENGTH_MAX = 512;
+/** The reason comes from the store, the system or another node, and is only text by now. */
+const LACK_OF_SPACE = /no space left/i;
+/** A lack of space is over once it has caused no refusal for this long. */
+const SHORTAGE_END: Millis = 600_000;
 
 export class LimitedLog {
   readonly #log: Log;
@@ -20,6 +24,7 @@ export class LimitedLog {
   #last = "";
   #suppressed = 0;
   #nextReport: Cancel | undefined;
+  #lackedSpaceAt: Millis = -Infinity;
 
   /** `what` names the events, e.g. `refused requests`. */
   constructor(log: Log, clock: Clock, what: string) {
@@ -45,6 +50,14 @@ export class LimitedLog {
       this.#written++;
       this.#log.error(line.length > LENGTH_MAX ? `${line.slice(0, LENGTH_MAX)}…` : line);
     }
+  }
+
+  /** As {@link error}. A full disk refuses every client for as long as it lasts, so only its first refusal is logged. */
+  refusal(reason: string, lines: () => string | readonly string[]): void {
+    if (!LACK_OF_SPACE.test(reason)) return this.error(lines);
+    const now = this.#clock.now();
+    if (now - this.#lackedSpaceAt >= SHORTAGE_END) this.error(lines);
+    this.#lackedSpaceAt = now;
   }
 
   #suppress(): void {

@@ -47,3 +47,12 @@ Deno.test("a line with a very long name is truncated", () => {
   limited.error(() => `[Client:${"a".repeat(1e6)}]`);
   assert.ok(log.lines[0]!.length < 600 && log.lines[0]!.endsWith("a…"), `${log.lines[0]!.length}`);
 });
+
+Deno.test("a lack of space is logged once while it lasts", async () => {
+  const { clock, log, limited } = fixture();
+  for (let i = 0; i < 20; i++, await clock.advance(60_000)) limited.refusal("no space left", () => `full ${i}`);
+  limited.refusal("too large", () => "other");
+  await clock.advance(600_000);
+  limited.refusal("No space left on device", () => "full again");
+  assert.deepEqual(log.lines, ["ERR full 0", "ERR other", "ERR full again"]);
+});

@@ -213,7 +213,8 @@ export class Broker implements MqttInspector {
     const cause = error instanceof Error ? error.message : String(error);
     const isUncommitted = error instanceof NotCommitted;
     if (!isUncommitted || !mayYetCommit(error)) {
-      this.#problems.error(() => `MQTT: recovering account ${JSON.stringify(account)} from "${STREAM_NAME}": ${cause}`);
+      const line = () => `MQTT: recovering account ${JSON.stringify(account)} from "${STREAM_NAME}": ${cause}`;
+      this.#problems.refusal(cause, line);
     }
     const delay = Math.max(0, since + RECOVERY_INTERVAL - now);
     const isBug = ![NotCommitted, StreamUnusable, RecordInvalid, StoreFailed].some((each) => error instanceof each);

@@ -23,7 +23,7 @@ export interface AccountDependencies {
   readonly reader: MessageReader;
   readonly clock: ClusterClock;
   readonly host: MqttHost;
-  readonly problems: Pick<LimitedLog, "error">;
+  readonly problems: Pick<LimitedLog, "error" | "refusal">;
   readonly notice: (text: string) => void;
   readonly counters: Counters;
   /** The estimated memory of the sessions with their wills. */

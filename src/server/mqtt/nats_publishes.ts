@@ -48,7 +48,8 @@ function publish(parts: AccountParts, request: NatsPublish, done: Done): void {
     (request.ackSubject === undefined ? undefined : router.refusalToQueue(message, recipients));
   if (text !== undefined) {
     counters.refused++;
-    problems.error(() => `MQTT: a message from NATS in account ${JSON.stringify(account)} is not stored: ${text}`);
+    const line = () => `MQTT: a message from NATS in account ${JSON.stringify(account)} is not stored: ${text}`;
+    problems.refusal(text, line);
     return log.after(() => done(refusal(text)));
   }
   traffic.received++;

@@ -211,9 +211,11 @@ export class Publications {
   #report({ record }: Session, text: string): void {
     const { counters, problems, account } = this.#parts;
     counters.refused++;
-    problems.error(() =>
-      `MQTT: a message of client ${JSON.stringify(record.clientId)} in account ${JSON.stringify(account)} ` +
-      `is not stored: ${text}`
+    problems.refusal(
+      text,
+      () =>
+        `MQTT: a message of client ${JSON.stringify(record.clientId)} in account ${JSON.stringify(account)} ` +
+        `is not stored: ${text}`,
     );
   }
 }

@@ -118,7 +118,8 @@ export class PublishReplies {
       if (!isRefusal(outcome)) continue;
       this.refused.record(outcome.byStore === true ? "store" : reason, outcome.text, this.#clock.now());
       if (messageKind(packed, i) !== "stan" || outcome.isUncertain === true) continue;
-      this.#refusals.error(() => refusedPublish(packedMessage(packed, mark), outcome.text, this.#info().publish));
+      const lines = () => refusedPublish(packedMessage(packed, mark), outcome.text, this.#info().publish);
+      this.#refusals.refusal(outcome.text, lines);
       const subject = bytes.slice(bounds[mark + 2]!, bounds[mark + 3]!);
       const send = this.#ackSender(subject, packedMessage(packed, mark).guid, outcome.text);
       if (isCommitted) send();

@@ -104,6 +104,7 @@ for (const sizes of [[DISK], [DISK, DISK, DISK]]) {
       return error === "";
     };
     await user.fill((number) => publish(`aged.${number % 30}`));
+    assert.equal(user.site.leader!.log.count(/Error processing message/), 1);
     await user.site.sleep(15_000);
     let stored = 0;
     await user.soon("resuming", async () => (stored += Number(await publish("other"))) >= 70);
@@ -118,7 +119,10 @@ for (const sizes of [[DISK], [DISK, DISK, DISK]]) {
     const stored = await user.fill(async () => await camera.publish("a", PAYLOAD.toString(), 2) === 0);
     for (const node of site.nodes) user.takeRest(node);
     await site.sleep(1_500);
-    assert.equal((await site.leader!.tryConnect("new", PERSISTENT)).connack.reasonCode, 0x97);
+    for (const id of ["new", "newer"]) {
+      assert.equal((await site.leader!.tryConnect(id, PERSISTENT)).connack.reasonCode, 0x97);
+    }
+    for (const line of [/is not stored/, / - the store has no space/]) assert.equal(site.leader!.log.count(line), 1);
     const will = { topic: "gone", payload: Buffer.from("sub"), qos: 1, retain: false };
     const second = await site.connect("sub", { ...PERSISTENT, will });
     assert.deepEqual(await second.subscribe("a", 2), [2]);

@@ -94,7 +94,7 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
   }
 
   report({ text }: Refusal): void {
-    this.server.violations.error(() => `${this} - ${text}`);
+    this.server.violations.refusal(text, () => `${this} - ${text}`);
   }
 
   override fail(text: string, reason: string, logged = text): void {
