@@ -30,6 +30,8 @@ export const skippedCommands: Readonly<Record<string, string>> = {
   "deno task release": "scripts/release_test.ts covers it",
   "nats-streaming-server -store sql": "tests/interop/sql_server_test.ts covers it, with its own databases",
   "git -C nats-streaming-deno archive": "tests/install covers it",
+  "nats-streaming-server session": "mqtt/administration_test.ts covers it, with connected devices",
+  "nats-streaming-server retained": "mqtt/administration_test.ts covers it, with connected devices",
   "go install": "it installs a third-party program",
   "deno task bench": "it takes minutes",
   "NATS_SERVER=/path/to/nats-server deno task bench": "it takes minutes",
