@@ -4,6 +4,7 @@ import { checkFiles, checkStart, type Options, type RunRequest } from "../config
 import { StartFailed } from "../protocol/errors.ts";
 import { isCurrentRuntime, needsCurrentRuntime, systemFiles } from "../system/mod.ts";
 import { systemWith } from "./host.ts";
+import { portConflicts } from "./port_conflicts.ts";
 import { settingsForCurrentRuntime } from "./runtime_needs.ts";
 
 /**
@@ -18,6 +19,7 @@ export async function configurationProblems(
     ...stderr.split("\n").filter((line) => line !== ""),
     ...options.process.securityErrors ?? [],
     ...warnings,
+    ...portConflicts(options),
     ...isCurrentRuntime ? [] : settingsForCurrentRuntime(options).map((name) => needsCurrentRuntime(name).message),
     ...await refusalsOf(options, read),
   ];

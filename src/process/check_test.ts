@@ -37,6 +37,12 @@ Deno.test("-check reports what stops a start, and what a start only warns of", a
   assert.match(await check(cluster), /cluster secret is too short/);
 });
 
+Deno.test("-check reports two listeners on one port", async () => {
+  assert.match(await check("mqtt { port: 4222 }", "-js"), /^port 4222 is set for both clients and MQTT/);
+  assert.match(await check("http: 7422, leafnodes { port: 7422 }"), /both monitoring and leaf nodes/);
+  assert.equal(await check('listen: "10.0.0.1:4222", http: "127.0.0.1:4222"'), "");
+});
+
 Deno.test("-t still starts the server", () => {
   const parsed = parseCommandLine(["-t", "-c", "x.conf"], { read: () => "port: 4222", env: () => undefined });
   assert.ok(parsed.kind === "run" && parsed.isCheck === undefined);
