@@ -14,6 +14,7 @@ const TRANSIENT: readonly FindingCode[] = [
   "no_leader",
   "node_silent",
   "node_behind",
+  "route_down",
   "leaf_disconnected",
   "source_silent",
   "source_failing",
