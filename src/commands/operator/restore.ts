@@ -1,6 +1,7 @@
 /** `restore`: recreates channels from a backup, under their own names or new ones. */
 import type { ChannelView, CopiedSubscription } from "../../protocol/administration.ts";
 import { FileFailed } from "../../ports/files.ts";
+import { BROKER_STREAM } from "../../protocol/mqtt_names.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 import { contentsOf } from "./backup_contents.ts";
@@ -67,6 +68,8 @@ export class Restoring {
   #durables = 0;
   #ended = 0;
   #isInterrupted = false;
+  /** The broker may have begun to merge the backup's MQTT state, which is not undone. */
+  #mayHaveMerged = false;
 
   constructor(call: Invocation, plan: ReadonlyMap<string, Planned>, job: string) {
     this.#job = job;
@@ -158,6 +161,7 @@ export class Restoring {
       }
     }
     await this.#endJob();
+    this.#mayHaveMerged ||= this.#plan.values().some(({ stream }) => stream?.name === BROKER_STREAM);
     await sender.finish();
     // The loader has restored the consumers. A stream refuses STAN subscriptions until it is visible.
     for (const filling of this.#begun.filter(({ plan }) => isLoaded(plan))) {
@@ -281,6 +285,7 @@ export class Restoring {
       hasReply = error.code !== NO_REPLY;
     }
     const left = [...await this.#remove(this.#begun, hasReply), ...unsure];
+    if (left.length === 0 && this.#mayHaveMerged) return "some MQTT messages may be restored: repeat the command";
     if (left.length === 0) return "nothing was changed";
     return `what there is of ${left.map(shown).join(", ")} stays: remove it with "channel rm"`;
   }
