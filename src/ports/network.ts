@@ -13,6 +13,9 @@ export class NetworkFailed extends Error {
   }
 }
 
+/** The peer has left without beginning a handshake, as the check of a load balancer does. */
+export class GoneBeforeHandshake extends NetworkFailed {}
+
 export interface Address {
   readonly host: string;
   readonly port: number;

@@ -7,6 +7,7 @@ import type { Duplex } from "node:stream";
 import {
   type Address,
   type Connection,
+  GoneBeforeHandshake,
   NetworkFailed,
   type TlsInfo,
   type WebSocketHandshake,
@@ -48,8 +49,10 @@ export async function openWebSockets(): Promise<WebSocketHandshake> {
   const library = await loadWebSocketLibrary();
   return async (connection, options) => {
     const { promise, resolve, reject } = Promise.withResolvers<Connection>();
-    const gone = () => reject(new NetworkFailed("ECONNRESET", `${ACTION}: the client went away`));
+    let Failure = GoneBeforeHandshake;
+    const gone = () => reject(new Failure("ECONNRESET", `${ACTION}: the client went away`));
     const { stream } = encryptedStream(connection, gone);
+    stream.once("data", () => Failure = NetworkFailed);
     stream.on("error", reject);
     const handshake = { connection, stream, options, resolve, reject };
     try {

@@ -288,3 +288,17 @@ Deno.test("WebSocket: the handshake's response has the configured headers", () =
     }
     assert.match(response, /^HTTP\/1.1 101 .*\r\nStrict-Transport-Security: max-age=1\r\n/s);
   }));
+
+scenario("a connection that closes before its first byte is no error", async (fixture) => {
+  const log = new RecordingLog();
+  const server = await startEmbedded({ webSocket: { host: "127.0.0.1", port: 0 } }, { log });
+  fixture.finally(() => server.close());
+  for (const text of ["", "GET /"]) {
+    const connection = await systemNetwork().dial(server.webSocketAddress!, { timeout: 60_000 });
+    if (text !== "") await connection.write(new TextEncoder().encode(text));
+    await connection.close();
+  }
+  await eventually(() => log.count(/^ERR.*went away/) > 0 || undefined, "the second connection's error");
+  await (await connect(server)).close();
+  assert.equal(log.count(/^ERR/), 1);
+});

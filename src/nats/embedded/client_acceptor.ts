@@ -1,5 +1,11 @@
 /** Accepts client connections, starts TLS, and enforces the limits on their number and rate. */
-import type { Address, Connection, Listener, Network } from "../../ports/network.ts";
+import {
+  type Address,
+  type Connection,
+  GoneBeforeHandshake,
+  type Listener,
+  type Network,
+} from "../../ports/network.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import { NetworkFailed } from "../../ports/network.ts";
 import type { Random } from "../../ports/random.ts";
@@ -7,7 +13,7 @@ import { hostPort } from "../../protocol/addresses.ts";
 import { errorFrame, infoFrame } from "../wire/frames.ts";
 import { type Client, type ClientHost, ClientSession } from "./clients/mod.ts";
 import { ConnectionRate } from "./connection_rate.ts";
-import { acceptHandshake, GoneBeforeInfo } from "./tls_handshake.ts";
+import { acceptHandshake } from "./tls_handshake.ts";
 import { ProxiedConnection } from "./proxied_connection.ts";
 import { newNonce } from "./identity.ts";
 import { clientLimitOf, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
@@ -87,7 +93,9 @@ export class ClientAcceptor {
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       const { host, port } = connection.remote;
-      this.#refusals.error(() => `${hostPort(host, port)} - ${error.message}`);
+      if (!(error instanceof GoneBeforeHandshake)) {
+        this.#refusals.error(() => `${hostPort(host, port)} - ${error.message}`);
+      }
     } finally {
       this.#arriving.delete(connection);
     }
@@ -139,7 +147,7 @@ export class ClientAcceptor {
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       const session = new ClientSession(id, connection, this.#server, nonce);
-      if (error instanceof GoneBeforeInfo) this.#server.log.debug(`${session} - ${error.message}`);
+      if (error instanceof GoneBeforeHandshake) this.#server.log.debug(`${session} - ${error.message}`);
       else this.#server.log.error(`${session} - ${error.message}`);
       session.close("TLS Handshake Failure");
     } finally {

@@ -1,7 +1,14 @@
 /** The start of a connection: INFO and the TLS handshake, in the configured order. */
 import { type ClientTlsOptions, demandsCertificates } from "./embedded_nats_options.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { type Address, type Connection, type Network, NetworkFailed, type TlsInfo } from "../../ports/network.ts";
+import {
+  type Address,
+  type Connection,
+  GoneBeforeHandshake,
+  type Network,
+  NetworkFailed,
+  type TlsInfo,
+} from "../../ports/network.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { errorFrame } from "../wire/frames.ts";
 import { tlsFault } from "./security/mod.ts";
@@ -27,14 +34,11 @@ export interface HandshakeDependencies {
   info(): Uint8Array;
 }
 
-/** The peer had reset the connection before INFO, as the check of a load balancer does. */
-export class GoneBeforeInfo extends NetworkFailed {}
-
 async function sendInfo(connection: Connection, { info }: HandshakeDependencies): Promise<void> {
   try {
     await connection.write(info());
   } catch (cause) {
-    throw cause instanceof NetworkFailed ? new GoneBeforeInfo(cause.code, cause.message, { cause }) : cause;
+    throw cause instanceof NetworkFailed ? new GoneBeforeHandshake(cause.code, cause.message, { cause }) : cause;
   }
 }
 

@@ -1,11 +1,17 @@
 /** The port for leaf nodes: accepts and authenticates other servers. */
 import { LimitedLog } from "../../../ports/limited_log.ts";
-import { type Address, type Connection, type Listener, NetworkFailed } from "../../../ports/network.ts";
+import {
+  type Address,
+  type Connection,
+  GoneBeforeHandshake,
+  type Listener,
+  NetworkFailed,
+} from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
 import { demandsCertificates, type LeafCompression, type LeafPortOptions } from "../embedded_nats_options.ts";
 import { ownUrls } from "../addresses.ts";
-import { acceptHandshake, GoneBeforeInfo } from "../tls_handshake.ts";
+import { acceptHandshake } from "../tls_handshake.ts";
 import { newNonce } from "../identity.ts";
 import type { Admission, Authenticator } from "../security/mod.ts";
 import { AcceptedLeaf, type LeafAcceptor } from "./accepted_leaf.ts";
@@ -186,7 +192,7 @@ export class LeafPort implements LeafAcceptor {
       await served;
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
-      if (!(error instanceof GoneBeforeInfo)) this.#refusals.error(() => `${name} - ${error.message}`);
+      if (!(error instanceof GoneBeforeHandshake)) this.#refusals.error(() => `${name} - ${error.message}`);
       raw.close();
     } finally {
       this.#unauthenticated.delete(raw);
