@@ -54,6 +54,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/jetstream_cluster_test.ts",
   "tests/scenarios/jetstream_restart_test.ts",
   "tests/scenarios/leaf_streaming_test.ts",
+  "tests/scenarios/full_disks/deletions_test.ts",
   "tests/scenarios/full_disks/members_test.ts",
   "tests/scenarios/full_disks/recovery_test.ts",
   "tests/scenarios/local_cluster_test.ts",
