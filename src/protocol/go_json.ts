@@ -10,7 +10,9 @@ type Json = Readonly<Record<string, unknown>>;
 const MAP = "metadata";
 /** `null` clears a pointer, a slice or a map, and leaves any other field as it is. These two lists are the exceptions. */
 const STRUCT_VALUES: readonly string[] = ["config", "consumer_limits", "state"];
-const TIME_POINTERS: readonly string[] = ["opt_start_time", "pause_until", "start_time", "up_to_time"];
+const TIME_POINTERS: readonly string[] = ["opt_start_time", "start_time", "up_to_time"];
+/** This time is a pointer in a consumer's configuration, and a value in a pause request. */
+const PAUSE = "pause_until";
 
 const [QUOTE, COLON, BACKSLASH] = [0x22, 0x3a, 0x5c];
 const FOLDABLE = /[A-Z\u017f\u212a]/;
@@ -64,32 +66,33 @@ function countFoldedKeys(value: unknown): number {
 }
 
 /** Returns what a field holds after all its occurrences, whose keys are numbered. */
-function merged(occurrences: readonly unknown[], field: string): unknown {
+function merged(occurrences: readonly unknown[], field: string, parent = ""): unknown {
   let kept: unknown[] = [];
   for (const value of occurrences) {
     const [first] = kept;
-    if (value === null && !isClearable(first, field)) continue;
+    if (value === null && !isClearable(first, field, parent)) continue;
     if (isObject(value) && isObject(first)) kept.push(value);
     else kept = [value];
   }
   const [value = null] = kept;
   if (typeof value === "string") return value.toWellFormed();
   if (Array.isArray(value)) return value.map((each) => merged([each], ""));
-  return isObject(value) ? mergedObjects(kept.filter(isObject), field === MAP) : value;
+  return isObject(value) ? mergedObjects(kept.filter(isObject), field) : value;
 }
 
-function mergedObjects(objects: readonly Json[], isMap: boolean): Json {
+function mergedObjects(objects: readonly Json[], parent: string): Json {
   const entries = objects.flatMap((object) => Object.entries(object))
     .map(([numbered, value]) => ({ key: numbered.slice(0, numbered.lastIndexOf(" ")).toWellFormed(), value }));
-  if (isMap) return Object.fromEntries(entries.map(({ key, value }) => [key, merged([value], "")]));
+  if (parent === MAP) return Object.fromEntries(entries.map(({ key, value }) => [key, merged([value], "")]));
   const fields = Map.groupBy(entries, ({ key }) => foldKey(key));
   return Object.fromEntries(
-    Array.from(fields, ([field, all]) => [all[0]?.key ?? field, merged(all.map(({ value }) => value), field)]),
+    Array.from(fields, ([field, all]) => [all[0]?.key ?? field, merged(all.map(({ value }) => value), field, parent)]),
   );
 }
 
-function isClearable(value: unknown, field: string): boolean {
-  return typeof value === "object" ? !STRUCT_VALUES.includes(field) : TIME_POINTERS.includes(field);
+function isClearable(value: unknown, field: string, parent: string): boolean {
+  if (typeof value === "object") return !STRUCT_VALUES.includes(field);
+  return field === PAUSE ? parent === "config" : TIME_POINTERS.includes(field);
 }
 
 export function isObject(value: unknown): value is Record<string, unknown> {

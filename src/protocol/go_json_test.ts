@@ -30,3 +30,9 @@ Deno.test("an object without repeated keys keeps its value", () => {
     { seed: 1 },
   );
 });
+
+Deno.test("null clears the pause of a configuration, but not that of a pause request", () => {
+  const twice = '{"pause_until":"later","pause_until":null}';
+  assert.deepEqual(parseGoJson(twice), { pause_until: "later" });
+  assert.deepEqual(parseGoJson(`{"config":${twice}}`), { config: { pause_until: null } });
+});
