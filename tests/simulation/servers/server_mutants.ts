@@ -200,7 +200,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "trusts its log though its machine lost power",
-    seed: 34,
+    seed: 98,
     changes: [{
       file: "raft/disk/raft_directory.ts",
       find: 'options.machineBoot !== "" && machineBoot !== options.machineBoot;',
@@ -310,7 +310,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   },
   {
     bug: "repairs corrupt messages only when they are read",
-    seed: 143,
+    seed: 165,
     changes: [{
       file: "server/replica/peer_fetcher.ts",
       find: "if (corrupt.length === 0) return;",
