@@ -141,7 +141,7 @@ class Recovery {
         const session = this.sessions.get(ownerOf(name));
         if (name === Kind.body) bodySize = log.sizeOfBody(sequence);
         else if (kind === Kind.retained) {
-          if (sequence === subject.last) retained.count++;
+          if (sequence === subject.last) retained.recovered(name);
           else log.discard(sequence);
         } else if (session === undefined) {
           if (OWNED.test(name)) log.discard(sequence);

@@ -5,10 +5,13 @@ import { encodeRecord, Kind } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
 
 const PREFIX = `${Kind.retained}.`;
+/** The limit on the number of retained messages bounds the memory of subjects up to this length. */
+const USUAL_SUBJECT = 256;
 
 export class Retained {
-  /** Recovery sets it. */
   count = 0;
+  /** The sum of {@link longSubjectMemoryOf} for all messages. */
+  longSubjectBytes = 0;
   /** The bytes that have been read for new subscriptions, and wait for a commit to be sent with QoS 0. */
   unsentBytes = 0;
   readonly #log: SessionLog;
@@ -22,6 +25,11 @@ export class Retained {
   /** Whether {@link matching} would miss a change. */
   get hasUncommitted(): boolean {
     return this.#appended.size > 0;
+  }
+
+  /** Counts a record that the stream has. */
+  recovered(name: string): void {
+    this.#count(name.slice(PREFIX.length), 1);
   }
 
   has(subject: string): boolean {
@@ -40,15 +48,15 @@ export class Retained {
     const log = this.#log;
     const { subject, payload } = message;
     const previous = this.#sequenceOf(subject);
-    if (previous > 0) this.#discard(previous);
+    if (previous > 0) this.#discard(previous, subject);
     else if (payload.length === 0) return;
     // A full disk must not prevent a deletion. Otherwise it is appended, to be durable before the receipt that follows.
     if (payload.length === 0 && !log.isWritable) return log.commitRemovals();
     const sequence = log.append(PREFIX + subject, encodeRecord({}, message));
-    this.count++;
+    this.#count(subject, 1);
     if (payload.length === 0) {
       this.#appended.delete(subject);
-      return this.#discard(sequence);
+      return this.#discard(sequence, subject);
     }
     this.#appended.set(subject, sequence);
     log.after(() => this.#appended.get(subject) === sequence && this.#appended.delete(subject));
@@ -57,15 +65,22 @@ export class Retained {
   /** Returns the message of a record from {@link matching}, unless it is replaced or expired. Rejects with StoreFailed. */
   async read(sequence: Sequence): Promise<MqttMessage | undefined> {
     const log = this.#log;
-    if (log.isRemoving(sequence) || !log.index.has(sequence)) return undefined;
+    const name = log.isRemoving(sequence) ? undefined : log.index.subjectAt(sequence)?.name;
+    if (name === undefined) return undefined;
     const message = (await log.read(sequence))?.message;
     if (message !== undefined && message.payload.length > 0 && message.lifetime !== 0) return message;
-    this.#discard(sequence);
+    // The message may have been replaced during the read, and must not be counted out twice.
+    if (!log.isRemoving(sequence) && log.index.has(sequence)) this.#discard(sequence, name.slice(PREFIX.length));
   }
 
-  #discard(sequence: Sequence): void {
+  #discard(sequence: Sequence, subject: string): void {
     this.#log.discard(sequence);
-    this.count--;
+    this.#count(subject, -1);
+  }
+
+  #count(subject: string, by: 1 | -1): void {
+    this.count += by;
+    this.longSubjectBytes += by * longSubjectMemoryOf(subject);
   }
 
   /** Returns the committed records that match a filter's pattern, oldest first. */
@@ -82,4 +97,9 @@ export class Retained {
     const sequence = this.#appended.get(subject) ?? this.#log.index.subject(PREFIX + subject)?.last ?? 0;
     return this.#log.isRemoving(sequence) ? 0 : sequence;
   }
+}
+
+/** Returns about what a long subject takes in the stream's index, or 0 for a usual one. */
+export function longSubjectMemoryOf(subject: string): number {
+  return subject.length > USUAL_SUBJECT ? 2 * subject.length : 0;
 }

@@ -5,7 +5,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import type { AccountDependencies } from "./dependencies.ts";
 import type { Queue } from "./queue.ts";
 import { type BodyRecord, encodeRecord, type Entry, Kind, RECORD_BYTES, recordSizeOf } from "./records.ts";
-import type { Retained } from "./retained.ts";
+import { longSubjectMemoryOf, type Retained } from "./retained.ts";
 import type { Record, SessionLog } from "./session_log.ts";
 import type { Recipient } from "./subscriptions.ts";
 
@@ -32,11 +32,17 @@ export class Router {
     return this.refusalToRetain(message) ?? (size === 0 ? undefined : this.#log.refusalToGrow(size));
   }
 
-  /** Returns why the number of retained messages does not admit this one. */
+  /** Returns why the limits on retained messages do not admit this one. */
   refusalToRetain(message: MqttMessage): string | undefined {
-    const { maxRetained } = this.#deps.host.limits;
-    if (!isRetained(message) || this.#retained.count < maxRetained || this.#retained.has(message.subject)) return;
-    return `the account has ${maxRetained} retained messages: delete some, or raise max_retained_messages`;
+    if (!isRetained(message)) return undefined;
+    const { limits: { maxRetained }, accountMemory } = this.#deps.host;
+    const memory = longSubjectMemoryOf(message.subject);
+    const lacksMemory = memory > 0 && this.#retained.longSubjectBytes + memory > accountMemory;
+    if ((!lacksMemory && this.#retained.count < maxRetained) || this.#retained.has(message.subject)) return undefined;
+    return lacksMemory
+      ? `the account's long retained topics have reached ${Math.round(accountMemory / 2 ** 20)} MB of memory: ` +
+        "delete some, or give the server more memory"
+      : `the account has ${maxRetained} retained messages: delete some, or raise max_retained_messages`;
   }
 
   /** Returns why a recipient would miss the message. */

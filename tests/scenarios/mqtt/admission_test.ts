@@ -117,6 +117,20 @@ siteTest(
   },
 );
 
+siteTest("long retained topics have a memory limit, also after a restart", SMALL_SERVER, async (site) => {
+  let client = await site.connect("a");
+  const topic = (i: number) => `${i}`.padStart(2_900, "a");
+  const retain = (name: string, payload = "x") => client.publish(name, payload, 1, { retain: true });
+  let count = 0;
+  while (count < 1_500 && await retain(topic(count)) === 0) count++;
+  assert.equal(count, Math.floor(8 * 2 ** 20 / (2 * 2_900)));
+  await site.leader!.restart();
+  client = await site.connect("a");
+  assert.equal(await retain(topic(count)), 0x97);
+  assert.deepEqual([await retain("short"), await retain(topic(0), "replaced"), await retain(topic(1), "")], [0, 0, 0]);
+  assert.deepEqual([await retain(topic(count)), await retain(topic(count + 1))], [0, 0x97]);
+});
+
 siteTest("the wills of absent clients have a memory limit", SMALL_SERVER, async (site) => {
   const large = { ...PERSISTENT, ...will("w", { payload: "x".repeat(65_000), properties: { willDelayInterval: 60 } }) };
   let count = 0;
