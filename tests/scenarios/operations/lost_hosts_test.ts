@@ -102,7 +102,7 @@ for (const [retention, restartsHub] of [["workqueue", true], ["limits", false]] 
     const [{ cause, remedy }] = (await admin(hub, "doctor.info")).findings;
     assert.match(`${cause} ${remedy}`, /message 3 is not the one that is stored here.*"source reset"/);
     await admin(hub, "source.reset", { stream: "ALL", source: "OUTBOX", id: "once" });
-    await site.sleep(RECONNECT);
+    await site.sleep(1_000);
     assert.equal(await payloadsOf(hub, "ALL"), "abcdefgh");
   });
 }

@@ -226,6 +226,7 @@ export class MirrorReader {
   /** Copies the origin from its beginning. Returns why that is not possible now. */
   async startOver(): Promise<string | undefined> {
     this.stop();
+    this.#retryAfter = RETRY_FIRST;
     const epoch = this.#epoch;
     // A durable consumer would keep its start sequence.
     const isReached = this.#origin.consumer !== undefined || await this.#api.deleteConsumer();
