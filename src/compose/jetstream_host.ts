@@ -45,12 +45,14 @@ export class JetStreamHost {
 
   /** Loads JetStream if it is enabled. Which accounts have it is known only once the store's owner is. */
   async load(nats: Nats): Promise<Pick<ServerDependencies, "jetstream" | "systemAccount" | "mqtt">> {
-    const { jetstream: isEnabled, jetstreamDomain: domain, cluster } = this.#options;
+    const { jetstream: isEnabled, jetstreamDomain: domain, serverName } = this.#options;
     if (!isEnabled) return {};
     const { JetStream } = await import("../server/jetstream/mod.ts");
     const settings = {
       domain,
-      clusterName: cluster.name,
+      serverName,
+      systemBus: () => nats.systemBus?.(),
+      ...this.placement,
       storeLimits: this.#storeLimits,
       accountMemory: accountMemory(this.#system.usage?.()),
       serverLimits: this.#options.jetstreamServerLimits,
@@ -69,6 +71,11 @@ export class JetStreamHost {
         return isServed ? new JetStream({ ...deps, ...settings, accounts }) : undefined;
       },
     };
+  }
+
+  /** What the placement in a step-down request is compared with. */
+  get placement(): { readonly clusterName: string; readonly hasTag: JetStreamLeader["hasTag"] } {
+    return { clusterName: this.#options.cluster.name, hasTag: (node, tag) => this.#leader?.hasTag(node, tag) === true };
   }
 
   get hasDeclarations(): boolean {
@@ -113,6 +120,7 @@ export class JetStreamHost {
     if (this.#lifecycle.isStopping) return;
     this.#leader ??= new JetStreamLeader(server, nats.connectUnlisted(), this.#system.clock);
     this.#leader.set(this.#options.jetstream);
+    this.#leader.setTags(this.#options.jetstream ? this.#options.serverTags : []);
   }
 
   stop(): void {

@@ -10,7 +10,7 @@ import type { JetStreamAccounts } from "../ports/jetstream_accounts.ts";
 import type { Journal } from "../ports/journal.ts";
 import type { LeafLinks } from "../ports/leaf_links.ts";
 import type { Log } from "../ports/log.ts";
-import type { MessageBus } from "../ports/message_bus.ts";
+import type { EventBus, MessageBus } from "../ports/message_bus.ts";
 import type { Network } from "../ports/network.ts";
 import type { PasswordHasher } from "../ports/password_hasher.ts";
 import type { Random } from "../ports/random.ts";
@@ -113,6 +113,8 @@ export interface Nats {
   pagePieces?(path: string, query: URLSearchParams): Iterable<string> | undefined;
   /** Sets the source of pages for system requests over NATS. Their paths omit `http_base_path`. */
   answerWith?(page: (path: string, query: URLSearchParams) => Awaitable<NatsPage | undefined>): void;
+  /** Returns a bus in the system account, if there is one. Absent with an external server. */
+  systemBus?(): EventBus | undefined;
   /** Sets the handler of the JetStream requests in the system account. */
   onMetaRequest?(handler: MetaHandler): void;
   /** Serves the system request that reloads the configuration. `reload` rejects with the reason for a refusal. */

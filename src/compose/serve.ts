@@ -85,9 +85,7 @@ class Serving implements RunningServer {
     if (nats.account !== undefined) first.report("store", "warning", storeWarnings(options, this.#host));
     nats.answerWith?.((path, query) => this.#streaming.monitoring.natsPage(path, query));
     if (!isForced) this.#monitor = await this.#host.monitor((path, query, address) => this.page(path, query, address));
-    nats.onMetaRequest?.((request) =>
-      this.#streaming.lifecycle.server?.metaRequest(options.nats.cluster.name, request)
-    );
+    nats.onMetaRequest?.((request) => this.#streaming.metaRequest(request));
     if (this.#host.reload !== undefined) nats.onReloadRequest?.(this.#host.reload);
     nats.announce?.();
     void first.admitClients(nats);

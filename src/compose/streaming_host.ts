@@ -24,6 +24,7 @@ import type { PausablePart } from "../disk_stall/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
 import type { ImportHost } from "./import_host.ts";
+import type { MetaHandler } from "../protocol/meta_requests.ts";
 import { jetStreamLines } from "./jetstream_banner.ts";
 import { JetStreamHost } from "./jetstream_host.ts";
 import { Lifecycle } from "./lifecycle.ts";
@@ -101,6 +102,10 @@ export class StreamingHost {
     if (this.options.streaming.ftGroup === "") await this.#serve(bus, store, nats);
     else await this.#standBy(bus, store, nats);
   }
+
+  /** Handles a JetStream request of the system account. */
+  readonly metaRequest: MetaHandler = (request) =>
+    this.lifecycle.server?.metaRequest(this.#jetstream.placement, request);
 
   /** Applies JetStream's options. */
   async reload({ nats }: Options): Promise<void> {

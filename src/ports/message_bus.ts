@@ -181,3 +181,6 @@ export interface MessageBus {
   /** Stops; nothing is delivered any more. Idempotent. */
   close(): Promise<void>;
 }
+
+/** What a publisher of events needs. */
+export type EventBus = Pick<MessageBus, "isHeard" | "publish">;

@@ -9,4 +9,4 @@
 export { openForcedMembership, openStoppedNode, type StoppedNode } from "./start/mod.ts";
 export { openRaftJournal, RaftJournal } from "./journal.ts";
 export { checkOptions, type RaftOptions } from "./raft_options.ts";
-export { nodeSubject } from "./wire/mod.ts";
+export { nodeSubject, nodeToken } from "./wire/mod.ts";

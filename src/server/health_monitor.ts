@@ -77,6 +77,13 @@ export class HealthMonitor {
     return this.#deps.places();
   }
 
+  /** Whether a disk of this server is full, or has lately had no room for a publish. */
+  get isOutOfSpace(): boolean {
+    const { refused, clock } = this.#deps;
+    const hasRefused = LACK_OF_ROOM.test(refused.storeFailure(clock.now()) ?? "");
+    return this.places.some((place) => roomOn(place, 0).bytes <= 0 || (hasRefused && isLow(place)));
+  }
+
   get present(): HealthProblems {
     const { refused, clock, machine, recorder } = this.#deps;
     const found = this.places;

@@ -10,7 +10,7 @@ import type { Awaitable, Millis, Nanos } from "../protocol/units.ts";
 import { type Leader, Machine } from "../streaming/mod.ts";
 import { assemble, type Assembled } from "./assembly.ts";
 import type { MetaReply, MetaRequest } from "../protocol/meta_requests.ts";
-import { metaRequest } from "./failover/mod.ts";
+import { metaRequest, type StepDownDependencies } from "./failover/mod.ts";
 import {
   ClusterTime,
   Losses,
@@ -152,8 +152,11 @@ export class StreamingServer {
   }
 
   /** Returns the reply to a JetStream request of the system account, or `undefined` if another node replies. */
-  metaRequest(clusterName: string, request: MetaRequest): Promise<MetaReply | undefined> {
-    return metaRequest({ journal: this.journal, clock: this.#deps.clock, clusterName }, request);
+  metaRequest(
+    placement: Pick<StepDownDependencies, "clusterName" | "hasTag">,
+    request: MetaRequest,
+  ): Promise<MetaReply | undefined> {
+    return metaRequest({ journal: this.journal, clock: this.#deps.clock, ...placement }, request);
   }
 
   /** The leader, as far as this server knows; `unknown` if it cannot reach the others. */
@@ -252,6 +255,7 @@ export class StreamingServer {
   #checkHealth(): void {
     this.#housekeeping.set("health", this.#deps.clock.now() + HEALTH_INTERVAL, async () => {
       await this.#parts.health.look();
+      this.#parts.jetstream?.setOutOfSpace(this.#parts.health.isOutOfSpace);
       if (this.#stopped === undefined) this.#checkHealth();
     });
   }

@@ -6,7 +6,7 @@ import { JetStreamHosts } from "../support/jetstream_hosts.ts";
 import { scenario } from "../support/scenario.ts";
 import type { Json } from "./jetstream_api/virtual_jetstream.ts";
 
-const SYSTEM = "accounts { SYS { users: [{ user: sys, password: p }] } }\nsystem_account: SYS\n";
+const SYSTEM = 'accounts { SYS { users: [{ user: sys, password: p }] } }\nsystem_account: SYS\nserver_tags: ["az.1"]\n';
 
 scenario("the system account moves the leader and removes a node, unless that costs the quorum", async (fixture) => {
   const hosts = new JetStreamHosts(fixture, SYSTEM);
@@ -18,7 +18,14 @@ scenario("the system account moves the leader and removes a node, unless that co
   const cluster = async (): Promise<Json> => await (await fetch(`${first.monitorUrl}/streaming/clusterz`)).json();
   const voters = async () => (await cluster()).members.filter(({ voter }: Json) => voter).map(({ id }: Json) => id);
   await eventually(async () => (await voters()).length === 3 || undefined, "three voters");
-  await eventually(async () => (await ask("$JS.API.META.LEADER.STEPDOWN", {})).success, "a step-down");
+  const stepDown = (...tags: string[]) => ask("$JS.API.META.LEADER.STEPDOWN", { placement: { tags } });
+  assert.equal((await stepDown("az.1", "ssd")).error.err_code, 10005);
+  const elections: Json[] = [];
+  system.subscribe("$JS.EVENT.ADVISORY.DOMAIN.LEADER_ELECTED", {
+    callback: (_, each) => void elections.push(each.json()),
+  });
+  await eventually(async () => (await stepDown("AZ.1")).success, "a step-down");
+  assert.equal((await eventually(() => elections[0], "the advisory")).replicas.length, 2);
   const leader = await hosts.leader();
   const { node_id: own, leader: leading } = await cluster();
   assert.notEqual(leading, own);

@@ -101,6 +101,7 @@ export const embeddedNats: BusPlugin = {
       },
       serveOwner: (owner) => streaming.serveOwner(owner),
       onReloadRequest: (reload) => server.onReloadRequest(reload),
+      systemBus: () => server.systemEvents,
       onMetaRequest: (handler) => void (server.metaRequest = handler),
       answerWith: (page) => void (server.pages = page),
       page: (path, query) => monitoringPage(server, options.nats, path, query),

@@ -1,12 +1,13 @@
 /**
  * A cluster's leader serves JetStream for all nodes, so one on which a reload has disabled it hands over to a node that
- * still has it. Each node shows that by a subscription, which needs no message and ends with the node.
+ * still has it. Each node shows that by a subscription, which needs no message and ends with the node. It shows its tags
+ * in the same way.
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import { isClusterJournal, type Journal } from "../../ports/journal.ts";
 import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { nodeSubject } from "../../raft/mod.ts";
+import { nodeSubject, nodeToken } from "../../raft/mod.ts";
 
 const CHECK_INTERVAL: Millis = 1_000;
 const encoder = new TextEncoder();
@@ -23,6 +24,7 @@ export class JetStreamLeader {
   readonly #bus: MessageBus;
   readonly #clock: Clock;
   #offer: BusSubscription | undefined;
+  #tags: readonly BusSubscription[] = [];
   #cancel: Cancel | undefined;
 
   constructor(server: ClusterNode, bus: MessageBus, clock: Clock) {
@@ -39,7 +41,18 @@ export class JetStreamLeader {
     else this.#check();
   }
 
+  setTags(tags: readonly string[]): void {
+    const former = this.#tags;
+    this.#tags = tags.map((tag) => this.#bus.subscribe(this.#tagSubject(this.#server.journal.nodeId, tag), () => {}));
+    for (const subscription of former) subscription.unsubscribe();
+  }
+
+  hasTag(nodeId: string, tag: string): boolean {
+    return this.#bus.hasLiteralSubscriber?.(encoder.encode(this.#tagSubject(nodeId, tag)), "") === true;
+  }
+
   stop(): void {
+    this.setTags([]);
     this.#cancel?.();
     this.#offer?.unsubscribe();
     this.#offer = undefined;
@@ -53,6 +66,10 @@ export class JetStreamLeader {
       voter && silent === undefined && this.#bus.hasLiteralSubscriber?.(encoder.encode(this.#subjectOf(id)), "")
     );
     if (successor !== undefined) void journal.handOver(successor.id);
+  }
+
+  #tagSubject(nodeId: string, tag: string): string {
+    return `${this.#subjectOf(nodeId)}.t${nodeToken(tag.toLowerCase())}`;
   }
 
   #subjectOf(nodeId: string): string {

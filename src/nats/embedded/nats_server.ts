@@ -20,7 +20,7 @@ import type { RouteTable } from "./routes/mod.ts";
 import type { OwnLogin } from "./security/mod.ts";
 import { type NatsServerPorts, ServerComponent } from "./server_component.ts";
 import { RemoteLatency } from "./imports/mod.ts";
-import { leafView, requesterView, serverView, type SystemHost } from "./system_account/mod.ts";
+import { leafView, requesterView, serverView, type SystemAccount, type SystemHost } from "./system_account/mod.ts";
 import { TraceLoader } from "./trace_loader.ts";
 import type { OperatorMode } from "./operators/mod.ts";
 import type { MqttPort } from "./mqtt/mod.ts";
@@ -168,6 +168,11 @@ export class NatsServer extends ServerComponent implements SystemHost {
   /** Returns the JSON of a page that is too long to serialize at once, or `undefined` for any other request. */
   monitoringPieces(path: string, query: URLSearchParams): Iterable<string> | undefined {
     return monitoringPieces(this, path, query);
+  }
+
+  /** Publishes in the system account, if there is one. */
+  get systemEvents(): SystemAccount["events"] | undefined {
+    return this.#authority.systemAccount?.events;
   }
 
   /** Sets what a RELOAD request in the system account does. The requester gets the message of a rejection. */

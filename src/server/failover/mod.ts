@@ -8,7 +8,7 @@ export type { Failover } from "./failover.ts";
 export type { TakeLate } from "./publish_replay.ts";
 export { repropose } from "./reproposal.ts";
 export { metaRequest } from "./meta_requests.ts";
-export { type StepDown, stepDown } from "./step_down.ts";
+export { type StepDown, stepDown, type StepDownDependencies } from "./step_down.ts";
 export { RequestBuffer } from "./request_buffer.ts";
 
 export type FailoverModule = typeof import("./failover.ts");

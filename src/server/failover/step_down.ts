@@ -10,6 +10,8 @@ export interface StepDownDependencies {
   readonly clock: Clock;
   /** The name of the NATS cluster. */
   readonly clusterName: string;
+  /** Whether a node has one of the `server_tags`. Absent: none has any. */
+  readonly hasTag?: ((nodeId: string, tag: string) => boolean) | undefined;
 }
 
 type Outcome = ApiError | { readonly success: true };
@@ -28,17 +30,17 @@ export function stepDown(deps: StepDownDependencies, request: JsonFields): ApiEr
   const { journal, clusterName } = deps;
   if (!isClusterJournal(journal)) return ApiErrors.clusterRequired;
   const placement = new JsonFields(request.value("placement") ?? {});
-  const target = placement.text("preferred") || undefined;
-  const unsuitable = (description: string) => ({ ...ApiErrors.noSuitablePeers, description });
-  if (target === undefined) {
-    if ((placement.texts("tags") ?? []).length > 0) {
-      return unsuitable("placement by tags is not supported, name a server");
-    }
-    if (!["", clusterName].includes(placement.text("cluster") ?? "")) return ApiErrors.noSuitablePeers;
+  const preferred = placement.text("preferred") || undefined;
+  const tags = placement.texts("tags") ?? [];
+  if (preferred === undefined && !["", clusterName].includes(placement.text("cluster") ?? "")) {
+    return ApiErrors.noSuitablePeers;
   }
-  const candidates = journal.describe().members
-    .filter(({ id, voter, silent }) => voter && id !== journal.nodeId && silent === undefined);
-  if (!candidates.some(({ id }) => target === undefined || id === target)) return ApiErrors.noSuitablePeers;
+  const fits = (id: string) => preferred === undefined ? tags.every((tag) => deps.hasTag?.(id, tag)) : id === preferred;
+  const [best] = journal.describe().members
+    .filter(({ id, voter, silent }) => voter && id !== journal.nodeId && silent === undefined && fits(id))
+    .sort((a, b) => (b.match ?? 0) - (a.match ?? 0));
+  if (best === undefined) return ApiErrors.noSuitablePeers;
+  const target = preferred === undefined && tags.length === 0 ? undefined : best.id;
   return { transfer: () => transfer(journal, deps.clock, target) };
 }
 

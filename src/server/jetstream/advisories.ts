@@ -1,6 +1,6 @@
 /** Publishes JetStream's advisories and metrics. An event is built only if its subject has a subscriber. */
 import type { Clock } from "../../ports/clock.ts";
-import type { MessageBus } from "../../ports/message_bus.ts";
+import type { EventBus, MessageBus } from "../../ports/message_bus.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import type { Consumer } from "../../streaming/mod.ts";
@@ -28,6 +28,8 @@ export interface Delivery {
 
 export type TransferStep = `${"snapshot" | "restore"}_${"create" | "complete"}`;
 
+export type LeadershipEvent = "leader_elected" | "quorum_lost";
+
 export interface Leadership {
   readonly leader: string;
   readonly replicas: readonly object[];
@@ -38,6 +40,10 @@ export interface AdvisoryDependencies {
   readonly clock: Clock;
   readonly nuid: Nuid;
   readonly domain?: string;
+  /** Returns a bus in the system account, if there is one. */
+  readonly systemBus?: () => EventBus | undefined;
+  /** Returns the account's name; empty if the server has no accounts. */
+  readonly accountName?: () => string;
 }
 
 export interface AuditedRequest {
@@ -102,11 +108,24 @@ export class Advisories {
     this.#publish(`STREAM.${step.toUpperCase()}.${stream}`, step, { stream, client: {}, ...facts });
   }
 
-  /** This server has begun to lead a stream, or one of its consumers. */
-  leaderElected(stream: string, consumer: string | undefined, leadership: Leadership): void {
-    const content = { stream, consumer, leader: leadership.leader, replicas: leadership.replicas };
-    if (consumer === undefined) this.#publish(`STREAM.LEADER_ELECTED.${stream}`, "stream_leader_elected", content);
-    else this.#publish(`CONSUMER.LEADER_ELECTED.${stream}.${consumer}`, "consumer_leader_elected", content);
+  /** A stream or one of its consumers has a new leader, or none. The system account gets a copy. */
+  leadership(
+    event: LeadershipEvent,
+    stream: string,
+    consumer: string | undefined,
+    { leader, replicas }: Leadership,
+  ): void {
+    const [kind, names] = consumer === undefined ? ["stream", stream] : ["consumer", `${stream}.${consumer}`];
+    const [subject, type] = [`${kind.toUpperCase()}.${event.toUpperCase()}.${names}`, `${kind}_${event}`];
+    const content = { stream, consumer, leader: leader || undefined, replicas };
+    this.#publish(subject, type, content);
+    this.system(subject, type, { ...content, account: this.#deps.accountName?.() });
+  }
+
+  /** Publishes an advisory in the system account. */
+  system(subject: string, type: string, content: object): void {
+    const bus = this.#deps.systemBus?.();
+    if (bus !== undefined) this.#publish(subject, type, content, "advisory", bus);
   }
 
   batchAbandoned(stream: string, batch: string, reason: string): void {
@@ -133,8 +152,14 @@ export class Advisories {
     this.#publish(`CONSUMER.${subject}.${stream}.${name}`, type, content);
   }
 
-  #publish(subject: string, type: string, content: object, kind: "advisory" | "metric" = "advisory"): void {
-    const { bus, clock, nuid, domain } = this.#deps;
+  #publish(
+    subject: string,
+    type: string,
+    content: object,
+    kind: "advisory" | "metric" = "advisory",
+    bus: EventBus = this.#deps.bus,
+  ): void {
+    const { clock, nuid, domain } = this.#deps;
     const to = encoder.encode(`$JS.EVENT.${kind.toUpperCase()}.${subject}`);
     if (!bus.isHeard!(to)) return;
     const timestamp = new Date(millisFromNanos(clock.wall())).toISOString();

@@ -15,12 +15,12 @@ import type { TakeLate } from "../failover/mod.ts";
 import type { PlainReplies } from "../publish/mod.ts";
 import { accountOperations } from "./api/account.ts";
 import { Acks } from "./consume/acks.ts";
-import { Advisories } from "./advisories.ts";
+import { Advisories, type AdvisoryDependencies, type LeadershipEvent } from "./advisories.ts";
 import { Api } from "./api/api.ts";
 import { ConsumerServices, type ServicesDependencies } from "./consume/consumer_services.ts";
 import type { ConsumerDependencies } from "./api/consumer_commits.ts";
 import { consumerOperations, removeInactive } from "./api/consumers.ts";
-import { announceElection } from "./election_advisories.ts";
+import { announceLeadership } from "./election_advisories.ts";
 import { KeyedQueue } from "./keyed_queue.ts";
 import { leadershipOperations } from "./api/leadership.ts";
 import { MessageExpirer } from "./proposers/message_ttl.ts";
@@ -36,6 +36,7 @@ import { type CapacityDependencies, refusalToGrow } from "./limits/stream_capaci
 import { StreamBackups } from "./backup/stream_backups.ts";
 import { StreamLoader } from "./load/stream_loader.ts";
 import { Scheduler } from "./proposers/scheduler.ts";
+import type { StepDownDependencies } from "../failover/mod.ts";
 import { rebuildStreams } from "../recovery/stream_indexes.ts";
 import { AckProposer } from "./consume/ack_proposer.ts";
 import { Mirrors } from "./mirror/mirrors.ts";
@@ -46,6 +47,7 @@ import type { UncapturedDependencies } from "./publish/uncaptured_publishes.ts";
 export interface AccountDependencies
   extends
     Omit<ServicesDependencies, "abandoned" | "resumed" | "pinChanged" | "ackProposer">,
+    Pick<AdvisoryDependencies, "systemBus">,
     Omit<CapacityDependencies, "machine">,
     Omit<PatternMemoryDependencies, "machine"> {
   readonly journal: Journal;
@@ -54,6 +56,9 @@ export interface AccountDependencies
   readonly log: Log;
   /** The name of the NATS cluster; empty if it has none. */
   readonly clusterName: string;
+  readonly hasTag?: StepDownDependencies["hasTag"];
+  /** Called for each request that is refused because too many are in flight. */
+  readonly overloaded?: () => void;
   /** The API ignores unknown fields. */
   readonly isLenient?: boolean | undefined;
   /** Returns when this server became leader; `undefined` while it follows. */
@@ -212,8 +217,13 @@ export class AccountJetStream {
     this.#mirrors.lead();
     this.#scheduler.lead();
     void this.#deps.outbound.whileLeading(this.#resumeStreams());
-    void this.#deps.outbound.whileLeading(announceElection(this.#common));
+    void this.#deps.outbound.whileLeading(this.announce("leader_elected"));
     void this.#times.watch();
+  }
+
+  /** Publishes the event's advisory for each stream and consumer. */
+  announce(event: LeadershipEvent): Steps {
+    return announceLeadership(this.#common, event);
   }
 
   /** Clients are served meanwhile: a consumer that a client uses earlier gets its service then. */

@@ -134,6 +134,7 @@ function metaCluster({ clusterName, outbound }: ServerDependencies, cluster: Clu
   const { replicas, raft_group: _name, ...group } = info.cluster;
   return {
     ...group,
+    ...(cluster.leader === "" ? {} : { peer: cluster.leader }),
     ...(outbound.leading ? { replicas } : {}),
     cluster_size: cluster.members.filter(({ voter }) => voter).length,
   };

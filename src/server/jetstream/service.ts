@@ -22,11 +22,14 @@ import { type AccountDependencies, AccountJetStream } from "./jetstream.ts";
 import { jetStreamPage, type PageQuery, type ShownAccount } from "./page.ts";
 import type { StreamSource } from "../../protocol/jetstream/mod.ts";
 import type { ServerInspector } from "./page_inspector.ts";
+import { ServerAdvisories } from "./server_advisories.ts";
 import type { StreamLoader } from "./load/stream_loader.ts";
 
 export interface JetStreamDependencies extends AccountDependencies {
   /** Absent: only the streaming account has JetStream, without limits. */
   readonly accounts?: JetStreamAccounts | undefined;
+  /** The name of the NATS server; empty if it has none. */
+  readonly serverName?: string;
   /** Opens a bus in an account other than the streaming account. */
   readonly busIn: (account: string) => MessageBus;
 }
@@ -57,6 +60,7 @@ export class JetStream {
   /** The request counters of the accounts that have become idle. */
   readonly #counters = new Map<string, ShownAccount["api"]>();
   readonly #ready = Promise.withResolvers<void>();
+  readonly #advisories: ServerAdvisories;
   #isListening = false;
   #isLeading = false;
   #leaderSince: Nanos = 0n;
@@ -65,6 +69,10 @@ export class JetStream {
 
   constructor(deps: JetStreamDependencies) {
     this.#deps = deps;
+    this.#advisories = new ServerAdvisories({
+      ...deps,
+      announceLoss: () => this.#announceLoss(),
+    });
     this.#serviceOf(STREAMING_ACCOUNT);
     deps.accounts?.onChange(() => this.#followAccounts());
     deps.publisher.writes.rules = {
@@ -126,6 +134,7 @@ export class JetStream {
     this.#leaderSince = this.#deps.clock.wall();
     for (const service of [...this.#services.values()]) service.lead();
     this.#followAccounts();
+    this.#advisories.elected();
     void Promise.all(this.#services.values().map(({ ready }) => ready)).then(() => this.#ready.resolve());
   }
 
@@ -149,6 +158,7 @@ export class JetStream {
   /** Called about once a second. */
   maintain(): void {
     for (const service of this.#services.values()) service.maintain();
+    this.#advisories.maintain();
     const { machine: { state }, clock } = this.#deps;
     const now = clock.now();
     for (const [account, tenancy] of this.#tenancies) {
@@ -157,6 +167,11 @@ export class JetStream {
       tenancy.received = received;
       if (now - tenancy.usedAt >= IDLE_AFTER) this.#makeIdle(account, tenancy);
     }
+  }
+
+  /** Called after each health check. */
+  setOutOfSpace(isOutOfSpace: boolean): void {
+    this.#advisories.setOutOfSpace(isOutOfSpace);
   }
 
   onStreams(effect: StreamEffect): void {
@@ -223,6 +238,10 @@ export class JetStream {
     }));
   }
 
+  *#announceLoss(): Steps {
+    for (const service of this.#services.values()) yield* service.announce("quorum_lost");
+  }
+
   #keyOf(name: string): string {
     return name === this.#deps.accounts?.streaming ? STREAMING_ACCOUNT : name;
   }
@@ -282,6 +301,7 @@ export class JetStream {
       ...this.#scopeOf(account),
       accountName: () => this.#nameOf(account),
       systemAccount: this.#deps.accounts?.system,
+      overloaded: () => this.#advisories.overloaded(),
       leaderSince: () => this.#isLeading ? this.#leaderSince : undefined,
       unstored: this.#deps.publisher,
     });

@@ -18,6 +18,12 @@ Deno.test("each advisory and each field of a reply is sent, unless the table say
     await three.harness.failOver();
     await three.clock.advance(10_000);
     await scenes[1]!.inspect();
+    const losses = three.client.collect("$JS.EVENT.ADVISORY.STREAM.QUORUM_LOST.S");
+    three.harness.followers[0]!.kill();
+    await three.clock.advance(9_000);
+    assert.equal(losses.length, 0);
+    await three.clock.advance(9_000);
+    assert.equal(losses.length, 1);
     assert.deepEqual([...one.failures(), ...three.failures()], []);
   } finally {
     one.stop();

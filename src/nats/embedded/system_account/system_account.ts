@@ -4,7 +4,7 @@ import type { LeafView } from "../leaves/mod.ts";
 import { replierOf, type Reply } from "./replies.ts";
 import type { ByteText } from "../../../protocol/byte_text.ts";
 import type { Cancel } from "../../../ports/clock.ts";
-import type { Inbound } from "../../../ports/message_bus.ts";
+import type { EventBus, Inbound } from "../../../ports/message_bus.ts";
 import { parseGoJson } from "../../../protocol/go_json.ts";
 import type { Page } from "../../../protocol/json_page.ts";
 import type { MetaHandler } from "../../../protocol/meta_requests.ts";
@@ -128,6 +128,10 @@ export class SystemAccount {
         return this.#refused(`Account ${account} does not exist`);
       });
     }
+  }
+
+  get events(): EventBus {
+    return this.#bus;
   }
 
   say(subject: ByteText, text: ByteText): void {

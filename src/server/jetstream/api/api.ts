@@ -130,6 +130,8 @@ export interface ApiDependencies {
   readonly log: Log;
   readonly nuid: Nuid;
   readonly clustered: boolean;
+  /** Called for each request that is refused because too many are in flight. */
+  readonly overloaded?: () => void;
   /** `strict: false` in the configuration. */
   readonly isLenient?: boolean | undefined;
   /** Commits the acks that retention has not seen yet. */
@@ -280,6 +282,7 @@ export class Api {
     if (this.#held.takeReplied(operation, request)) return;
     if (this.#inFlight >= IN_FLIGHT_MAX) {
       this.total++;
+      this.#deps.overloaded?.();
       const rejection = { error: ApiErrors.insufficientResources, status: "429 Too Many Requests" };
       return this.#reject(operation, request, rejection);
     }
