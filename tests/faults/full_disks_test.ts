@@ -84,6 +84,8 @@ class Client {
     while ((await this.api("STREAM.INFO.BULK")).state.messages > 0) {
       const pull = this.nats.request("$JS.API.CONSUMER.MSG.NEXT.BULK.worker", '{"expires":1000000000}', {
         timeout: TIMEOUT,
+        // A message keeps its own subject, by which the shared inbox would not find the request.
+        noMux: true,
       });
       (await pull.catch(() => undefined))?.respond("+ACK");
     }
