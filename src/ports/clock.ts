@@ -28,6 +28,8 @@ export interface ClusterClock extends Clock {
   cutoff(age: Nanos): Nanos;
   /** Where the latest forward step of the time ends; 0 if there is none. */
   readonly stepsEnd: Nanos;
+  /** The steps as a backup records them, for `ClockSteps.ofBackup`; empty if there are none. */
+  readonly stepsSoFar: string;
 }
 
 /** What the wall time was when the monotonic clock showed 0. The two are equal if it is certain. */

@@ -150,7 +150,9 @@ export interface CopiedChannel {
   /** The JetStream API configuration, if the channel is a stream. */
   readonly stream?: { readonly name: string };
   /** A stream's `StreamState`. Release 1.4.0 and earlier ones omit it. */
-  readonly state?: { readonly indexed: boolean; readonly messages: number };
+  readonly state?: { readonly indexed: boolean; readonly messages: number; readonly lastTime?: string };
+  /** The forward steps of the server's time, if there are any and the channel is a stream or has a `max_age`. */
+  readonly clock_steps?: string;
 }
 
 /** A part of the JSON text of an item that is too large for one reply. */

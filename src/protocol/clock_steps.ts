@@ -11,6 +11,7 @@ import type { Nanos } from "./units.ts";
 export const EARLIEST_NOW: Nanos = 1_735_689_600_000_000_000n;
 /** Beyond this many steps the oldest is dropped. */
 const STEPS_MAX = 64;
+const TIMESTAMP_MAX: Nanos = 2n ** 63n - 1n;
 
 interface Step {
   readonly from: Nanos;
@@ -33,6 +34,13 @@ export class ClockSteps {
     if (this.unsetSince === undefined || !isSet) return;
     this.skip(this.unsetSince, now);
     this.unsetSince = undefined;
+  }
+
+  /** Returns a backup's steps, none of which `now` shortens. An open one ends at `now`, unless that is unset too. */
+  static ofBackup(text: string, now: Nanos): ClockSteps {
+    const steps = new ClockSteps(text, TIMESTAMP_MAX, false);
+    if (steps.unsetSince !== undefined && now >= EARLIEST_NOW) steps.skip(steps.unsetSince, now);
+    return steps;
   }
 
   /** Where the latest step ends; 0 if there is none. Later timestamps age with the time. */
@@ -63,13 +71,20 @@ export class ClockSteps {
     return age > 0n ? age : 0n;
   }
 
+  /** Returns the timestamp that has the same age on a server without these steps. The order of timestamps is kept. */
+  movedPast(timestamp: Nanos): Nanos {
+    const { end } = this;
+    return timestamp >= end ? timestamp : end - this.ageOf(timestamp, end);
+  }
+
   /** Returns the latest timestamp that has at least this age. */
   cutoff(age: Nanos, now: Nanos): Nanos {
     return this.#steps.reduceRight((cutoff, { from, to }) => cutoff < to ? cutoff - (to - from) : cutoff, now - age);
   }
 
-  toString(): string {
-    const open = this.unsetSince === undefined ? [] : [`${this.unsetSince}-`];
+  /** `openFrom` is where the step of a clock that is still unset begins. */
+  toString(openFrom: Nanos | undefined = this.unsetSince): string {
+    const open = this.unsetSince === undefined ? [] : [`${openFrom}-`];
     return [...this.#steps.map(({ from, to }) => `${from}-${to}`), ...open].join(",");
   }
 }

@@ -1,8 +1,16 @@
 /** Wrong clocks end no lifetime early, and prolong none for ever. Every kind of lifetime is tried in each situation. */
 import assert from "node:assert/strict";
+import type { Command, CommandIo } from "../../src/commands/command.ts";
+import { backup } from "../../src/commands/operator/backup.ts";
+import { restore } from "../../src/commands/operator/restore.ts";
+import { silentLog } from "../../src/ports/log.ts";
 import { nanosFromMillis } from "../../src/protocol/units.ts";
+import { MemoryFiles } from "../support/memory_files.ts";
 import { type MqttSite, type SiteNode, siteTest } from "../support/mqtt_site.ts";
+import { SocketProcess } from "../support/socket_net.ts";
+import { ProcessClock } from "../support/virtual_clock.ts";
 import { DISK, diskTest } from "./full_disks/disk_user.ts";
+import "../../src/server/admin/mod.ts";
 
 const LIFETIME = 40;
 const [HOUR, DAY] = [3_600_000, 86_400_000];
@@ -146,6 +154,89 @@ for (const nodes of [1, 3] as const) {
     }
   }
 }
+
+/** Runs the command on a host with the right time, and returns what it has reported. */
+async function operate(site: MqttSite, files: MemoryFiles, command: Command, ...args: string[]): Promise<string> {
+  const clock = new ProcessClock(site.clock);
+  const network = new SocketProcess(site.net, "operator", "10.2.0.1", clock);
+  let [reported, isDone] = ["", false];
+  const io = {
+    files,
+    print: () => {},
+    printError: (text: string) => reported += text,
+    interrupted: () => new Promise(() => {}),
+    environment: () => undefined,
+    systemWith: () => ({ clock, random: site.random.fork(), files, network, log: silentLog }),
+  } as unknown as CommandIo;
+  // A server imports its admin commands when the first one arrives.
+  void site.until(() => (site.awaitsImports = true) && isDone);
+  const all = ["/backup", ...args, "-nats_server", `nats://${site.leader!.host}:4222`];
+  assert.equal(await command.run(all, io).finally(() => isDone = true), 0);
+  return reported;
+}
+
+/** Begins every lifetime under wrong clocks, backs up, and replaces all nodes by empty ones with right clocks. */
+async function backUpAndReplace(site: MqttSite, error: number, isCorrected = true): Promise<MemoryFiles> {
+  const replaceAll = async (error: number) => {
+    for (const node of site.nodes) {
+      node.kill();
+      node.files = new MemoryFiles();
+      setClock(node, error);
+    }
+    for (const node of site.nodes) node.start();
+    await site.until(() => site.leader !== undefined);
+    await site.sleep(1_000);
+  };
+  await replaceAll(error);
+  await begin(site);
+  if (isCorrected) { for (const node of site.nodes) setClock(node, 0); }
+  await site.sleep(3_000);
+  const files = new MemoryFiles();
+  await operate(site, files, backup);
+  await replaceAll(0);
+  return files;
+}
+
+async function timeOfFirst(site: MqttSite, stream: string): Promise<number> {
+  const { message } = await (await site.leader!.nats()).api(`STREAM.MSG.GET.${stream}`, { seq: 1 });
+  return Date.parse(message.time);
+}
+
+for (const nodes of [1, 3] as const) {
+  for (const start of ["in 1970", "a day behind", "in 1970 and stay there"]) {
+    siteTest(`a restore keeps the ages of ${nodes} node(s) that start ${start}`, { nodes }, async (site) => {
+      const error = start === "a day behind" ? -DAY : to1970(site);
+      const files = await backUpAndReplace(site, error, !start.endsWith("there"));
+      const reported = await operate(site, files, restore);
+      if (nodes === 3) await site.leader!.restart();
+      await checkLifetimes(site);
+      assert.match(reported, /indexed"?: timestamps were moved/);
+      assert.ok(await timeOfFirst(site, "ids") < Number(site.clock.wall() / 1_000_000n) + error, "it has no lifetime");
+    });
+  }
+}
+
+siteTest("a restore with steps merges MQTT state, and the target's own data expires on time", {}, async (site) => {
+  const files = await backUpAndReplace(site, to1970(site));
+  const nats = await site.leader!.nats();
+  await nats.api("STREAM.CREATE.own", { name: "own", subjects: ["own"], max_age: 8e9 });
+  await publish(site.leader!, "own");
+  await (await site.connect("newcomer")).disconnect();
+  await operate(site, files, restore);
+  const count = async () => (await nats.api("STREAM.INFO.own")).state.messages;
+  assert.equal(await count(), 1);
+  await site.sleep(10_000);
+  assert.equal(await count(), 0);
+  // A standalone restart reads message ids from the messages, whose timestamps stay in a stream without lifetimes.
+  await site.leader!.restart();
+  assert.deepEqual(await lasting(site, "early"), ALL.filter((each) => each !== "id"));
+});
+
+siteTest("with --original-times the timestamps alone decide what has expired", {}, async (site) => {
+  const files = await backUpAndReplace(site, -DAY);
+  assert.doesNotMatch(await operate(site, files, restore, "--original-times"), /moved/);
+  assert.deepEqual(await lasting(site, "early"), []);
+});
 
 siteTest("a clock that is set from 1970 while the server is down ends nothing early", {}, async (site) => {
   const node = site.leader!;

@@ -1,7 +1,7 @@
 /** Reads and validates a whole backup before anything is restored from it. */
 import type { CopiedChannel, CopiedSubscription } from "../../protocol/administration.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { readBackup } from "./backup_file.ts";
+import type { BackupRecord } from "./backup_file.ts";
 import { measure } from "./copied_messages.ts";
 
 export interface BackedUpChannel {
@@ -17,9 +17,9 @@ export interface BackedUpChannel {
 }
 
 /** Throws CommandFailed if the backup is corrupt. */
-export function contentsOf(read: (into: Uint8Array) => number): readonly BackedUpChannel[] {
+export function contentsOf(records: Iterable<BackupRecord>): readonly BackedUpChannel[] {
   const channels: Reading[] = [];
-  for (const record of readBackup(read)) {
+  for (const record of records) {
     if (record.kind === "channel") channels.push(new Reading(record.value));
     else if (record.kind === "removed") channels.pop();
     else if (record.kind === "subscription") channels.at(-1)!.subscriptions.push(record.value);

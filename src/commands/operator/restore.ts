@@ -5,11 +5,12 @@ import { BROKER_STREAM } from "../../protocol/mqtt_names.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 import { contentsOf } from "./backup_contents.ts";
-import { type CopiedMessages, readBackup } from "./backup_file.ts";
+import { type BackupRecord, type CopiedMessages, readBackup } from "./backup_file.ts";
 import { emptyMessages, measure, rowsOf } from "./copied_messages.ts";
 import { interruption, type Invocation, singleCommand } from "./operator_command.ts";
 import { NO_REPLY } from "./admin_client.ts";
 import { Progress } from "./progress.ts";
+import { RestoredAges } from "./restore_ages.ts";
 import { isLoaded, type Planned, planRestore } from "./restore_plan.ts";
 import { RestoreLost, StreamSender } from "./restore_streams.ts";
 import { shown } from "./table.ts";
@@ -23,21 +24,32 @@ const RUN_BYTES = 34;
 
 export const restore = singleCommand({
   name: "restore",
-  usage: "<file> [--channels <names>] [--as <name>]",
+  usage: "<file> [--channels <names>] [--as <name>] [--original-times]",
   summary: "Restore channels and streams with their messages and durables from a file, or from standard input with -",
   details: [
     "  --channels a,b.*  Only these channels: comma-separated names or patterns",
     "  --as copy.*       Restore under a new name; * stands for the original name",
+    "  --original-times  Keep all timestamps, even if data then expires because the server's clock had stepped forward",
   ],
-  options: { channels: "value", as: "value" },
+  options: { channels: "value", as: "value", "original-times": "flag" },
   words: [1, 1],
   async run(call) {
     const source = call.source(call.words[0]!);
     try {
-      const plan = await planRestore(call, contentsOf(source.reader()));
+      const ages = new RestoredAges(call.clock.wall());
+      const open = () => {
+        const records = readBackup(source.reader());
+        return call.option("original-times") === undefined ? ages.keptIn(records) : records;
+      };
+      const plan = await planRestore(call, contentsOf(open()));
       const restoring = new Restoring(call, plan, call.admin.newId());
       void call.io.interrupted().then(() => restoring.interrupt());
-      await restoring.run(() => source.reader());
+      await restoring.run(open);
+      for (const name of [...ages.changed].filter((each) => plan.has(each))) {
+        call.report(
+          `channel ${shown(name)}: timestamps were moved past a step of the clock, so nothing expires early\n`,
+        );
+      }
     } finally {
       source.close();
     }
@@ -84,8 +96,8 @@ export class Restoring {
     this.#isInterrupted = true;
   }
 
-  /** `open` returns a reader of the backup from its beginning. */
-  async run(open: () => (into: Uint8Array) => number): Promise<void> {
+  /** `open` returns the records of the backup from its beginning. */
+  async run(open: () => Iterable<BackupRecord>): Promise<void> {
     try {
       const hasStreams = this.#plan.values().some(isLoaded);
       if (!this.#plan.values().every(isLoaded)) await this.#restoreChannels(open());
@@ -110,9 +122,9 @@ export class Restoring {
     );
   }
 
-  async #restoreChannels(read: (into: Uint8Array) => number): Promise<void> {
+  async #restoreChannels(records: Iterable<BackupRecord>): Promise<void> {
     let present: Filling | undefined;
-    for (const record of readBackup(read)) {
+    for (const record of records) {
       if (record.kind === "messages" && present !== undefined) await this.#append(present, record.value);
       if (record.kind !== "channel" && record.kind !== "end") continue;
       if (present !== undefined) await this.#finish(present);
@@ -122,7 +134,7 @@ export class Restoring {
   }
 
   /** Returns `false` if a leader change has interrupted the attempt and nothing is left of it. */
-  async #tryStreams(read: (into: Uint8Array) => number, attempt: number): Promise<boolean> {
+  async #tryStreams(records: Iterable<BackupRecord>, attempt: number): Promise<boolean> {
     const [channels, messages, durables, ended] = [
       this.#begun.length,
       this.#progress.done,
@@ -130,7 +142,7 @@ export class Restoring {
       this.#ended,
     ];
     try {
-      await this.#restoreStreams(read);
+      await this.#restoreStreams(records);
       return true;
     } catch (error) {
       if (!(error instanceof RestoreLost) || attempt === STREAM_ATTEMPTS) throw error;
@@ -141,13 +153,13 @@ export class Restoring {
     }
   }
 
-  async #restoreStreams(read: (into: Uint8Array) => number): Promise<void> {
+  async #restoreStreams(records: Iterable<BackupRecord>): Promise<void> {
     const { admin, clock } = this.#call;
     const sender = this.#sender = new StreamSender(admin, { job: this.#job, restore: admin.newId() }, () => {
       if (this.#isInterrupted) throw interruption();
     });
     let present: Planned | undefined;
-    for (const record of readBackup(read)) {
+    for (const record of records) {
       if (record.kind === "channel" || record.kind === "end") {
         if (present !== undefined) await this.#endStream(sender, present);
         const planned = record.kind === "channel" ? this.#plan.get(record.value.name) : undefined;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { FileFailed } from "../../ports/files.ts";
 import { CommandFailed } from "../command.ts";
-import { BackupWriter } from "./backup_file.ts";
+import { BackupWriter, readBackup } from "./backup_file.ts";
 import type { Invocation } from "./operator_command.ts";
 import { Restoring } from "./restore.ts";
 
@@ -55,7 +55,7 @@ async function failing(
     return piece.length;
   };
   const restoring = new Restoring({ admin, clock: new VirtualClock() } as unknown as Invocation, plan, "job");
-  const error = await restoring.run(() => read).then(() => undefined, (error: unknown) => error);
+  const error = await restoring.run(() => readBackup(read)).then(() => undefined, (error: unknown) => error);
   assert.ok(error instanceof CommandFailed);
   return { asked, error };
 }

@@ -119,9 +119,11 @@ async function inPieces({ clock, maxPayload }: BackupDependencies, items: readon
 function channelCopy(deps: AdminDependencies, channel: Channel): CopiedChannel {
   const { name, incarnation, last, stream } = channel;
   const first = Math.min(firstOf(deps, channel), last + 1);
+  const steps = stream !== undefined || channel.limits.maxAge > 0n ? deps.clock.stepsSoFar : "";
   return {
     ...{ kind: "channel", name, incarnation, first_seq: first, last_seq: last },
     ...(stream === undefined ? {} : { stream: stream.config }),
+    ...(steps === "" ? {} : { clock_steps: steps }),
   };
 }
 

@@ -54,6 +54,11 @@ export class ClusterTime implements ClusterClock {
     return this.#steps.end;
   }
 
+  get stepsSoFar(): string {
+    const now = this.wall();
+    return this.#steps.toString(now);
+  }
+
   now(): Millis {
     return this.#deps.clock.now();
   }
