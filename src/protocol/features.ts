@@ -71,6 +71,8 @@ export const Feature = {
   dormantTtls: 5,
   /** A publish can say which message ids are outside the duplicate window, and no such id makes a duplicate. */
   idCutoffs: 5,
+  /** A mirror or source records up to which position its origin's clock was set back. */
+  originSetbacks: 5,
 } as const;
 
 export type Feature = typeof Feature[keyof typeof Feature];

@@ -25,6 +25,8 @@ export class ScriptedOrigin {
   readonly deleted: string[] = [];
   /** The `Nats-Last-Stream` of each flow control reply; 0 if it had none. */
   readonly acks: Sequence[] = [];
+  /** The time that a lookup reports for a message. */
+  storedAt: string | undefined;
   readonly #bus: MemoryBus;
   #number = 0;
   #requests = 0;
@@ -40,12 +42,16 @@ export class ScriptedOrigin {
     );
     this.#serve("STREAM.MSG.GET.O", (text) => {
       const seq = this.held.find((sequence) => sequence >= JSON.parse(text).seq);
-      return seq === undefined ? { error: { code: 404, err_code: 10037 } } : { message: { seq } };
+      return seq === undefined ? { error: { code: 404, err_code: 10037 } } : { message: { seq, time: this.storedAt } };
     });
     this.#bus.subscribe("$JS.FC.>", ({ buffer, headersStart, payloadStart }) => {
       const headers = decoder.decode(buffer.subarray(headersStart, payloadStart));
       this.acks.push(Number(/Nats-Last-Stream: (\d+)/.exec(headers)?.[1] ?? 0));
     });
+  }
+
+  exportInfo(): void {
+    this.#serve("STREAM.INFO.O", () => ({ state: { first_seq: this.held[0], last_seq: this.held.at(-1) } }));
   }
 
   /** The start sequences of the consumers that were created. */

@@ -31,7 +31,7 @@ import {
   unregisterStream,
 } from "../core/mod.ts";
 import { limit, sizeOf, trim, trimTo } from "./retention.ts";
-import { recordOrigins } from "./mirror_positions.ts";
+import { noteMirrorSetback, recordOrigins } from "./mirror_positions.ts";
 import { forgetDeleted } from "./message_deletion.ts";
 import { takeStaged } from "./publish_conditions.ts";
 
@@ -143,6 +143,10 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
   const { count } = stored;
   const first = channel.last + 1 + (stagedPublish?.stored.skipped ?? 0);
   channel.last = first + count - 1;
+  if (channel.stream?.config.mirror !== undefined) {
+    const isSetBack = operation.time < channel.lastTimestamp;
+    noteMirrorSetback(context, asStream(channel), { first, last: channel.last, isSetBack });
+  }
   channel.lastTimestamp = timestampsOf(channel, channel.stream, operation.time, stored).last;
   if (channel.stream !== undefined && channel.stream.index === undefined) retain(context, channel, first, stored);
   channel.lastActivity = now;

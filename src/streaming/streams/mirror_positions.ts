@@ -9,7 +9,8 @@
  * - A source records the time, by which it recognizes a recreated origin.
  * - A source passes over it if its id is in the duplicate window.
  */
-import { ApiErrors, type CounterSource } from "../../protocol/jetstream/core.ts";
+import { Feature, supports } from "../../protocol/features.ts";
+import { ApiErrors, type CounterSource, sourceKey } from "../../protocol/jetstream/core.ts";
 import { MARKS, messageKind, type PackedMessages, type RestartSource } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -75,6 +76,46 @@ export function isOriginTimeExact({ origins }: Stream, origin: string): boolean 
   return origins.get(untimedKey(origin)) !== origins.get(origin);
 }
 
+/**
+ * Returns the key in `Stream.origins` of the last sequence that may be older than an earlier message of the origin. It
+ * changes only while the origin's clock is set back. Needs `Feature.originSetbacks`.
+ */
+export function setbackKey(origin: string): string {
+  return `${origin}/setback`;
+}
+
+/** Notes that a mirror stores the sequences `first` to `last`. `isSetBack`: it raises their timestamps to its newest. */
+export function noteMirrorSetback(
+  context: Context,
+  channel: StreamChannel,
+  { first, last, isSetBack }: { readonly first: Sequence; readonly last: Sequence; readonly isSetBack: boolean },
+): void {
+  const { stream } = channel;
+  const { mirror } = stream.config;
+  if (mirror === undefined || last < first || !supports(stream, Feature.originSetbacks)) return;
+  const key = setbackKey(sourceKey(mirror));
+  if (!isSetBack && stream.origins.has(key)) return;
+  stream.origins.set(key, isSetBack ? last : first - 1);
+  recordOrigins(context, channel, [key]);
+}
+
+/** Whether {@link lastOriginTime} is the time of the message at the position, if {@link isOriginTimeExact} holds. */
+export function isTimeOfPosition({ stream, last }: Channel, origin: string): boolean {
+  if (stream === undefined) return false;
+  const position = stream.origins.get(origin) ?? 0;
+  // A mirror can end in a placeholder or a gap.
+  if (stream.config.mirror !== undefined && (position !== last || !stream.contents.has(last))) return false;
+  return (stream.origins.get(setbackKey(origin)) ?? Infinity) < position;
+}
+
+/** Sets a position that was found in a message, which does not have its time at the origin. */
+export function setUntimedPosition(origins: Map<string, number>, origin: string, sequence: Sequence): void {
+  if (origins.get(origin) === sequence) return;
+  if (origins.has(timeKey(origin))) origins.set(untimedKey(origin), sequence);
+  if (origins.has(setbackKey(origin))) origins.set(setbackKey(origin), sequence);
+  origins.set(origin, sequence);
+}
+
 export function restartSource(context: Context, operation: RestartSource): Outcome {
   const { origin, position } = operation;
   const channel = context.state.channels.get(operation.channel);
@@ -117,7 +158,5 @@ export function restoredUpTo(metadata: ReadonlyMap<string, string>): Sequence {
 export function restoreSourcePosition({ origins }: Stream, source: string): void {
   const [origin = "", text] = source.split(" ");
   const sequence = Number(text);
-  if (!(sequence > (origins.get(origin) ?? 0))) return;
-  if (origins.has(timeKey(origin))) origins.set(untimedKey(origin), sequence);
-  origins.set(origin, sequence);
+  if (sequence > (origins.get(origin) ?? 0)) setUntimedPosition(origins, origin, sequence);
 }

@@ -28,6 +28,7 @@ export {
   type Copied,
   copyMark,
   isOriginTimeExact,
+  isTimeOfPosition,
   lastOriginTime,
   type Micros,
   microsFromNanos,
@@ -35,6 +36,7 @@ export {
   restartSource,
   restoreOrigins,
   restoreSourcePosition,
+  setUntimedPosition,
 } from "./mirror_positions.ts";
 export { firstRefusalOfBatch } from "./batch_check.ts";
 export { mayEndInTornBatch } from "./batch_recovery.ts";

@@ -13,7 +13,7 @@ import { indexOf, type Rollup, type StagedPublish, type Stream, type StreamChann
 import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
 import { isOfInterest, retainArrival, retainsAll } from "./arrivals.ts";
-import { type Copied, timeKey } from "./mirror_positions.ts";
+import { type Copied, setbackKey, timeKey } from "./mirror_positions.ts";
 import { type Arrival, exceededLimit, type Removed } from "./retention.ts";
 import { refusalToFire, refusalToSchedule } from "./schedules.ts";
 import { packKept, type StagedMessage, UNCONDITIONAL } from "./staged_message.ts";
@@ -110,12 +110,22 @@ export class Staging {
       ? this.#mirror(message, copied)
       : this.#source(message, copied);
     if (why !== undefined && "err_code" in why) return why;
+    if (!isMirror && time !== undefined) this.#noteSetback(copied, time);
     this.#setPosition(origin, sequence);
     // The origin's clock may have been set back.
     if (!isMirror && time !== undefined) {
       this.#setPosition(timeKey(origin), Math.max(time, origins.get(timeKey(origin)) ?? 0));
     }
     return why;
+  }
+
+  #noteSetback({ origin, sequence }: Copied, time: number): void {
+    if (!supports(this.stream, Feature.originSetbacks)) return;
+    const { origins } = this.stream;
+    const key = setbackKey(origin);
+    if (time < (origins.get(timeKey(origin)) ?? 0)) this.#setPosition(key, sequence);
+    // Nothing is known about earlier messages, or what is known is of a former origin.
+    else if ((origins.get(key) ?? Infinity) >= sequence) this.#setPosition(key, sequence - 1);
   }
 
   #source(message: StagedMessage, copied: Copied): Unstored["why"] | undefined {

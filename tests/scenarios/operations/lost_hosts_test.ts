@@ -81,8 +81,10 @@ siteTest("a replaced edge host whose clock is behind needs one command", { confi
   assert.match((await admin(hub, "source.reset", { ...request, id: "again" })).error, /origin does not reply/);
 });
 
-for (const [retention, restartsHub] of [["workqueue", true], ["limits", false]] as const) {
-  const name = `a ${retention} origin that is replaced under a clock that is behind is reported beyond the position`;
+for (const [retention, restartsHub] of [["workqueue", true], ["limits", false], ["limits", true]] as const) {
+  const name = `a ${retention} origin that is replaced under a clock that is behind is reported${
+    restartsHub ? " after a restart" : ""
+  }`;
   siteTest(name, { config: HUB }, async (site) => {
     const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
     const fill = async (payloads: string) => {
@@ -107,20 +109,76 @@ for (const [retention, restartsHub] of [["workqueue", true], ["limits", false]] 
   });
 }
 
-siteTest("an origin whose clock was set back is still the same", { config: HUB }, async (site) => {
+/** The hub has copied a, b and c. Returns once the origin is replaced by an empty one whose clock is behind. */
+async function replacedOrigin(site: MqttSite, retention: string, copy: object) {
   const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
-  await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
-  await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"] });
-  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
-  await order(edge, "a");
+  const create = async () => {
+    await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
+    await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"], retention });
+  };
+  await create();
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", copy);
+  await site.sleep(RECONNECT);
+  await order(edge, "abc");
+  await site.until(async () => await payloadsOf(hub, "ALL") === "abc");
   edge.setClockError(-3_600_000_000_000n);
-  for (const [node, payload] of [[edge, "b"], [edge, "c"], [hub, "d"]] as const) {
-    await node.restart();
-    await order(edge, payload);
-    await site.sleep(RECONNECT);
-  }
-  assert.equal(await payloadsOf(hub, "ALL"), "abcd");
+  await replaceDisk(edge);
+  await hub.restart();
+  await create();
+  return { hub, edge };
+}
+
+siteTest("a source follows an empty interest origin whose clock is behind", { config: HUB }, async (site) => {
+  const { hub, edge } = await replacedOrigin(site, "interest", ALL);
+  await site.sleep(RECONNECT);
+  await order(edge, "defgh");
+  await site.sleep(RECONNECT);
+  assert.equal(await payloadsOf(hub, "ALL"), "abcdefgh");
+  assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
 });
+
+siteTest("an interest origin is still reported when the skipped messages are gone", { config: HUB }, async (site) => {
+  const { hub, edge } = await replacedOrigin(site, "interest", ALL);
+  const config = { durable_name: "local", ack_policy: "explicit" };
+  await ask(edge, "$JS.API.CONSUMER.CREATE.OUTBOX.local", { stream_name: "OUTBOX", config });
+  await order(edge, "d");
+  await site.sleep(RECONNECT);
+  await ask(edge, "$JS.API.CONSUMER.DELETE.OUTBOX.local", "");
+  await order(edge, "efgh");
+  for (const node of [hub, edge]) await node.restart();
+  await site.sleep(RECONNECT);
+  assert.equal(await payloadsOf(hub, "ALL"), "abc");
+  assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /"source reset"/);
+});
+
+for (const retention of ["limits", "interest"]) {
+  siteTest(`a restarted mirror reports a ${retention} origin whose clock is behind`, { config: HUB }, async (site) => {
+    const { hub, edge } = await replacedOrigin(site, retention, { name: "ALL", mirror: ALL.sources[0] });
+    if (retention === "interest") await site.sleep(RECONNECT);
+    await order(edge, "defgh");
+    await site.sleep(RECONNECT);
+    assert.equal(await payloadsOf(hub, "ALL"), "abc");
+    assert.match((await ask(hub, "$JS.API.STREAM.INFO.ALL", "")).mirror.error.description, /recreated or restored/);
+  });
+}
+
+for (const copy of [ALL, { name: "ALL", mirror: ALL.sources[0] }]) {
+  const kind = copy === ALL ? "source" : "mirror";
+  siteTest(`an origin whose clock was set back is still the same to a ${kind}`, { config: HUB }, async (site) => {
+    const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+    await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
+    await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"] });
+    await ask(hub, "$JS.API.STREAM.CREATE.ALL", copy);
+    await order(edge, "a");
+    edge.setClockError(-3_600_000_000_000n);
+    for (const [node, payload] of [[edge, "b"], [edge, "c"], [hub, "d"], [hub, "e"]] as const) {
+      await node.restart();
+      await order(edge, payload);
+      await site.sleep(RECONNECT);
+    }
+    assert.equal(await payloadsOf(hub, "ALL"), "abcde");
+  });
+}
 
 siteTest("an edge host that returns with an older disk loses no new message", { config: HUB }, async (site) => {
   const { hub, edge } = await collecting(site);

@@ -154,7 +154,13 @@ async function createOrReset(
   if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
   if (present !== undefined && present.config.sourcing !== true) return ApiErrors.consumerNameExists;
-  const plan = planSourcing(wanted, requested.kind === "sequence" ? requested.sequence : channel.last + 1, present);
+  const first = requested.kind === "sequence" ? requested.sequence : channel.last + 1;
+  const plan = planSourcing(
+    wanted,
+    first,
+    present,
+    channel.stream.config.mirror === undefined ? channel.last : undefined,
+  );
   const start: Start = { kind: "sequence", sequence: plan.start };
   const group = present?.group ?? { name: consumerGroup(name, true) };
   const setting = settingOf(deps, channel, { name, config: plan.config, group }, start);

@@ -28,7 +28,7 @@ import {
 import type { Operation } from "../../../protocol/operations.ts";
 import { isRefusal } from "../../../protocol/outcomes.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
-import type { StreamChannel } from "../../../streaming/mod.ts";
+import { setUntimedPosition, type StreamChannel } from "../../../streaming/mod.ts";
 import { withPresumedAcks } from "../../../streaming/inspection.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { errorOf } from "../errors.ts";
@@ -212,8 +212,12 @@ export class StreamLoad {
     const positions = new Map(state?.origins);
     // The state is exact, unless the backup went on to newer messages.
     if (state === undefined || this.#lastTimestamp > BigInt(state.lastTime)) {
-      for (const [key, position] of this.#sources.positions(last, sources)) positions.set(key, position);
-      if (config.mirror !== undefined && this.#last > 0) positions.set(sourceKey(config.mirror), this.#last);
+      for (const [key, position] of this.#sources.positions(last, sources)) {
+        setUntimedPosition(positions, key, position);
+      }
+      if (config.mirror !== undefined && this.#last > 0) {
+        setUntimedPosition(positions, sourceKey(config.mirror), this.#last);
+      }
     }
     const origins = JSON.stringify([...positions]);
     if (!this.#isExact) return { origins, details: "" };

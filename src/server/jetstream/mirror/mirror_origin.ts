@@ -4,7 +4,7 @@ import type { BusReply } from "../../../ports/message_bus.ts";
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
-import type { Millis, Sequence } from "../../../protocol/units.ts";
+import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import type { Micros } from "../../../streaming/mod.ts";
 import { type ProbeDependencies, REPLY_DELAY_MAX, sendProbes } from "./mirror_probes.ts";
 import {
@@ -22,8 +22,9 @@ import {
   originFilters,
   rejectsSourcing,
   type Reply,
+  timeIn,
 } from "./mirror_protocol.ts";
-import { type CopiedTime, isOtherMessage, isRecreated } from "./origin_history.ts";
+import { type CopiedTime, holdsOnlyNewMessages, isOtherMessage, isRecreated } from "./origin_history.ts";
 import { Predecessors } from "./predecessors.ts";
 
 /** The time that an origin has to handle a request, without the time on the link. */
@@ -104,23 +105,42 @@ export class OriginApi {
     const consumer = await (own === undefined ? this.#createAfter(progress, inbox) : this.#reset(own.name));
     if ("err_code" in consumer) return consumer;
     const isBehind = own !== undefined && consumer.sequence < position;
-    const needsInfo = isBehind || (position > 0 && time > 0 && consumer.history === undefined);
+    // Only this server, since 1.6.0, reports its end and the message at the position in its reply.
+    const needsInfo = isBehind ||
+      (position > 0 && time > 0 && (consumer.history === undefined || consumer.originLast === undefined));
     // The origin need not export its stream info. It is read last, so that it is not of an earlier stream.
     const info = needsInfo
       ? await this.#request(apiSubject(this.#origin, "STREAM.INFO"), undefined, CHECK_TIMEOUT)
       : {};
-    const isOfNewStream = isRecreated(consumer.history ?? historyInInfo(info), position, time);
+    const history = consumer.history ?? historyInInfo(info);
+    if (isRecreated(history, position, time)) return { ...consumer, isOfNewStream: true };
     // Deliveries up to `position` would be acknowledged as duplicates, which they are not if the origin was restored.
     // A consumer that begins after `position` would skip them.
-    const skipped = consumer.start > position ? consumer.originLast : undefined;
-    const last = isBehind && info.state !== undefined ? countIn(objectIn(info.state).last_seq) : skipped ?? position;
-    const isReused = consumer.start > position &&
-      isOtherMessage(consumer.previousTime, progress.atPosition, consumer.isDurable);
-    if (isOfNewStream || (last >= position && !isReused)) return { ...consumer, isOfNewStream };
-    const problem = isReused
-      ? `the origin's message ${position} is not the one that is stored here`
-      : `the origin ends at sequence ${last}, but ${position} is already stored here`;
-    return failure(`${problem}: the origin stream was recreated or restored`);
+    const skips = consumer.start > position && position > 0;
+    const end = info.state === undefined ? undefined : countIn(objectIn(info.state).last_seq);
+    const last = (isBehind ? end : undefined) ?? (skips ? consumer.originLast ?? end : undefined) ?? position;
+    if (last < position) {
+      // An interest stream drops the messages that the consumer skips, so they cannot wait for an operator.
+      const isFollowed = own === undefined && consumer.isDurable &&
+        holdsOnlyNewMessages(consumer.originLast === undefined ? historyInInfo(info) : history, last);
+      return isFollowed
+        ? { ...consumer, isOfNewStream: true }
+        : replaced(`the origin ends at sequence ${last}, but ${position} is already stored here`);
+    }
+    if (!skips) return { ...consumer, isOfNewStream: false };
+    const mayAsk = consumer.originLast === undefined && end !== undefined && (history?.first ?? 0) <= position;
+    const held = mayAsk ? await this.#timeOf(position) : consumer.previousTime;
+    const isReused = (own === undefined && consumer.wasCreatedBeyond) ||
+      isOtherMessage(held, progress.atPosition, consumer.isDurable);
+    return isReused
+      ? replaced(`the origin's message ${position} is not the one that is stored here`)
+      : { ...consumer, isOfNewStream: false };
+  }
+
+  /** Returns `undefined` if the origin lacks the message, or does not export it. */
+  async #timeOf(seq: Sequence): Promise<Nanos | undefined> {
+    const { message } = await this.#request(apiSubject(this.#origin, "STREAM.MSG.GET"), { seq }, CHECK_TIMEOUT);
+    return timeIn(objectIn(message).time) || undefined;
   }
 
   async #createAfter({ position, wasRestarted }: CopyProgress, inbox: string): Promise<OriginConsumer | ApiError> {
@@ -231,6 +251,10 @@ export class OriginApi {
     void bus.request(subject, payloadOf(body), REPLY_DELAY_MAX).then(settle);
     return promise;
   }
+}
+
+function replaced(problem: string): ApiError {
+  return failure(`${problem}: the origin stream was recreated or restored`);
 }
 
 function payloadOf(body?: object): Uint8Array {

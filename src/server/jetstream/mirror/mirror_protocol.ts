@@ -1,6 +1,7 @@
 /** The requests that a mirror or source sends to its origin stream, and the replies and deliveries that it parses. */
 import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
+import { CREATED_BEYOND } from "./mirror_consumers.ts";
 import { historyOf, type OriginHistory } from "./origin_history.ts";
 
 export const HEARTBEAT: Millis = 5_000;
@@ -46,6 +47,8 @@ export interface OriginConsumer {
   readonly originLast: Sequence | undefined;
   /** When the origin stored the message before the requested start; absent unless the reply has it. */
   readonly previousTime: Nanos | undefined;
+  /** The origin had not reached the sequence before `start` when it created the consumer. */
+  readonly wasCreatedBeyond: boolean;
 }
 
 /** The numbers in the reply subject of a delivery. */
@@ -144,6 +147,7 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
     history: historyIn(objectIn(reply.stream_history)),
     originLast: last === undefined ? undefined : countIn(last),
     previousTime: timeIn(previousTime) || undefined,
+    wasCreatedBeyond: CREATED_BEYOND in objectIn(config.metadata),
   };
 }
 
@@ -163,7 +167,7 @@ export function historyInInfo({ created, config, state }: Reply): OriginHistory 
   });
 }
 
-function timeIn(value: unknown): Nanos {
+export function timeIn(value: unknown): Nanos {
   return (typeof value === "string" ? parseApiTime(value) : undefined) ?? 0n;
 }
 

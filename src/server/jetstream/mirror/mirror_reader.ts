@@ -59,6 +59,8 @@ export interface MessageSink {
   readonly originTime: Micros;
   /** After a crash, messages up to the position can be newer than `originTime`. */
   readonly isOriginTimeExact: boolean;
+  /** If the origin's clock was set back, `originTime` can be that of an earlier message. */
+  readonly isTimeOfPosition: boolean;
   readonly isMirror: boolean;
   /** Whether {@link restart} has set the position to 0. */
   readonly wasRestarted: boolean;
@@ -192,7 +194,8 @@ export class MirrorReader {
 
   #timeAt(position: Sequence): CopiedTime {
     if (this.#pushed?.sequence === position) return { time: microsFromNanos(this.#pushed.time), kind: "exact" };
-    return { time: this.#sink.originTime, kind: this.#sink.isOriginTimeExact ? "latest" : "lower bound" };
+    const { originTime: time, isOriginTimeExact, isTimeOfPosition } = this.#sink;
+    return { time, kind: !isOriginTimeExact ? "lower bound" : isTimeOfPosition ? "exact" : "latest" };
   }
 
   /** The origin was recreated. A source copies it from its beginning, but a mirror has used those sequences. */

@@ -25,6 +25,7 @@ import {
   asStream,
   type Channel,
   isOriginTimeExact,
+  isTimeOfPosition,
   lastOriginTime,
   type Machine,
   type Micros,
@@ -128,6 +129,11 @@ export class MirrorWriter implements MessageSink {
 
   get isOriginTimeExact(): boolean {
     return this.#stream !== undefined && isOriginTimeExact(this.#stream, sourceKey(this.#origin));
+  }
+
+  get isTimeOfPosition(): boolean {
+    const channel = this.#deps.machine.state.channels.get(this.#channel);
+    return channel !== undefined && isTimeOfPosition(channel, sourceKey(this.#origin));
   }
 
   get isMirror(): boolean {

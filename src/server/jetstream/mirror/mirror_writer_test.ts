@@ -89,6 +89,28 @@ Deno.test("a mirror keeps the origin's sequences, and reconnects where a deliver
   assert.deepEqual([stored(), origin.starts], [[2, 3, 6, 7], [1, 7, 8]]);
 });
 
+Deno.test("an origin that reports no history is asked for its end and for the message at the position", async () => {
+  const cases = [
+    [[1, 2, 3], "1970-01-01T00:00:00.000002Z", /^$/],
+    [[3], "1970-01-01T00:00:01Z", /^$/],
+    [[1, 2, 3], "1970-01-01T00:00:01Z", /message 2 is not the one that is stored here/],
+    [[1], undefined, /ends at sequence 1/],
+  ] as const;
+  for (const [held, time, expected] of cases) {
+    const { clock, origin, status } = await fixture("limits", SOURCE, [1, 2]);
+    origin.exportInfo();
+    origin.deliver([1, 2]);
+    await clock.advance(1);
+    origin.held = [...held];
+    origin.storedAt = time;
+    origin.lose();
+    origin.heartbeat();
+    await clock.advance(1);
+    assert.equal(origin.starts.at(-1), 3);
+    assert.match(status().error?.description ?? "", expected);
+  }
+});
+
 Deno.test("a delivery that is lost again and again is reported until it arrives or leaves the origin", async () => {
   for (const arrives of [true, false]) {
     const { clock, origin, stored, status } = await fixture("limits", SOURCE, [1, 2, 3]);

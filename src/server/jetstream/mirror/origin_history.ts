@@ -35,6 +35,14 @@ export function isRecreated(history: OriginHistory | undefined, position: Sequen
   return history.first <= position && microsFromNanos(history.since) > time;
 }
 
+/**
+ * Whether an origin that ends before the copy's position holds no message, so that a copy from its beginning repeats
+ * none. An empty mirror may still receive the former messages.
+ */
+export function holdsOnlyNewMessages(history: OriginHistory | undefined, last: Sequence): boolean {
+  return history !== undefined && history.since > 0n && (last === 0 || history.first > last);
+}
+
 /** What a copy knows of the time at which the origin stored the message at its position. */
 export interface CopiedTime {
   /** 0 if it is not known. */
