@@ -112,12 +112,18 @@ export const LONG_FILES: readonly string[] = [
 /** The long files that `.ci/run` runs against the binary, and that the `ci` suite therefore leaves out. */
 export const BINARY_FILES: readonly string[] = ["tests/scenarios/deployment_test.ts", "tests/scenarios/docs_test.ts"];
 
+/** The long files that test the simulations and not the server. They would take CI beyond its 30 minutes. */
+export const MUTANT_FILES: readonly string[] = [
+  "tests/simulation/mqtt/planted_bugs_test.ts",
+  "tests/simulation/servers/server_mutants_test.ts",
+];
+
 export const SUITES = ["quick", "all", "long", "ci"] as const;
 export type Suite = typeof SUITES[number];
 
 /**
  * Selects a suite's files from those in the test folders. `scales` tells whether a file runs more rounds in the long
- * series. Invariant: `ci` and {@link BINARY_FILES} have each file of `long` exactly once.
+ * series. Invariant: `ci`, {@link BINARY_FILES} and {@link MUTANT_FILES} have each file of `long` exactly once.
  */
 export function filesOf(suite: Suite, files: readonly string[], scales: (file: string) => boolean): string[] {
   const short = files.filter((file) => !LONG_FILES.includes(file));
@@ -129,7 +135,10 @@ export function filesOf(suite: Suite, files: readonly string[], scales: (file: s
     case "long":
       return [...LONG_FILES, ...short.filter(scales)];
     case "ci":
-      return [...LONG_FILES.filter((file) => !BINARY_FILES.includes(file)), ...short.filter(scales)];
+      return [
+        ...LONG_FILES.filter((file) => ![...BINARY_FILES, ...MUTANT_FILES].includes(file)),
+        ...short.filter(scales),
+      ];
   }
 }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { BINARY_FILES, filesOf, LONG_FILES, modulesOf, type Suite } from "./test.ts";
+import { BINARY_FILES, filesOf, LONG_FILES, modulesOf, MUTANT_FILES, type Suite } from "./test.ts";
 
 Deno.test("the test files of one folder become one module that is named for it", () => {
   const modules = modulesOf(["src/b/y_test.ts", "src/a_test.ts", "src/b/x_test.ts"], (file) => `file:///${file}`);
@@ -16,7 +16,7 @@ Deno.test("the long suite and that of CI repeat only the files that scale", () =
   assert.deepEqual(select("quick"), [unit, property]);
   assert.deepEqual(select("all"), [unit, property, scenario]);
   assert.deepEqual(select("long"), [...LONG_FILES, property]);
-  assert.deepEqual([...select("ci"), ...BINARY_FILES].sort(), [...LONG_FILES, property].sort());
+  assert.deepEqual([...select("ci"), ...BINARY_FILES, ...MUTANT_FILES].sort(), [...LONG_FILES, property].sort());
 });
 
 Deno.test("CI runs the files that its suite leaves out", () => {
