@@ -131,3 +131,24 @@ scenario("a stored login follows the scope and the revocations of its account", 
   for (const topic of jobs.slice(2)) await client.publishAsync(topic, "x", { qos: 1 });
   assert.deepEqual(await (await connect("senior", free)).take(2), ["jobs/bob x", "jobs/bob x"]);
 });
+
+scenario("a scope that spells out an absent limit keeps its connections", async (fixture) => {
+  const [operator, account, signer] = [new Operator(), createAccount(), createAccount()];
+  const limits = { ...NO_LIMITS, disk_storage: -1, mem_storage: -1, streams: -1, consumer: -1 };
+  const config = (more: object) => {
+    const signing_keys = [{
+      kind: "user_scope",
+      key: signer.getPublicKey(),
+      template: { ...more, bearer_token: true },
+    }];
+    return `${operator.config([[account, { limits, signing_keys }]])}mqtt { ${LISTEN} }`;
+  };
+  const { server, reload } = await serverInProcess(fixture, config({}));
+  const password = token(signer, createUser(), "user", { issuer_account: account.getPublicKey() });
+  const { client } = await connectDevice(fixture, server.mqttUrl, { clientId: "a", username: "x", password });
+  const closed = new Promise<string>((resolve) => client.once("close", () => resolve("closed")));
+  await reload(config({ subs: -1, data: -1, payload: -1 }));
+  assert.equal(await Promise.race([closed, client.publishAsync("a", "x", { qos: 1 }).then(() => "open")]), "open");
+  await reload(config({ payload: 1_000 }));
+  await closed;
+});

@@ -71,9 +71,7 @@ export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | st
   return {
     ...{ jwt, key, name, expires, signers, tags: claims.texts("tags"), revoked: timesOf(claims, "revocations") },
     scopeTexts: new Map(
-      claims.list("signing_keys").filter(isObject).map((
-        scope,
-      ) => [new Fields(scope).text("key"), JSON.stringify(scope)]),
+      claims.list("signing_keys").filter(isObject).map((scope) => [new Fields(scope).text("key"), scopeTextOf(scope)]),
     ),
     takesBearers: !limits.isSet("disallow_bearer"),
     defaultPermissions: rulesOf(claims.fields("default_permissions")),
@@ -115,6 +113,12 @@ export function provisionalClaims(key: string, isStrict: boolean): AccountClaims
 /** Reads a limit: a negative one is unlimited, and an absent one is 0. */
 export function limitOf(claims: Fields, name: string): number {
   return claims.number(name) < 0 ? Infinity : claims.number(name);
+}
+
+/** In a scope, an absent limit equals -1. The `nats` CLI adds the -1 at the account's next edit. */
+function scopeTextOf(scope: object): string {
+  const limits = ["subs", "data", "payload"];
+  return JSON.stringify(scope, (name, value) => limits.includes(name) && value === -1 ? undefined : value);
 }
 
 /** An account has JetStream if it may store anything. Its own storage limits take precedence over tiers. */
