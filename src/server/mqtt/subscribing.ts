@@ -66,7 +66,7 @@ export async function* subscribe(
 /** A subscription that replaces another takes no further space. Clients repeat theirs when they connect. */
 function refusalToSubscribe(
   parts: AccountParts,
-  { subscriptions }: Session,
+  { subscriptions, record }: Session,
   wanted: SubscriptionRequest & TopicFilter,
   limit: number,
 ): string | undefined {
@@ -75,7 +75,10 @@ function refusalToSubscribe(
   if (subscriptions.size >= limit) {
     return `the session has ${limit} subscriptions: unsubscribe, or raise max_subscriptions`;
   }
-  return refusalOfMemory(parts, memoryOf(wanted)) ?? log.refusalToGrow(2 * RECORD_BYTES + wanted.filter.length);
+  // These records end with the connection, and a client must see the retained messages to clear them.
+  const reserve = record.expiry === 0 && log.isWritable ? Math.floor(log.reserveBytes / 2) : 0;
+  const size = 2 * RECORD_BYTES + wanted.filter.length;
+  return refusalOfMemory(parts, memoryOf(wanted)) ?? log.refusalToGrow(size - reserve);
 }
 
 /** Returns what stores the subscription and sends its first retained messages. Rejects with StoreFailed. */

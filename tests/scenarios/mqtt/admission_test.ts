@@ -74,6 +74,23 @@ siteTest(
   },
 );
 
+siteTest("at the storage limit a clean session subscribes, within the reserve", LIMITED, async (site) => {
+  const publisher = await site.connect("pub");
+  await publisher.publish("status", "x".repeat(1_000), 1, { retain: true });
+  const absent = await site.connect("absent", PERSISTENT);
+  await absent.subscribe("b");
+  await absent.disconnect();
+  await fill(publisher, "b");
+  const reader = await site.connect("reader");
+  assert.deepEqual(await reader.subscribe("status"), [1]);
+  const { topic, qos } = await reader.receive();
+  assert.deepEqual([topic, qos], ["status", 0]);
+  let count = 0;
+  while (count < 100 && (await reader.subscribe(`${count}`.padEnd(900, "x")))[0] === 1) count++;
+  assert.ok(count > 5 && count < 20, `${count} filters`);
+  await assertNearLimit(site);
+});
+
 siteTest(
   "at the storage limit a will is queued and retained, and far above it sent with QoS 0",
   LIMITED,
