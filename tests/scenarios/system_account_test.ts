@@ -118,9 +118,13 @@ Deno.test("connects, disconnects and refusals are published in the system accoun
     const s = await client(server, "s");
     await s.ask("SUB $SYS.ACCOUNT.A.> 2\r\nSUB $SYS.SERVER.*.CLIENT.AUTH.ERR 3\r\n");
     await (await client(server, "a")).close();
+    await s.until((text) => text.includes("Client Closed"));
     await (await client(server, "a", "wrong")).close();
     await s.until((text) => text.includes("AUTH.ERR"));
-    const told = repliesIn(await s.ask("")).map(({ type, client, reason }) => [type, client!["name"], reason]);
+    // The account's count of connections may come in between.
+    const told = repliesIn(await s.ask("")).filter(({ client }) => client !== undefined).map((
+      { type, client, reason },
+    ) => [type, client!["name"], reason]);
     assert.deepEqual(told, [
       ["io.nats.server.advisory.v1.client_connect", "a's", undefined],
       ["io.nats.server.advisory.v1.client_disconnect", "a's", "Client Closed"],

@@ -35,6 +35,8 @@ scenario("each request is served, or refused with its remedy", async (fixture) =
   await assert.rejects(login("nobody"));
   await (await login("account")).close();
   await eventually(() => events.find((subject) => subject.endsWith(".DISCONNECT")), "the last event");
+  // The count of connections is published after a delay.
+  await eventually(() => events.find((subject) => subject === "$SYS.SERVER.ACCOUNT.A.CONNS"), "the count");
   await system.flush();
   await checkRows("events", ({ status, name }) => {
     const isSent = events.some((subject) => matches(name, subject));
