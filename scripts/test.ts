@@ -112,18 +112,15 @@ export const LONG_FILES: readonly string[] = [
 /** The long files that `.ci/run` runs against the binary, and that the `ci` suite therefore leaves out. */
 export const BINARY_FILES: readonly string[] = ["tests/scenarios/deployment_test.ts", "tests/scenarios/docs_test.ts"];
 
-/** The long files that test the simulations and not the server. They would take CI beyond its 30 minutes. */
-export const MUTANT_FILES: readonly string[] = [
-  "tests/simulation/mqtt/planted_bugs_test.ts",
-  "tests/simulation/servers/server_mutants_test.ts",
-];
+/** CI runs the simulations with `deno task sim`. Their long tests would take it beyond its 30 minutes. */
+const SIMULATIONS = "tests/simulation/";
 
 export const SUITES = ["quick", "all", "long", "ci"] as const;
 export type Suite = typeof SUITES[number];
 
 /**
  * Selects a suite's files from those in the test folders. `scales` tells whether a file runs more rounds in the long
- * series. Invariant: `ci`, {@link BINARY_FILES} and {@link MUTANT_FILES} have each file of `long` exactly once.
+ * series.
  */
 export function filesOf(suite: Suite, files: readonly string[], scales: (file: string) => boolean): string[] {
   const short = files.filter((file) => !LONG_FILES.includes(file));
@@ -135,10 +132,7 @@ export function filesOf(suite: Suite, files: readonly string[], scales: (file: s
     case "long":
       return [...LONG_FILES, ...short.filter(scales)];
     case "ci":
-      return [
-        ...LONG_FILES.filter((file) => ![...BINARY_FILES, ...MUTANT_FILES].includes(file)),
-        ...short.filter(scales),
-      ];
+      return LONG_FILES.filter((file) => !BINARY_FILES.includes(file) && !file.startsWith(SIMULATIONS));
   }
 }
 
@@ -200,7 +194,7 @@ async function main(): Promise<number> {
         // Many tests spend part of their time waiting for processes.
         DENO_JOBS: `${2 * navigator.hardwareConcurrency}`,
         TEST_SKIPS: skips,
-        ...(suite === "long" || suite === "ci" ? { TEST_SERIES: suite } : {}),
+        ...(suite === "long" ? { TEST_SERIES: suite } : {}),
       },
       cwd: root,
     }).spawn().status;

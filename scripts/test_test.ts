@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { BINARY_FILES, filesOf, LONG_FILES, modulesOf, MUTANT_FILES, type Suite } from "./test.ts";
+import { BINARY_FILES, filesOf, LONG_FILES, modulesOf, type Suite } from "./test.ts";
 
 Deno.test("the test files of one folder become one module that is named for it", () => {
   const modules = modulesOf(["src/b/y_test.ts", "src/a_test.ts", "src/b/x_test.ts"], (file) => `file:///${file}`);
@@ -9,14 +9,15 @@ Deno.test("the test files of one folder become one module that is named for it",
   ]);
 });
 
-Deno.test("the long suite and that of CI repeat only the files that scale", () => {
+Deno.test("the long suite repeats the files that scale, and CI runs every long file but those of the simulations", () => {
   const [unit, property, scenario] = ["src/a_test.ts", "src/property_test.ts", "tests/scenarios/b_test.ts"];
   const select = (suite: Suite) =>
     filesOf(suite, [unit, LONG_FILES[0]!, property, scenario], (file) => file === property);
   assert.deepEqual(select("quick"), [unit, property]);
   assert.deepEqual(select("all"), [unit, property, scenario]);
   assert.deepEqual(select("long"), [...LONG_FILES, property]);
-  assert.deepEqual([...select("ci"), ...BINARY_FILES, ...MUTANT_FILES].sort(), [...LONG_FILES, property].sort());
+  const expected = LONG_FILES.filter((file) => !file.startsWith("tests/simulation/"));
+  assert.deepEqual([...select("ci"), ...BINARY_FILES].sort(), expected.sort());
 });
 
 Deno.test("CI runs the files that its suite leaves out", () => {

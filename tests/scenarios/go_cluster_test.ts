@@ -18,7 +18,7 @@ import { type Scenario, scenario } from "../support/scenario.ts";
 import { freePort } from "../support/ports.ts";
 import type { ServerProcess } from "../support/server_process.ts";
 
-/** These always run, the others only in CI: default paths, an encrypted store, killed nodes. */
+/** These always run, the others only in the long series: default paths, an encrypted store, killed nodes. */
 const FEW = ["default-paths", "encrypted", "killed"];
 
 for (const name of goClusterNames().filter((name) => rounds(0, 1) === 1 || FEW.includes(name))) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { rounds } from "../../support/series.ts";
 import { failureText, type InvariantName, type SimulationResult, Violation } from "../simulation.ts";
 
-/** The search ends at the first seed that finds a bug, so CI may try as many as the long series. */
+/** The search ends at the first seed that finds a bug. */
 const SEEDS = 40 * rounds(0, 1);
 
 export interface PlantedBug {
