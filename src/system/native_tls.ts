@@ -18,12 +18,15 @@ export async function secureNatively(connection: Connection, options: TlsOptions
     return new TcpConnection(stream, { version: "", cipher: "" });
   } catch (cause) {
     connection.close();
-    throw networkFailure(action, isOwnAuthority(cause) ? needsCurrentRuntime(OWN_AUTHORITY) : cause);
+    const feature = missingFeature(cause, options);
+    throw networkFailure(action, feature === undefined ? cause : needsCurrentRuntime(feature));
   }
 }
 
-const OWN_AUTHORITY = "a server certificate that is its own authority (CA:TRUE)";
-
-function isOwnAuthority(cause: unknown): boolean {
-  return (cause as Error).message.includes("CaUsedAsEndEntity");
+/** Returns what the current runtime would have accepted, if anything. */
+function missingFeature(cause: unknown, { trustedKeys = [] }: TlsOptions): string | undefined {
+  const { message } = cause as Error;
+  if (message.includes("CaUsedAsEndEntity")) return "a server certificate that is its own authority (CA:TRUE)";
+  const isOwn = trustedKeys.length > 0 && message.includes("UnknownIssuer");
+  return isOwn ? "trusting the server's certificate without -tls_client_cacert" : undefined;
 }

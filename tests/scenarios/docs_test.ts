@@ -11,9 +11,13 @@ import { patternOf, sourceLiterals } from "./docs/source_texts.ts";
 import { follow, skippedCommands, walkthroughs } from "./docs/walkthroughs.ts";
 import { reportSkip } from "../support/skips.ts";
 
+/** A start, `-check` or an admin command reports it. */
+const MISSING_FEATURE =
+  /(?:listen for (?:routes|websocket connections): (?:.*: )?|-check ended with 1:\n|nats: (?=trusting))(.* needs Deno 2\.9 or later)/;
+
 /** Returns the feature that a binary's older runtime lacks, or `undefined` if the error has another cause. */
 function missingFeature(error: unknown): string | undefined {
-  return /listen for (?:routes|websocket connections): (?:.*: )?(.* needs Deno 2\.9 or later)/.exec(String(error))?.[1];
+  return MISSING_FEATURE.exec(String(error))?.[1];
 }
 
 for (const walkthrough of walkthroughs) {
