@@ -188,7 +188,8 @@ for (const kind of kinds) {
         await active.kill();
       }
       active = await standby.ready();
-      client ??= await fixture.client(url, "me");
+      // Each takeover waits for the lock, so the client can miss several pings in a row.
+      client ??= await fixture.client(url, "me", { stanMaxPingOut: 60 });
     }
     await client!.publishMany("foo", 10, count + 1);
     const all = await readAll(client!, "foo", new Set([String(count + 10)]));
