@@ -14,7 +14,7 @@ async function publish(client: StanClient, channel: string, from: number, to: nu
 /** Besides the channels' names, for older servers. */
 function documentedRights(): string[] {
   const page = Deno.readTextFileSync(new URL("../../docs/migrating-to-nats-server.md", import.meta.url));
-  const [, list] = /The user on the target\s+must\s+be\s+allowed\s+to\s+publish\s+to ([^]*?),\s+before 2\.10/.exec(
+  const [, list] = /The user on the target\s+must\s+be\s+allowed\s+to\s+publish\s+to ([^]*?)\.\s+It\s+must/.exec(
     page,
   )!;
   return [...list!.matchAll(/`([^`]+)`/g)].map(([, subject]) => subject!);
