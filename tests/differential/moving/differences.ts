@@ -1,4 +1,4 @@
-/** What a move may change. docs/backup.md describes each entry, except for the faults of nats-server. */
+/** What a move may change. docs/backup.md and ../README.md describe the entries, except for nats-server's faults. */
 import type { Json, Step } from "../history.ts";
 import { KNOWN_DIFFERENCES, type KnownDifference } from "../known_differences.ts";
 import {
