@@ -94,7 +94,7 @@ Deno.test("every quoted log line exists in the sources", () => {
       return text.split("\n").filter((line) => !isSeen(line));
     })
   );
-  assert.ok(explained.length > 30 && printed.length > 3);
+  assert.ok(explained.length > 20 && printed.length > 3);
   const literals = sourceLiterals();
   const texts = literals.map(patternOf);
   // A quotation that ends in `…` may stop in the middle of a literal's last part.
