@@ -54,7 +54,7 @@ export async function makeBundles(folder: string): Promise<void> {
 const REQUIRE = 'import { createRequire } from "node:module";const require = createRequire(import.meta.url);\n';
 
 async function makeDriver(name: string, path: string): Promise<void> {
-  const folder = name === "web_socket_driver.js" ? "src/system" : "src/compose/plugins";
+  const folder = name === "web_socket_driver.js" ? "src/system/network" : "src/compose/wiring/sql";
   const source = `${folder}/${asSource(name)}`;
   await bundle(...LEFT_OUT, `--output=${path}`, source);
   const [, version] = /"npm:[^@]+@([\d.]+)/.exec(await Deno.readTextFile(root + source))!;

@@ -1,11 +1,23 @@
 /** Checks that every folder of `src/` has a `mod.ts` that describes it, and that every file begins with a comment. */
 
 /** Folders without a `mod.ts`, whose files are independent and imported directly. */
-const openFolders = ["src/ports", "src/compose/plugins", "src/protocol"];
+const openFolders = ["src", "src/ports", "src/compose/plugins", "src/compose/wiring", "src/protocol"];
+
+/** Folders whose subfolders only group files by job. Such a subfolder needs no `mod.ts`. */
+const groupingFolders = [
+  "src/commands/operator/",
+  "src/compose/wiring/",
+  "src/protocol/",
+  "src/server/jetstream/",
+  "src/system/",
+];
+
+/** The groups of the embedded server's own files. Its other subfolders are modules. */
+const embeddedGroups = ["accounts", "bus", "listeners", "messages"].map((name) => `src/nats/embedded/${name}`);
 
 function isOpen(folder: string): boolean {
-  // The folders of the JetStream service are one module, with one entry point above them.
-  return folder === "src" || openFolders.includes(folder) || folder.startsWith("src/server/jetstream/");
+  return openFolders.includes(folder) || embeddedGroups.includes(folder) ||
+    groupingFolders.some((parent) => folder.startsWith(parent));
 }
 
 /** `files` maps paths from the repository root to their text. Returns one message per violation, with the remedy. */
@@ -20,8 +32,8 @@ export function entryPointViolations(files: ReadonlyMap<string, string>): string
     folders.add(path.slice(0, path.lastIndexOf("/")));
   }
   for (const folder of folders) {
-    if (isOpen(folder)) continue;
     const entryPoint = files.get(`${folder}/mod.ts`);
+    if (entryPoint === undefined && isOpen(folder)) continue;
     if (entryPoint === undefined) {
       violations.push(`${folder} has no entry point; add a mod.ts that exports what others may use`);
     } else if (!statesBoundary(entryPoint)) {

@@ -92,10 +92,12 @@ const layers: readonly Layer[] = [
     mayImport: ["src/ports/", "src/protocol/", "src/config/"],
     remedy: "a plugin brings what it needs itself",
   },
-  {
-    place: "src/compose/plugins/",
+  ...["src/compose/plugins/", "src/compose/wiring/"].map((place) => ({
+    place,
     mayImport: [
       "src/compose/registry.ts",
+      "src/compose/plugins/",
+      "src/compose/wiring/",
       ...infrastructure.filter((place) => place !== "src/system/"),
       "src/server/solo_journal.ts",
       "src/ports/",
@@ -103,7 +105,7 @@ const layers: readonly Layer[] = [
       "src/config/",
     ],
     remedy: "plugins connect the parts below the server",
-  },
+  })),
   {
     place: "src/compose/",
     mayImport: [
@@ -161,6 +163,7 @@ const layers: readonly Layer[] = [
       "src/compose/stopped_server.ts",
       "src/compose/nats_server_store.ts",
       "src/compose/plugins/",
+      "src/compose/wiring/",
       "src/interop/go_cluster/",
       "src/interop/nats_import/mod.ts",
       "src/interop/migrate/mod.ts",

@@ -16,7 +16,7 @@ const planted: readonly [importer: string, specifier: string, remedy: RegExp][] 
   ["src/ports/a.ts", "../server/server.ts", /ports may use only the protocol's types/],
   ["src/streaming/a.ts", "../ports/clock.ts", /return an effect/],
   ["src/store/a.ts", "../nats/mod.ts", /an interface in src\/ports/],
-  ["src/store/file/a.ts", "../../system/files.ts", /an interface in src\/ports/],
+  ["src/store/file/a.ts", "../../system/files/files.ts", /an interface in src\/ports/],
   ["src/raft/journal.ts", "../store/mod.ts", /an interface in src\/ports/],
   ["src/server/a.ts", "../raft/journal.ts", /an interface in src\/ports/],
   ["src/server/replica/a.ts", "../publish/mod.ts", /lower ones only/],
@@ -43,7 +43,7 @@ for (const [importer, specifier, remedy] of planted) {
 const allowed: readonly [importer: string, specifier: string][] = [
   ["src/protocol/a.ts", "./b.ts"],
   ["src/ports/a.ts", "../protocol/units.ts"],
-  ["src/streaming/a.ts", "../protocol/operations.ts"],
+  ["src/streaming/a.ts", "../protocol/operations/operations.ts"],
   ["src/store/file/a.ts", "../../ports/files.ts"],
   ["src/store/file/a.ts", "../retention.ts"],
   ["src/store/file/a.ts", "node:zlib"],

@@ -15,7 +15,7 @@ const EMULATED = new Map([
 
 const TEST = ["test", "-A", "--no-check"];
 /** Every call of a system library, and what else differs between platforms. */
-const SYSTEM_TESTS = ["conformance", "files", "file_lock", "file_limit", "system_descriptor"]
+const SYSTEM_TESTS = ["conformance", "files/files", "files/file_lock", "files/file_limit", "files/system_descriptor"]
   .map((name) => `src/system/${name}_test.ts`);
 const REAL_FILE_TESTS = ["tests/platforms/store_test.ts", "tests/platforms/raft_log_test.ts"];
 const STORED_DATA_TESTS = [
@@ -25,9 +25,9 @@ const STORED_DATA_TESTS = [
 ];
 /** The modules that the server loads by a computed name. An emulated runtime may be unable to download packages. */
 const DRIVERS = [
-  "src/compose/plugins/mysql_driver.ts",
-  "src/compose/plugins/postgres_driver.ts",
-  "src/system/web_socket_driver.ts",
+  "src/compose/wiring/sql/mysql_driver.ts",
+  "src/compose/wiring/sql/postgres_driver.ts",
+  "src/system/network/web_socket_driver.ts",
 ];
 
 const total = { passed: 0, failed: 0 };

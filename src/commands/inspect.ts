@@ -5,7 +5,7 @@ import { parseCommandLine } from "../config/with_files.ts";
 import type { Files } from "../ports/files.ts";
 import type { InheritedChannel } from "../ports/predecessor.ts";
 import { shellWord } from "../protocol/shell_word.ts";
-import type { ServerInfo } from "../protocol/stored_records.ts";
+import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import { hasWriteAheadLog, inspectServer, listChannels } from "../store/mod.ts";
 import { type Command, CommandFailed, type CommandIo } from "./command.ts";
 import { examineImport, importLines, type ImportReport } from "./inspect_import.ts";

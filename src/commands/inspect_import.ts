@@ -3,7 +3,7 @@ import { decideImport, type ImportDecision, isNatsServerStore, natsServerRoot } 
 import { ENCRYPTION_KEY_VARIABLE } from "../config/mod.ts";
 import { FileFailed } from "../ports/files.ts";
 import { formatBytes } from "../protocol/measures.ts";
-import type { ServerInfo } from "../protocol/stored_records.ts";
+import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import { CommandFailed, type CommandIo } from "./command.ts";
 
 export interface ImportQuery {

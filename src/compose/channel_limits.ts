@@ -2,7 +2,7 @@
 import type { Options } from "../config/mod.ts";
 import { type ResolvedLimits, resolveLimits, UNLIMITED } from "../protocol/limits.ts";
 import type { LimitsPage } from "../server/mod.ts";
-import { configuredLimits } from "./plugins/store_limits.ts";
+import { configuredLimits } from "./wiring/store_limits.ts";
 
 /** Returns the limits with inheritance resolved. */
 export function machineLimits({ streaming: { limits } }: Options): ResolvedLimits {

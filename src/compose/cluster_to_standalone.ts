@@ -6,7 +6,7 @@ import type { Options } from "../config/mod.ts";
 import { silentLog } from "../ports/log.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import type { ServerInfo } from "../protocol/stored_records.ts";
+import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import { choiceOf } from "./plugin_list.ts";
 import type { Registry, System } from "./registry.ts";
 import { readStoppedServer, type Serve, type StoppedServer } from "./stopped_server.ts";

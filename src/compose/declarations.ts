@@ -19,7 +19,7 @@ import {
   readStreamConfig,
   type StreamConfig,
 } from "../protocol/jetstream/mod.ts";
-import { covers } from "../protocol/subjects.ts";
+import { covers } from "../protocol/subjects/subjects.ts";
 import type { Millis } from "../protocol/units.ts";
 
 const REQUEST_TIMEOUT: Millis = 10_000;

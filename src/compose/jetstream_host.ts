@@ -5,7 +5,7 @@ import { accountMemory } from "../protocol/buffer_sizes.ts";
 import type { ServerDependencies, StartupProblem } from "../server/mod.ts";
 import type { Declarations } from "./declarations.ts";
 import { duplicateJetStreamText, watchForDuplicateJetStream } from "./duplicate_jetstream.ts";
-import type { JetStreamLeader } from "./plugins/jetstream_leader.ts";
+import type { JetStreamLeader } from "./wiring/nats/jetstream_leader.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { Nats, System } from "./registry.ts";
 
@@ -116,7 +116,7 @@ export class JetStreamHost {
   async guideLeadership(): Promise<void> {
     const { server, nats } = this.#lifecycle;
     if (server?.jetstream === undefined || nats?.connectUnlisted === undefined) return;
-    const { JetStreamLeader } = await import("./plugins/jetstream_leader.ts");
+    const { JetStreamLeader } = await import("./wiring/nats/jetstream_leader.ts");
     if (this.#lifecycle.isStopping) return;
     this.#leader ??= new JetStreamLeader(server, nats.connectUnlisted(), this.#system.clock);
     this.#leader.set(this.#options.jetstream);

@@ -1,6 +1,6 @@
 /** Adds JetStream's data to the NATS server's pages, because the streaming server implements JetStream. */
 import type { Clock } from "../ports/clock.ts";
-import { jsonPage, jsonPieces, type Page, pageOfJson } from "../protocol/json_page.ts";
+import { jsonPage, jsonPieces, type Page, pageOfJson } from "../protocol/json/json_page.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { StreamingServer } from "../server/mod.ts";
 import type { Nats } from "./registry.ts";

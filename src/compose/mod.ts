@@ -1,6 +1,6 @@
 /**
  * Turns options into a running server. A new store, NATS transport or journal is a file in `plugins/` and a row in
- * `plugin_list.ts`.
+ * `plugin_list.ts`. `wiring/` has the code that plugins share: it translates options and adapts drivers.
  * Knows each component through its plugin, and the server that they are assembled into.
  * Must not access the system or the process directly: both come with {@link Host}.
  *
@@ -9,7 +9,7 @@
  */
 export { machineLimits } from "./channel_limits.ts";
 export { choiceOf, loadPlugins, STORES } from "./plugin_list.ts";
-export { listenFailure, readTextFile } from "./plugins/texts.ts";
+export { listenFailure, readTextFile } from "./wiring/texts.ts";
 export {
   type BusPlugin,
   type JournalContext,
@@ -21,8 +21,8 @@ export {
 } from "./registry.ts";
 export { connectAsUser, type UserLogin } from "./user_connection.ts";
 export { type Host, type RunningServer, serve, VERSION } from "./serve.ts";
-export { ineffectiveNats } from "./plugins/unsupported_nats.ts";
-export { loginWarnings } from "./plugins/login_warnings.ts";
+export { ineffectiveNats } from "./wiring/nats/unsupported_nats.ts";
+export { loginWarnings } from "./wiring/nats/login_warnings.ts";
 
 /** Only `-check` loads it. */
 export function loadDeclarationTrial(): Promise<typeof import("./declaration_trial.ts")> {

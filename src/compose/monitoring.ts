@@ -2,10 +2,10 @@
 import { BUILD, type Options, RELEASE, VERSION } from "../config/mod.ts";
 import { sleep } from "../ports/clock.ts";
 import { LEAF_REPLY_TIMEOUT } from "../ports/leaf_links.ts";
-import type { Diagnosis, DiagnosisScope } from "../protocol/diagnosis.ts";
+import type { Diagnosis, DiagnosisScope } from "../protocol/monitoring/diagnosis.ts";
 import { isUpgradePending } from "../protocol/features.ts";
-import type { Refusal } from "../protocol/outcomes.ts";
-import { jsonPage, jsonPieces, type Page } from "../protocol/json_page.ts";
+import type { Refusal } from "../protocol/operations/outcomes.ts";
+import { jsonPage, jsonPieces, type Page } from "../protocol/json/json_page.ts";
 import { type Awaitable, isLater, type Millis } from "../protocol/units.ts";
 import {
   healthOf,

@@ -2,7 +2,7 @@
 import type { Options } from "../config/mod.ts";
 import { FileFailed, type Files } from "../ports/files.ts";
 import { shellWord } from "../protocol/shell_word.ts";
-import type { ServerInfo } from "../protocol/stored_records.ts";
+import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 
 /** A line names this many streams. */
 const NAMES_MAX = 10;

@@ -17,9 +17,9 @@ import type { Random } from "../ports/random.ts";
 import type { Seal } from "../ports/seal.ts";
 import type { RecoveredState, Store } from "../ports/store.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import type { Histogram } from "../protocol/histogram.ts";
+import type { Histogram } from "../protocol/monitoring/histogram.ts";
 import type { Nuid } from "../protocol/nuid.ts";
-import type { ServerInfo } from "../protocol/stored_records.ts";
+import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { MqttHost } from "../ports/mqtt.ts";
 

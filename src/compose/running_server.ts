@@ -1,6 +1,6 @@
 /** The interfaces between a running server and its host process. */
 import type { Options } from "../config/mod.ts";
-import type { Page } from "../protocol/json_page.ts";
+import type { Page } from "../protocol/json/json_page.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { Registry, System } from "./registry.ts";
 

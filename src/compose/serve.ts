@@ -4,7 +4,7 @@
  */
 import { BUILD, type Options, RELEASE, VERSION, withStoreOf } from "../config/mod.ts";
 import { messageOf, StartFailed } from "../protocol/errors.ts";
-import type { Page } from "../protocol/json_page.ts";
+import type { Page } from "../protocol/json/json_page.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import { identityLines } from "../server/mod.ts";

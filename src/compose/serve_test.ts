@@ -7,7 +7,7 @@ import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { defaultOptions, effectiveOptions, type Options } from "../config/mod.ts";
 import { builtIns } from "./built_ins.ts";
 import { type RecoveredState, type Store, StoreFailed } from "../ports/store.ts";
-import { serverInfo } from "../protocol/subjects.ts";
+import { serverInfo } from "../protocol/subjects/subjects.ts";
 import type { Nats, System } from "./registry.ts";
 import { type RunningServer, serve } from "./serve.ts";
 import { openMemoryStore } from "../store/mod.ts";

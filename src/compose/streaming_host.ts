@@ -22,7 +22,7 @@ import {
 } from "../server/mod.ts";
 import type { PausablePart } from "../disk_stall/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
-import { configuredLimits } from "./plugins/store_limits.ts";
+import { configuredLimits } from "./wiring/store_limits.ts";
 import type { ImportHost } from "./import_host.ts";
 import type { MetaHandler } from "../protocol/meta_requests.ts";
 import { jetStreamLines } from "./jetstream_banner.ts";

@@ -5,7 +5,7 @@ import { parseCommandLine } from "./with_files.ts";
 import { ConfigError } from "./language/errors.ts";
 import type { CommandLineIo } from "./command_line.ts";
 import { parseFile, parseText } from "./language/parser.ts";
-import { savedText } from "../protocol/saved_text.ts";
+import { savedText } from "../protocol/bytes/saved_text.ts";
 import { ConfigMap, shownValue } from "./language/tree.ts";
 
 const folder = new URL("../../tests/golden/config_language/", import.meta.url);

@@ -1,5 +1,5 @@
 /** Validates the secrets of all ports, and the logins of the `mqtt` block. */
-import { hashFault } from "../protocol/password_hashes.ts";
+import { hashFault } from "../protocol/accounts/password_hashes.ts";
 import type { NatsMqttOptions, NatsOptions } from "./nats_options.ts";
 
 /** Returns why a configured password or token is unusable. */

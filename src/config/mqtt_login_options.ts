@@ -1,5 +1,5 @@
 /** The settings of the `mqtt` block that Mosquitto has and nats-server does not. */
-import type { AccessFile } from "../protocol/topic_rules.ts";
+import type { AccessFile } from "../protocol/subjects/topic_rules.ts";
 
 export interface MqttLoginOptions {
   /** A second port, to which `tls` applies instead of the first. */

@@ -1,9 +1,9 @@
 /** The NATS server's part of the options as one plain object. */
 import type { MqttLoginOptions } from "./mqtt_login_options.ts";
-import type { AccountTrace } from "../protocol/account_trace.ts";
-import type { AccountExport, AccountImport } from "../protocol/imports_exports.ts";
+import type { AccountTrace } from "../protocol/accounts/account_trace.ts";
+import type { AccountExport, AccountImport } from "../protocol/accounts/imports_exports.ts";
 import type { DeclaredStream } from "../protocol/declared_streams.ts";
-import type { SubjectMapping } from "../protocol/subject_mappings.ts";
+import type { SubjectMapping } from "../protocol/subjects/subject_mappings.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { ServerLimits } from "../protocol/jetstream/server_limits.ts";
 import type { TierLimits } from "../protocol/jetstream/account_limits.ts";

@@ -7,7 +7,7 @@ import { ConfigError, millisText } from "./language/mod.ts";
 import { parseFlags } from "./flags.ts";
 import type { NatsOptions } from "./nats_options.ts";
 import type { Options } from "./options.ts";
-import { fnv1a } from "../protocol/text.ts";
+import { fnv1a } from "../protocol/bytes/text.ts";
 import { same } from "./same.ts";
 import { parseOptionsWithFiles } from "./with_files.ts";
 

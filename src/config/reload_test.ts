@@ -1,6 +1,6 @@
 /** What a reload changes, refuses and logs. */
 import assert from "node:assert/strict";
-import { fnv1a } from "../protocol/text.ts";
+import { fnv1a } from "../protocol/bytes/text.ts";
 import { parseCommandLine } from "./with_files.ts";
 import { defaultOptions } from "./defaults.ts";
 import { effectiveOptions } from "./effective_options.ts";

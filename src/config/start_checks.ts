@@ -1,12 +1,12 @@
 /** Validates the options as a whole, so that a start fails before anything is opened or written. */
 import { parseNatsUrl, splitHostPort } from "./addresses.ts";
-import { hasWildcard, isChannelPattern, matches } from "../protocol/subjects.ts";
+import { hasWildcard, isChannelPattern, matches } from "../protocol/subjects/subjects.ts";
 import { ENCRYPTION_KEY_VARIABLE } from "./effective_options.ts";
 import { type ConfigError, type ConfigIo, millisText, variableOf } from "./language/mod.ts";
 import { mqttLoginFault, secretFault } from "./login_checks.ts";
-import { isHash } from "../protocol/password_hashes.ts";
+import { isHash } from "../protocol/accounts/password_hashes.ts";
 import { isNatsOnly } from "./nats_only.ts";
-import { isPublicKey } from "../protocol/nkeys.ts";
+import { isPublicKey } from "../protocol/accounts/nkeys.ts";
 import type { NatsOptions, PortLogins } from "./nats_options.ts";
 import { clusterRows, fileStoreRows, getField, limitRows, type OptionField, type OptionRow } from "./rows/mod.ts";
 import type { Options, StreamingOptions } from "./options.ts";

@@ -1,7 +1,7 @@
 /** Invalid options are refused before anything is opened. */
 import assert from "node:assert/strict";
 import { STORES } from "../compose/plugin_list.ts";
-import { isChannelPattern } from "../protocol/subjects.ts";
+import { isChannelPattern } from "../protocol/subjects/subjects.ts";
 import { checkFiles } from "./file_checks.ts";
 import { checkBeforeLogging, checkStart } from "./start_checks.ts";
 import { defaultOptions, emptyRemote } from "./defaults.ts";

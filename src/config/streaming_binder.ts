@@ -1,5 +1,5 @@
 /** Puts the streaming part of a file into the options. */
-import { isChannelPattern } from "../protocol/subjects.ts";
+import { isChannelPattern } from "../protocol/subjects/subjects.ts";
 import {
   ConfigError,
   ConfigMap,

@@ -1,7 +1,7 @@
 /** What the journal of a cluster offers beyond committing operations. */
-import type { Operation } from "../protocol/operations.ts";
-import type { Outcome } from "../protocol/outcomes.ts";
-import type { RequestKey } from "../protocol/request_keys.ts";
+import type { Operation } from "../protocol/operations/operations.ts";
+import type { Outcome } from "../protocol/operations/outcomes.ts";
+import type { RequestKey } from "../protocol/operations/request_keys.ts";
 import type { Awaitable, Millis, Sequence } from "../protocol/units.ts";
 import type { TimeBounds } from "./clock.ts";
 import type { MessageVisitor } from "./store.ts";

@@ -2,8 +2,8 @@
  * A journal commits admitted operations and applies them to the replica in one order on every node. A standalone server's
  * journal commits at once; a cluster's waits for a quorum.
  */
-import type { DeliveryFact, Operation } from "../protocol/operations.ts";
-import type { Outcome } from "../protocol/outcomes.ts";
+import type { DeliveryFact, Operation } from "../protocol/operations/operations.ts";
+import type { Outcome } from "../protocol/operations/outcomes.ts";
 import type { Awaitable, Sequence } from "../protocol/units.ts";
 import type { ClusterControl, Role } from "./cluster_control.ts";
 import type { Replica } from "./replica.ts";

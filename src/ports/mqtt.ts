@@ -1,5 +1,5 @@
 /** What the MQTT broker needs from the embedded NATS server: the nodes that hold the connections, and the subjects. */
-import type { ByteText } from "../protocol/byte_text.ts";
+import type { ByteText } from "../protocol/bytes/byte_text.ts";
 import type { BrokerEvent, MqttMessage, NatsParts, NodeRequest } from "../protocol/mqtt/mod.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { Cancel } from "./clock.ts";

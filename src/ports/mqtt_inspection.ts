@@ -1,6 +1,6 @@
 /** What admin commands need from the MQTT broker. */
-import type { RetainedDetails, RetainedList, SessionDetails, SessionView } from "../protocol/mqtt_views.ts";
-import type { Refusal } from "../protocol/outcomes.ts";
+import type { RetainedDetails, RetainedList, SessionDetails, SessionView } from "../protocol/monitoring/mqtt_views.ts";
+import type { Refusal } from "../protocol/operations/outcomes.ts";
 
 /** Each call rejects with NotCommitted `busy` if the broker restarts first, and with StoreFailed. */
 export interface AccountInspector {

@@ -3,7 +3,7 @@
  * read-only until this server's cluster has taken it over.
  */
 import type { StreamConfig } from "../protocol/jetstream/mod.ts";
-import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
+import type { ClientInfo, SubscriptionState } from "../protocol/messages/stored_records.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import type { MessageVisitor } from "./store.ts";
 

@@ -1,6 +1,6 @@
 /** The state machine that a journal drives, and what a cluster needs to repair and transfer its state. */
-import type { DeliveryFact, Operation } from "../protocol/operations.ts";
-import type { Outcome } from "../protocol/outcomes.ts";
+import type { DeliveryFact, Operation } from "../protocol/operations/operations.ts";
+import type { Outcome } from "../protocol/operations/outcomes.ts";
 import type { Awaitable, Sequence } from "../protocol/units.ts";
 import type { InheritedState } from "./predecessor.ts";
 import type { Corruption, MessageVisitor, SpaceReserve } from "./store.ts";

@@ -8,7 +8,7 @@
 import type { Awaitable, Millis, Nanos, Sequence } from "../protocol/units.ts";
 import type { Demand, Room } from "../protocol/disk_budget.ts";
 import type { ChannelLimits } from "../protocol/limits.ts";
-import type { ClientInfo, ServerInfo, SubscriptionState } from "../protocol/stored_records.ts";
+import type { ClientInfo, ServerInfo, SubscriptionState } from "../protocol/messages/stored_records.ts";
 import { FileFailed } from "./files.ts";
 
 export type { ChannelLimits } from "../protocol/limits.ts";

@@ -2,7 +2,7 @@
 import type { Options } from "../config/mod.ts";
 import type { Files } from "../ports/files.ts";
 import { type Log, silentLog } from "../ports/log.ts";
-import { Histogram } from "../protocol/histogram.ts";
+import { Histogram } from "../protocol/monitoring/histogram.ts";
 import type { Host, System } from "../compose/mod.ts";
 import {
   environment,

@@ -35,6 +35,6 @@ async function openSink({ nats, streaming }: Options): Promise<LogSink> {
   if (path !== "") return fileSink({ path, sizeLimit, maxFiles, pid: processId });
   const address = syslogTarget(nats);
   if (address === undefined) return terminalSink();
-  const { openSyslog } = await import("../system/syslog.ts");
+  const { openSyslog } = await import("../system/log/syslog.ts");
   return await openSyslog({ address, tag: streaming.syslogName || programName(), pid: processId });
 }

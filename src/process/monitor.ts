@@ -8,7 +8,7 @@ import { hostPort } from "../protocol/addresses.ts";
 import { StartFailed } from "../protocol/errors.ts";
 import { listenFailure, readTextFile } from "../compose/mod.ts";
 import { isAnyHost } from "../system/mod.ts";
-import { type HttpRequest, type HttpResponse, serveHttp } from "../system/http.ts";
+import { type HttpRequest, type HttpResponse, serveHttp } from "../system/network/http.ts";
 import type { PageLogin } from "./page_login.ts";
 import { type Pages, type SharedPage, SharedPages } from "./shared_pages.ts";
 

@@ -3,18 +3,18 @@
  * the user's permissions.
  */
 import type { Options } from "../config/mod.ts";
-import { parseClientJson } from "../protocol/client_json.ts";
+import { parseClientJson } from "../protocol/json/client_json.ts";
 import { connectAsUser, type System, type UserLogin } from "../compose/mod.ts";
 import { sleep } from "../ports/clock.ts";
 import { ADMIN_COMMANDS, type AdminCommand } from "../protocol/administration.ts";
-import { MsgWithHeaders } from "../protocol/client_messages.ts";
-import { messagesIn } from "../protocol/copied_messages.ts";
+import { MsgWithHeaders } from "../protocol/messages/client_messages.ts";
+import { messagesIn } from "../protocol/messages/copied_messages.ts";
 import { StartFailed } from "../protocol/errors.ts";
 import { Nuid } from "../protocol/nuid.ts";
-import { shownJson } from "../protocol/message_json.ts";
+import { shownJson } from "../protocol/json/message_json.ts";
 import type { Millis } from "../protocol/units.ts";
-import { base64Of } from "../protocol/bytes.ts";
-import type { HttpRequest, HttpResponse } from "../system/http.ts";
+import { base64Of } from "../protocol/bytes/bytes.ts";
+import type { HttpRequest, HttpResponse } from "../system/network/http.ts";
 import { PageSessions, SESSION_SECONDS } from "./page_sessions.ts";
 import { UserCommands } from "./user_commands.ts";
 

@@ -1,7 +1,7 @@
 /** The sessions of the status page, limited in number and lifetime. */
 import type { Cancel, Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
-import { hexOf } from "../protocol/bytes.ts";
+import { hexOf } from "../protocol/bytes/bytes.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { UserCommands } from "./user_commands.ts";
 

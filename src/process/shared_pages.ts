@@ -3,7 +3,7 @@
  * starve clients. A page is never older than the request that it is served to.
  */
 import { type Clock, sleep } from "../ports/clock.ts";
-import type { Page } from "../protocol/json_page.ts";
+import type { Page } from "../protocol/json/json_page.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
 import { Pauses } from "../ports/time_slices.ts";
 

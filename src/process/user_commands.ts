@@ -5,7 +5,7 @@ import type { Clock } from "../ports/clock.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Random } from "../ports/random.ts";
 import { type AdminCommand, adminSubject, type ReplyHead } from "../protocol/administration.ts";
-import { joined } from "../protocol/bytes.ts";
+import { joined } from "../protocol/bytes/bytes.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Millis } from "../protocol/units.ts";
 

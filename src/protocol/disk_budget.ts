@@ -2,7 +2,7 @@
  * How a server divides a disk. Messages are admitted only into the space above a headroom, which is left to the work that
  * frees space. Everything that holds dead bytes is a share of the disk, so live data of half its size always leave room.
  */
-import { MARKS, type Operation, type Publish } from "./operations.ts";
+import { MARKS, type Operation, type Publish } from "./operations/operations.ts";
 
 const KIB = 1024, MIB = 1024 * KIB;
 /** A disk has this many shares. */

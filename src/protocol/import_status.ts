@@ -1,5 +1,5 @@
 /** What the nodes of a cluster tell each other while they import the directories of a nats-server cluster. */
-import { hexOf } from "./bytes.ts";
+import { hexOf } from "./bytes/bytes.ts";
 
 export interface ImportStatus {
   readonly node: string;

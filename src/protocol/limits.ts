@@ -3,8 +3,8 @@
  * and patterns.
  */
 import { goDuration } from "./measures.ts";
-import type { SetLimits } from "./operations.ts";
-import { hasWildcard, isChannelName, isChannelPattern } from "./subjects.ts";
+import type { SetLimits } from "./operations/operations.ts";
+import { hasWildcard, isChannelName, isChannelPattern } from "./subjects/subjects.ts";
 import type { Millis, Nanos } from "./units.ts";
 
 /** Limits on the redelivery of unacknowledged messages. An absent field means the Go server's behaviour. */

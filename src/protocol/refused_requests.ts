@@ -1,5 +1,5 @@
 /** The requests of nats-server that this server refuses, each with its remedy. */
-import { matches } from "./subjects.ts";
+import { matches } from "./subjects/subjects.ts";
 
 const EVERY_NODE =
   "every node stores every stream and consumer; remove the node with `nats server cluster peer-remove`";

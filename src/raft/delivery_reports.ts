@@ -4,9 +4,9 @@
  */
 import type { Cancel, Clock } from "../ports/clock.ts";
 import type { DeliveryNews, ReportedSubscription } from "../ports/journal.ts";
-import type { DeliveryFact } from "../protocol/operations.ts";
+import type { DeliveryFact } from "../protocol/operations/operations.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { ascending } from "../protocol/sequence_runs.ts";
+import { ascending } from "../protocol/operations/sequence_runs.ts";
 
 /** A report with this many deliveries and acks is sent after the shorter delay. */
 const MANY = 100;

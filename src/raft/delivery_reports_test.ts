@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { ReportedSubscription } from "../ports/journal.ts";
-import type { DeliveryFact } from "../protocol/operations.ts";
+import type { DeliveryFact } from "../protocol/operations/operations.ts";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { DeliveryReports } from "./delivery_reports.ts";
 

@@ -18,10 +18,10 @@ import {
 } from "../ports/journal.ts";
 import { demandOf, packedBytes } from "../protocol/disk_budget.ts";
 import { Text } from "../protocol/errors.ts";
-import { encodeFacts, encodeOperations } from "../protocol/operation_codec.ts";
-import type { DeliveryFact, Operation } from "../protocol/operations.ts";
-import type { Outcome } from "../protocol/outcomes.ts";
-import type { RequestKey } from "../protocol/request_keys.ts";
+import { encodeFacts, encodeOperations } from "../protocol/operations/operation_codec.ts";
+import type { DeliveryFact, Operation } from "../protocol/operations/operations.ts";
+import type { Outcome } from "../protocol/operations/outcomes.ts";
+import type { RequestKey } from "../protocol/operations/request_keys.ts";
 import type { Millis } from "../protocol/units.ts";
 import { DEFAULT_LIMITS, type ProposalRefusal } from "./core/mod.ts";
 import { RaftDirectory } from "./disk/mod.ts";

@@ -4,7 +4,7 @@
  */
 import type { BusSubscription, Inbound, MessageBus } from "../ports/message_bus.ts";
 import { adminSubject } from "../protocol/administration.ts";
-import type { ServerInfo } from "../protocol/stored_records.ts";
+import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import { copyOf } from "./publish/mod.ts";
 import type { AdminCaller, Administration, AdministrationDependencies } from "./admin/mod.ts";

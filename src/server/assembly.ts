@@ -5,7 +5,7 @@ import { LimitedLog } from "../ports/limited_log.ts";
 import type { Corruption } from "../ports/store.ts";
 import { required } from "../protocol/assert.ts";
 import type { Nuid } from "../protocol/nuid.ts";
-import type { ServerInfo } from "../protocol/stored_records.ts";
+import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { Machine } from "../streaming/mod.ts";
 import { ClusterLimits, type Failover } from "./failover/mod.ts";

@@ -1,7 +1,7 @@
 /** Runs a durable preparation step before a server stores its first message. */
 import { type Journal, NotCommitted } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
-import type { Operation } from "../protocol/operations.ts";
+import type { Operation } from "../protocol/operations/operations.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
 import { isIndexed, type State } from "../streaming/mod.ts";
 

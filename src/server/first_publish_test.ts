@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { Journal } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
-import type { Operation } from "../protocol/operations.ts";
+import type { Operation } from "../protocol/operations/operations.ts";
 import { beforeFirstPublish } from "./first_publish.ts";
 
 function scene(prepare: (order: string[]) => Promise<void> | void) {

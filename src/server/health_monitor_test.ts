@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../tests/support/machine_driver.ts";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
-import { StartPosition } from "../protocol/client_messages.ts";
+import { StartPosition } from "../protocol/messages/client_messages.ts";
 import { RefusedPublishes } from "./publish/refused_publishes.ts";
 import { type HealthDependencies, HealthMonitor } from "./health_monitor.ts";
 

@@ -5,7 +5,7 @@ import type { Clock } from "../ports/clock.ts";
 import { isClusterJournal, type Journal } from "../ports/journal.ts";
 import type { Log } from "../ports/log.ts";
 import type { Steps } from "../protocol/steps.ts";
-import type { ServerInfo } from "../protocol/stored_records.ts";
+import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import { isLater } from "../protocol/units.ts";
 import type { Machine } from "../streaming/mod.ts";
 import { type ClusterLimits, type Failover, repropose } from "./failover/mod.ts";

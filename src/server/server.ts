@@ -3,9 +3,9 @@
  */
 import type { Journal } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
-import type { Histogram } from "../protocol/histogram.ts";
+import type { Histogram } from "../protocol/monitoring/histogram.ts";
 import { Nuid } from "../protocol/nuid.ts";
-import type { ServerInfo } from "../protocol/stored_records.ts";
+import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import type { Awaitable, Millis, Nanos } from "../protocol/units.ts";
 import { type Leader, Machine } from "../streaming/mod.ts";
 import { assemble, type Assembled } from "./assembly.ts";

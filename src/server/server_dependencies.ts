@@ -9,14 +9,14 @@ import type { Random } from "../ports/random.ts";
 import type { RecoveredState, Store } from "../ports/store.ts";
 import type { BufferSizes } from "../protocol/buffer_sizes.ts";
 import type { Nuid } from "../protocol/nuid.ts";
-import type { SetLimits } from "../protocol/operations.ts";
+import type { SetLimits } from "../protocol/operations/operations.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { MachineSettings } from "../streaming/mod.ts";
 import type { AdminModule } from "./admin_endpoint.ts";
 import type { JetStream, JetStreamDependencies } from "./jetstream/mod.ts";
 import type { Partitions } from "./modes/mod.ts";
-import type { Diagnosis, DiagnosisScope } from "../protocol/diagnosis.ts";
-import type { Refusal } from "../protocol/outcomes.ts";
+import type { Diagnosis, DiagnosisScope } from "../protocol/monitoring/diagnosis.ts";
+import type { Refusal } from "../protocol/operations/outcomes.ts";
 import type { Broker, BrokerDependencies } from "./mqtt/mod.ts";
 import type { FailoverModule } from "./failover/mod.ts";
 

@@ -12,8 +12,8 @@ import {
   type StandaloneReplica,
 } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
-import type { Operation } from "../protocol/operations.ts";
-import type { Outcome } from "../protocol/outcomes.ts";
+import type { Operation } from "../protocol/operations/operations.ts";
+import type { Outcome } from "../protocol/operations/outcomes.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
 import { TurnQueue } from "../ports/time_slices.ts";
 import { required } from "../protocol/assert.ts";

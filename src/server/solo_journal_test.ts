@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { TurnClock } from "../../tests/support/turn_clock.ts";
 import { NotCommitted, type Replica } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
-import type { Operation } from "../protocol/operations.ts";
-import type { Outcome } from "../protocol/outcomes.ts";
+import type { Operation } from "../protocol/operations/operations.ts";
+import type { Outcome } from "../protocol/operations/outcomes.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import { SoloJournal } from "./solo_journal.ts";
 

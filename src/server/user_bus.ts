@@ -21,7 +21,7 @@ import {
   isPrivateSubject,
   isServerSubject,
   overlapsPrivateSubjects,
-} from "../protocol/reserved_subjects.ts";
+} from "../protocol/subjects/reserved_subjects.ts";
 import type { Millis } from "../protocol/units.ts";
 
 export interface UserBusOptions {

@@ -1,5 +1,5 @@
 /** Wraps a store so that it keeps only messages. Clients and subscriptions live in the Raft log. */
-import type { ClientInfo } from "../protocol/stored_records.ts";
+import type { ClientInfo } from "../protocol/messages/stored_records.ts";
 import type { ChannelStore, RecoveredChannel, RecoveredState, Store } from "../ports/store.ts";
 import { forgetfulSubscriptions } from "./forgetful_subscriptions.ts";
 import { WrappedStore } from "./wrapped_store.ts";

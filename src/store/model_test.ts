@@ -7,7 +7,7 @@ import { fieldsOf, limitsWith, START, startWhole as start } from "../../tests/su
 import { Place } from "../../tests/support/store_place.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { encrypted, type OpenFileStoreOptions, openMemoryStore } from "./mod.ts";
-import { MsgProto } from "../protocol/client_messages.ts";
+import { MsgProto } from "../protocol/messages/client_messages.ts";
 import { rounds } from "../../tests/support/series.ts";
 
 /** A message of the model. */

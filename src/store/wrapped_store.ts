@@ -1,6 +1,6 @@
 /** The base class of store decorators: it delegates to the inner store and wraps its channels. */
 import type { ChannelLimits, ChannelStore, RecoveredState, SpaceReserve, Store } from "../ports/store.ts";
-import type { ClientInfo, ServerInfo } from "../protocol/stored_records.ts";
+import type { ClientInfo, ServerInfo } from "../protocol/messages/stored_records.ts";
 import { type Awaitable, isLater, type Millis } from "../protocol/units.ts";
 
 export abstract class WrappedStore implements Store {

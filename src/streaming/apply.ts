@@ -1,6 +1,6 @@
 /** Routes a committed operation to the function that applies it. */
-import type { Operation, SetStream } from "../protocol/operations.ts";
-import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
+import type { Operation, SetStream } from "../protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../protocol/operations/outcomes.ts";
 import type { Millis } from "../protocol/units.ts";
 import {
   afterStreamChange,

@@ -6,8 +6,8 @@ import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { rounds } from "../../tests/support/series.ts";
 import { messagesOf } from "../../tests/support/stream_messages.ts";
 import { readStreamConfig } from "../protocol/jetstream/mod.ts";
-import { decodeOperations, encodeOperations } from "../protocol/operation_codec.ts";
-import type { Operation } from "../protocol/operations.ts";
+import { decodeOperations, encodeOperations } from "../protocol/operations/operation_codec.ts";
+import type { Operation } from "../protocol/operations/operations.ts";
 import { Machine } from "./machine.ts";
 
 const SETTINGS = { heartbeatInterval: 1_000, heartbeatTimeout: 100, heartbeatFailCount: 3 };

@@ -1,5 +1,5 @@
 /** Replicates the delivery state: what a new leader states, and how a follower applies the leader's reports. */
-import type { DeliveryFact } from "../protocol/operations.ts";
+import type { DeliveryFact } from "../protocol/operations/operations.ts";
 import { StepBudget } from "../protocol/steps.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
 import {

@@ -3,8 +3,8 @@
  * digest unless one has diverged. It covers the consumers' committed acks and what retention made of them. It covers
  * neither message bytes, which have their own checksums, nor deliveries, which followers learn of later.
  */
-import { MARKS, type Operation, type PackedMessages } from "../protocol/operations.ts";
-import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
+import { MARKS, type Operation, type PackedMessages } from "../protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../protocol/operations/outcomes.ts";
 import type { Channel, Consumer, State } from "./core/mod.ts";
 import { Feature, supports } from "../protocol/features.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { DEFAULT_LIMITS } from "../protocol/limits.ts";
-import { decodeOperations, encodeOperations } from "../protocol/operation_codec.ts";
-import type { Operation } from "../protocol/operations.ts";
+import { decodeOperations, encodeOperations } from "../protocol/operations/operation_codec.ts";
+import type { Operation } from "../protocol/operations/operations.ts";
 import { Machine } from "./machine.ts";
 
 const settings = { heartbeatInterval: 1000, heartbeatTimeout: 1000, heartbeatFailCount: 3 };

@@ -2,8 +2,8 @@
  * The state machine: the only API that changes the streaming state. It is synchronous and does no I/O. Time is passed
  * in, and what must happen is returned as effects. Standalone servers and cluster nodes run the same machine.
  */
-import type { DeliveryFact, Operation, PackedMessages, Publish } from "../protocol/operations.ts";
-import type { Outcome, Refusal } from "../protocol/outcomes.ts";
+import type { DeliveryFact, Operation, PackedMessages, Publish } from "../protocol/operations/operations.ts";
+import type { Outcome, Refusal } from "../protocol/operations/outcomes.ts";
 import { runAtOnce, type Steps } from "../protocol/steps.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
 import {

@@ -5,8 +5,8 @@ import { checkConditions, checkNextAttempts } from "../../tests/support/conditio
 import { type Expectation, Ledger, startAfter } from "../../tests/support/machine_ledger.ts";
 import { rounds } from "../../tests/support/series.ts";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
-import { StartPosition } from "../protocol/client_messages.ts";
-import type { DeliveryFact, Operation } from "../protocol/operations.ts";
+import { StartPosition } from "../protocol/messages/client_messages.ts";
+import type { DeliveryFact, Operation } from "../protocol/operations/operations.ts";
 import { DeliveryReports } from "../raft/delivery_reports.ts";
 import { decodeSnapshot, type SnapshotWriter } from "./snapshot/mod.ts";
 import type { Subscription } from "./core/state.ts";

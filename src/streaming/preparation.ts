@@ -5,7 +5,7 @@
  * Invariant: a preparation changes no state, and the operation has the same outcome without it. No other operation may be
  * applied in between.
  */
-import type { Operation } from "../protocol/operations.ts";
+import type { Operation } from "../protocol/operations/operations.ts";
 import type { Steps } from "../protocol/steps.ts";
 import { mayCheckManyFilters, prepareSetConsumer } from "./consumers/mod.ts";
 import type { Context, State } from "./core/mod.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../tests/support/machine_driver.ts";
 import { readConsumerConfig, readStreamConfig } from "../protocol/jetstream/mod.ts";
-import type { Operation } from "../protocol/operations.ts";
+import type { Operation } from "../protocol/operations/operations.ts";
 
 /** Prepares and commits the operation. `between` runs after each step. */
 function commitInSteps(driver: MachineDriver, operation: Operation, between = () => {}) {

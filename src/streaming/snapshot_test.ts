@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../tests/support/machine_driver.ts";
-import { areEqual } from "../protocol/bytes.ts";
-import type { DeliveryFact } from "../protocol/operations.ts";
+import { areEqual } from "../protocol/bytes/bytes.ts";
+import type { DeliveryFact } from "../protocol/operations/operations.ts";
 import { Machine } from "./machine.ts";
 import { StateSnapshot } from "./snapshot/format.ts";
 import { decodeSnapshot, decodeSnapshotInSteps } from "./snapshot/mod.ts";

@@ -1,4 +1,4 @@
-/** Applies the operations that load a stream: see `protocol/load_operations.ts`. */
+/** Applies the operations that load a stream: see `protocol/operations/load_operations.ts`. */
 import { assert } from "../protocol/assert.ts";
 import { Text } from "../protocol/errors.ts";
 import { accountOfChannel } from "../protocol/jetstream/account_channels.ts";
@@ -20,10 +20,10 @@ import {
   type LoadMessages,
   type LoadOperation,
   LoadRecordReader,
-} from "../protocol/load_operations.ts";
-import { MessageParts } from "../protocol/message_headers.ts";
-import type { Start } from "../protocol/operations.ts";
-import { isRefusal, type Outcome, refused } from "../protocol/outcomes.ts";
+} from "../protocol/operations/load_operations.ts";
+import { MessageParts } from "../protocol/messages/message_headers.ts";
+import type { Start } from "../protocol/operations/operations.ts";
+import { isRefusal, type Outcome, refused } from "../protocol/operations/outcomes.ts";
 import { runAtOnce } from "../protocol/steps.ts";
 import { type Millis, millisFromNanos } from "../protocol/units.ts";
 import { consumerGroup, numberPending, resumeKeyOrder, resumeUnfinished, setConsumer } from "./consumers/mod.ts";

@@ -1,7 +1,7 @@
 /** Describes a stream for a backup. `stream_load.ts` is the inverse. No publish to the stream may be staged. */
 import { assert } from "../protocol/assert.ts";
 import type { ConsumerRecord, MessageIdRecord, StreamState } from "../protocol/jetstream/mod.ts";
-import { decodeText } from "../protocol/text.ts";
+import { decodeText } from "../protocol/bytes/text.ts";
 import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
 import { ackFloorOf, type Channel, type Consumer, selectionOf, type Stream } from "./core/mod.ts";
 

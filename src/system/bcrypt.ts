@@ -4,7 +4,7 @@
 import bcrypt from "npm:bcryptjs@3.0.3";
 import { Buffer } from "node:buffer";
 import { createHash, pbkdf2Sync, timingSafeEqual } from "node:crypto";
-import { type MosquittoHash, parseMosquittoHash } from "../protocol/password_hashes.ts";
+import { type MosquittoHash, parseMosquittoHash } from "../protocol/accounts/password_hashes.ts";
 
 /** A request to the worker thread. */
 export interface BcryptRequest {

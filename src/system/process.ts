@@ -1,7 +1,7 @@
 /** This process: its arguments, environment, standard streams and exit. */
-import { savedText } from "../protocol/saved_text.ts";
-import { openFileLimits } from "./file_limit.ts";
-import { heapLimit, memoryLimit } from "./memory_limit.ts";
+import { savedText } from "../protocol/bytes/saved_text.ts";
+import { openFileLimits } from "./files/file_limit.ts";
+import { heapLimit, memoryLimit } from "./memory/memory_limit.ts";
 import { nodeFs } from "./node_modules.ts";
 import { obstacleToSending } from "./signals.ts";
 

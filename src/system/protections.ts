@@ -1,5 +1,5 @@
 /** The protections that depend on the platform. */
-import { diskCalls } from "./disk_calls.ts";
+import { diskCalls } from "./files/disk_calls.ts";
 
 export interface Protections {
   /** Disk calls can time out, so that a cluster node survives a stalled disk. */

@@ -7,7 +7,7 @@
  */
 import assert from "node:assert/strict";
 import { crc32 } from "node:zlib";
-import { type BackupRecord, readBackup } from "../../src/commands/operator/backup_file.ts";
+import { type BackupRecord, readBackup } from "../../src/commands/operator/backup/backup_file.ts";
 import { Cluster } from "../support/cluster.ts";
 import { freePort } from "../support/ports.ts";
 import { Scenario } from "../support/scenario.ts";

@@ -2,11 +2,11 @@
 import process from "node:process";
 import type { Replica } from "../../src/ports/journal.ts";
 import { silentLog } from "../../src/ports/log.ts";
-import type { Operation, Publish } from "../../src/protocol/operations.ts";
-import { MARKS } from "../../src/protocol/operations.ts";
+import type { Operation, Publish } from "../../src/protocol/operations/operations.ts";
+import { MARKS } from "../../src/protocol/operations/operations.ts";
 import { openRaftJournal, type RaftJournal } from "../../src/raft/mod.ts";
 import { systemClock } from "../../src/system/clock.ts";
-import { systemFiles } from "../../src/system/files.ts";
+import { systemFiles } from "../../src/system/files/files.ts";
 import { systemRandom } from "../../src/system/random.ts";
 import { InertReplica } from "../support/inert_replica.ts";
 import { MemoryNet } from "../support/memory_bus.ts";

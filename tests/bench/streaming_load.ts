@@ -16,7 +16,7 @@ import {
   PubMsg,
   SubscriptionRequest,
   SubscriptionResponse,
-} from "../../src/protocol/client_messages.ts";
+} from "../../src/protocol/messages/client_messages.ts";
 
 const SUBJECT = Deno.args[6] ?? "bench";
 const GUID_LENGTH = 22;

@@ -1,6 +1,6 @@
 /** The conformance suite of the MessageLog port. */
 import assert from "node:assert/strict";
-import { MsgProto } from "../../src/protocol/client_messages.ts";
+import { MsgProto } from "../../src/protocol/messages/client_messages.ts";
 import { NO_LIMITS, type Scenario } from "./store_scenario.ts";
 import {
   fieldsOf,

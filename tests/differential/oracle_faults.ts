@@ -1,5 +1,5 @@
 /** Where nats-server contradicts its own documentation or its own state. This server keeps the correct behaviour. */
-import { overlap } from "../../src/protocol/subjects.ts";
+import { overlap } from "../../src/protocol/subjects/subjects.ts";
 import type { Fields, Step } from "./history.ts";
 import type { KnownDifference } from "./known_differences.ts";
 import {

@@ -1,6 +1,6 @@
 /** One client connection that runs a history against one server and records what the server sends. */
 import { headers, type Msg, type MsgHdrs, type NatsConnection, type Subscription } from "@nats-io/transport-node";
-import { matches } from "../../src/protocol/subjects.ts";
+import { matches } from "../../src/protocol/subjects/subjects.ts";
 import { type Fields, type Json, type Message, originOf, type Spelling, type Step } from "./history.ts";
 import { describeMessage, normalize } from "./observation.ts";
 import { DUE_SCHEDULE } from "./schedule_generator.ts";

@@ -1,5 +1,5 @@
 /** A difference together with its circumstances, and the questions that known differences ask about them. */
-import { matches } from "../../src/protocol/subjects.ts";
+import { matches } from "../../src/protocol/subjects/subjects.ts";
 import type { Fields, History, Json, Message, Step } from "./history.ts";
 import type { Difference } from "./observation.ts";
 

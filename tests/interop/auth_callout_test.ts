@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { encodeAuthorizationResponse, encodeUser } from "@nats-io/jwt";
 import { createAccount, createUser, type KeyPair } from "@nats-io/nkeys";
 import { connect, jwtAuthenticator, type NatsConnection, wsconnect } from "@nats-io/transport-node";
-import type { Fields } from "../../src/protocol/unchecked_fields.ts";
+import type { Fields } from "../../src/protocol/json/unchecked_fields.ts";
 import { findOracle } from "../differential/servers.ts";
 import { type Change, config, curve, issuer, REFUSED, responseTo } from "../support/callout_service.ts";
 import { serve, stranger, userOf } from "../support/callout_service.ts";

@@ -1,9 +1,9 @@
 /** Random permissions: the embedded server allows and refuses what the real one does. */
-import type { ByteText } from "../../src/protocol/byte_text.ts";
+import type { ByteText } from "../../src/protocol/bytes/byte_text.ts";
 import { utf8 } from "../../src/nats/wire/frames.ts";
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { matches } from "../../src/protocol/subjects.ts";
+import { matches } from "../../src/protocol/subjects/subjects.ts";
 import { optionsFrom } from "../support/configured_nats.ts";
 import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { silentLog } from "../../src/ports/log.ts";
 import type { RecoveredChannel, RecoveredState, Store } from "../../src/ports/store.ts";
-import { MsgProto } from "../../src/protocol/client_messages.ts";
+import { MsgProto } from "../../src/protocol/messages/client_messages.ts";
 import { encrypted, openSqlStore } from "../../src/store/mod.ts";
 import {
   createDatabase,

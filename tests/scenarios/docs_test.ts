@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { parseCommandLine } from "../../src/config/with_files.ts";
-import { FINDING_CODES } from "../../src/protocol/diagnosis.ts";
+import { FINDING_CODES } from "../../src/protocol/monitoring/diagnosis.ts";
 import { scenario } from "../support/scenario.ts";
 import { isOwnServer } from "../support/server_process.ts";
 import { anchorOf, blocksOf, commandsOf, pagePaths, readPage } from "./docs/page.ts";

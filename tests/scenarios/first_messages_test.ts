@@ -17,7 +17,7 @@ import {
   StartPosition,
   SubscriptionRequest,
   SubscriptionResponse,
-} from "../../src/protocol/client_messages.ts";
+} from "../../src/protocol/messages/client_messages.ts";
 import type { System } from "../../src/compose/registry.ts";
 import { serve } from "../../src/compose/serve.ts";
 import "../support/preloaded.ts";

@@ -6,7 +6,7 @@ import net from "node:net";
 import type { Duplex } from "node:stream";
 import tls from "node:tls";
 import { generate } from "mqtt-packet";
-import { createWebSocketStream, WebSocket } from "../../src/system/web_socket_driver.ts";
+import { createWebSocketStream, WebSocket } from "../../src/system/network/web_socket_driver.ts";
 import * as callout from "../support/callout_service.ts";
 import { authority, certificatePath, clientIdentity } from "../support/certificates.ts";
 import { deadline } from "../support/deadline.ts";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { optionsFrom, withConfigured } from "../support/configured_nats.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
-import { natsHash } from "../../src/protocol/account_hashes.ts";
-import { byteTextOf } from "../../src/protocol/byte_text.ts";
-import { mappingFault, SubjectMappings } from "../../src/protocol/subject_mappings.ts";
+import { natsHash } from "../../src/protocol/accounts/account_hashes.ts";
+import { byteTextOf } from "../../src/protocol/bytes/byte_text.ts";
+import { mappingFault, SubjectMappings } from "../../src/protocol/subjects/subject_mappings.ts";
 
 const MAPPINGS = [
   ["drop.*.*", "kept.{{wildcard(2)}}", "drop.a.b", "kept.b"],

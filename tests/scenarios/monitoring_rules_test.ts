@@ -1,6 +1,6 @@
 /** HTTP behaviour that all monitoring pages share. */
 import assert from "node:assert/strict";
-import { jsonPage } from "../../src/protocol/json_page.ts";
+import { jsonPage } from "../../src/protocol/json/json_page.ts";
 import { connect } from "node:tls";
 import { authority, serverIdentity, untrustedIdentity } from "../support/certificates.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";

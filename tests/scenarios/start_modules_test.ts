@@ -13,8 +13,8 @@ const OPTIONAL = [
   ...["raft/", "disk_stall/", "server/failover/failover.ts", "server/failover/decision_tracker.ts"],
   ...["server/jetstream/", "protocol/jetstream/mod.ts", "compose/import_host.ts", "interop/"],
   ...["server/admin/", "streaming/inspection.ts", "commands/operator/"],
-  ...["server/monitoring/reports.ts", "process/monitor.ts", "process/page_login.ts", "system/http.ts"],
-  ...["system/syslog.ts", "store/file/", "store/sql/", "store/encryption/", "nats/client/"],
+  ...["server/monitoring/reports.ts", "process/monitor.ts", "process/page_login.ts", "system/network/http.ts"],
+  ...["system/log/syslog.ts", "store/file/", "store/sql/", "store/encryption/", "nats/client/"],
   ...["nats/embedded/tracing/", "nats/embedded/routes/routes.ts", "nats/embedded/leaves/leaves.ts"],
 ];
 

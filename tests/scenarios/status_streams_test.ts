@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { AckPolicy, jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
-import { MsgWithHeaders } from "../../src/protocol/client_messages.ts";
-import { messagesIn } from "../../src/protocol/copied_messages.ts";
-import { jsonPage } from "../../src/protocol/json_page.ts";
+import { MsgWithHeaders } from "../../src/protocol/messages/client_messages.ts";
+import { messagesIn } from "../../src/protocol/messages/copied_messages.ts";
+import { jsonPage } from "../../src/protocol/json/json_page.ts";
 import { eventually, TEST_TIMEOUT } from "../support/deadline.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 

@@ -11,8 +11,8 @@ const TRACING = serverCommand().map((arg) => arg.startsWith("--v8-flags=") ? `${
 
 /** Where each message's offsets, sequences and log indexes are kept. */
 const BUSY = [
-  ...["publish_request", "message_packer", "varint"].map((name) => `protocol/${name}.ts`),
-  ...["embedded/in_process_bus", "client/output_buffer"].map((name) => `nats/${name}.ts`),
+  ...["messages/publish_request", "operations/message_packer", "bytes/varint"].map((name) => `protocol/${name}.ts`),
+  ...["embedded/bus/in_process_bus", "client/output_buffer"].map((name) => `nats/${name}.ts`),
   ...["slice", "held_messages", "tail"].map((name) => `store/file/messages/${name}.ts`),
   ...["core/outbox", "core/progress", "core/replication", "log/wal"].map((name) => `raft/${name}.ts`),
 ];
@@ -21,6 +21,7 @@ const TIMES = new Set(["maintain"]);
 
 /** Returns the fields of {@link BUSY} files that changed from small integers to doubles, with their locations. */
 async function spoiltFields(server: ServerProcess): Promise<string[]> {
+  for (const file of BUSY) assert.ok(Deno.statSync(new URL(`../../src/${file}`, import.meta.url)).isFile);
   await server.terminate();
   const output = await server.output;
   assert.match(output, /^\[generalizing\]/m, "the engine tells");

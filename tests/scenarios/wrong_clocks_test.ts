@@ -1,8 +1,8 @@
 /** Wrong clocks end no lifetime early, and prolong none for ever. Every kind of lifetime is tried in each situation. */
 import assert from "node:assert/strict";
 import type { Command, CommandIo } from "../../src/commands/command.ts";
-import { backup } from "../../src/commands/operator/backup.ts";
-import { restore } from "../../src/commands/operator/restore.ts";
+import { backup } from "../../src/commands/operator/backup/backup.ts";
+import { restore } from "../../src/commands/operator/backup/restore.ts";
 import { silentLog } from "../../src/ports/log.ts";
 import { nanosFromMillis } from "../../src/protocol/units.ts";
 import { MemoryFiles } from "../support/memory_files.ts";

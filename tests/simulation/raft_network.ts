@@ -4,7 +4,7 @@
  */
 import type { Message } from "../../src/raft/core/mod.ts";
 import { decodeMessage, encodeMessage, NO_BOOT } from "../../src/raft/wire/wire_format.ts";
-import { Malformed } from "../../src/protocol/varint.ts";
+import { Malformed } from "../../src/protocol/bytes/varint.ts";
 import type { EventQueue } from "./event_queue.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
 

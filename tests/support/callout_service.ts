@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { createAccount, createCurve, createServer, createUser, fromPublic, type KeyPair } from "@nats-io/nkeys";
 import { connect, type Msg, type NatsConnection } from "@nats-io/transport-node";
-import { parseJwt } from "../../src/protocol/nats_jwt.ts";
-import { Fields } from "../../src/protocol/unchecked_fields.ts";
+import { parseJwt } from "../../src/protocol/accounts/nats_jwt.ts";
+import { Fields } from "../../src/protocol/json/unchecked_fields.ts";
 import type { Awaitable } from "../../src/protocol/units.ts";
 import { bytes } from "./mesh.ts";
 import { token } from "./nats_credentials.ts";

@@ -1,7 +1,7 @@
 /** The embedded NATS server, built from a configuration file, without the streaming server. */
 import assert from "node:assert/strict";
-import { embeddedOptions } from "../../src/compose/plugins/embedded_options.ts";
-import { leafNodesOf } from "../../src/compose/plugins/leaf_nodes.ts";
+import { embeddedOptions } from "../../src/compose/wiring/nats/embedded_options.ts";
+import { leafNodesOf } from "../../src/compose/wiring/nats/leaf_nodes.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
 import { effectiveOptions, type Options } from "../../src/config/mod.ts";
 import { parseCommandLine } from "../../src/config/with_files.ts";

@@ -1,6 +1,6 @@
 /** Disks in memory that treat names as the file systems of other platforms do. */
 import { type DirectoryEntry, FileFailed, type OpenFile, type OpenOptions } from "../../src/ports/files.ts";
-import { isEntryName } from "../../src/system/files.ts";
+import { isEntryName } from "../../src/system/files/files.ts";
 import { MemoryFiles } from "./memory_files.ts";
 
 export interface NameRules {

@@ -1,6 +1,6 @@
 /** The ways for a leaf node to reach a hub, as configurations that this server and nats-server both read. */
 import assert from "node:assert/strict";
-import { leafNodesOf } from "../../src/compose/plugins/leaf_nodes.ts";
+import { leafNodesOf } from "../../src/compose/wiring/nats/leaf_nodes.ts";
 import type { System } from "../../src/compose/registry.ts";
 import { effectiveOptions } from "../../src/config/mod.ts";
 import { parseCommandLine } from "../../src/config/with_files.ts";

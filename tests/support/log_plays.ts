@@ -8,7 +8,7 @@ import {
   StartPosition,
   type SubscriptionRequest,
   UnsubscribeRequest,
-} from "../../src/protocol/client_messages.ts";
+} from "../../src/protocol/messages/client_messages.ts";
 import { bytesOf, type RawStan, type RawSubscription } from "./raw_stan_client.ts";
 
 /** The options that the plays are written for. */

@@ -1,5 +1,5 @@
 /** The requests that tests make of a machine, as STAN and JetStream clients would. */
-import { StartPosition } from "../../src/protocol/client_messages.ts";
+import { StartPosition } from "../../src/protocol/messages/client_messages.ts";
 import {
   type ConsumerConfig,
   readConsumerConfig,
@@ -7,8 +7,8 @@ import {
   type StreamConfig,
 } from "../../src/protocol/jetstream/mod.ts";
 import { DEFAULT_LIMITS, type DeliveryLimits } from "../../src/protocol/limits.ts";
-import type { Subscribe } from "../../src/protocol/operations.ts";
-import { isRefusal, type Outcome } from "../../src/protocol/outcomes.ts";
+import type { Subscribe } from "../../src/protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../../src/protocol/operations/outcomes.ts";
 import {
   admitSubscribe,
   type Channel,

@@ -4,10 +4,10 @@
  */
 import type { DeliveryNews } from "../../src/ports/journal.ts";
 import { DEFAULT_LIMITS, type ResolvedLimits } from "../../src/protocol/limits.ts";
-import type { DeliveryFact, Operation } from "../../src/protocol/operations.ts";
-import { isRefusal, type Outcome } from "../../src/protocol/outcomes.ts";
+import type { DeliveryFact, Operation } from "../../src/protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../../src/protocol/operations/outcomes.ts";
 import { runAtOnce, type Steps } from "../../src/protocol/steps.ts";
-import type { ClientInfo } from "../../src/protocol/stored_records.ts";
+import type { ClientInfo } from "../../src/protocol/messages/stored_records.ts";
 import {
   type Consumer,
   DELIVERY_BATCH,

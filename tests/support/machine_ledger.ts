@@ -3,7 +3,7 @@
  * messages each must get, in which order, and which may arrive twice.
  */
 import assert from "node:assert/strict";
-import { StartPosition } from "../../src/protocol/client_messages.ts";
+import { StartPosition } from "../../src/protocol/messages/client_messages.ts";
 import type { Delivery, MachineDriver } from "./machine_driver.ts";
 
 /** A plain subscription, a durable or a whole group, over all its connections. */

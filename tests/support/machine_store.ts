@@ -1,7 +1,7 @@
 /**
  * The stored state of a channel in {@link ./machine_host.ts}: timestamps, subscription records, pending sequences.
  */
-import type { SubscriptionState } from "../../src/protocol/stored_records.ts";
+import type { SubscriptionState } from "../../src/protocol/messages/stored_records.ts";
 import type { Repair, StoredChannel as RecoveredChannel } from "../../src/streaming/mod.ts";
 
 export interface StoredSubscription {

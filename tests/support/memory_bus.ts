@@ -11,7 +11,7 @@ import type {
   MessageBus,
   SubjectBytes,
 } from "../../src/ports/message_bus.ts";
-import { decodeText, encodeText } from "../../src/protocol/text.ts";
+import { decodeText, encodeText } from "../../src/protocol/bytes/text.ts";
 import { isSubject } from "../../src/protocol/jetstream/names.ts";
 import type { Millis } from "../../src/protocol/units.ts";
 

@@ -2,7 +2,7 @@
  * Plays on a server with short heartbeats, tight limits and `replace_durable`. The Go server's results are kept in
  * `tests/golden/option_plays.json`.
  */
-import { StartPosition } from "../../src/protocol/client_messages.ts";
+import { StartPosition } from "../../src/protocol/messages/client_messages.ts";
 import { bytesOf, type RawStan, type RawSubscription } from "./raw_stan_client.ts";
 
 /** The options that the plays are written for. */

@@ -7,4 +7,4 @@ import "../../src/nats/embedded/mqtt/mqtt_port.ts";
 import "../../src/server/mqtt/mod.ts";
 import "../../src/compose/import_host.ts";
 import "../../src/server/failover/failover.ts";
-import "../../src/compose/plugins/jetstream_leader.ts";
+import "../../src/compose/wiring/nats/jetstream_leader.ts";

@@ -5,8 +5,8 @@
 import type { Lack, MessageSource, Replica } from "../../src/ports/journal.ts";
 import type { Log } from "../../src/ports/log.ts";
 import type { MessageVisitor } from "../../src/ports/store.ts";
-import type { DeliveryFact, Operation } from "../../src/protocol/operations.ts";
-import type { Outcome } from "../../src/protocol/outcomes.ts";
+import type { DeliveryFact, Operation } from "../../src/protocol/operations/operations.ts";
+import type { Outcome } from "../../src/protocol/operations/outcomes.ts";
 import type { Awaitable, Sequence } from "../../src/protocol/units.ts";
 import { openRaftJournal, type RaftJournal, type RaftOptions } from "../../src/raft/mod.ts";
 import { InertReplica } from "./inert_replica.ts";

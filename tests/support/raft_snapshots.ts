@@ -1,5 +1,5 @@
 /** Raft snapshots as bytes. */
-import { joined } from "../../src/protocol/bytes.ts";
+import { joined } from "../../src/protocol/bytes/bytes.ts";
 import { encodeHeader, type Snapshot } from "../../src/raft/snapshots/snapshot_format.ts";
 import { crc32c } from "../../src/raft/wire/mod.ts";
 

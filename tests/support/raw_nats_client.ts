@@ -1,5 +1,5 @@
 /** A byte-level NATS client for protocol tests: it sends its input verbatim and records what it receives. */
-import type { ByteText } from "../../src/protocol/byte_text.ts";
+import type { ByteText } from "../../src/protocol/bytes/byte_text.ts";
 import type { Connection } from "../../src/ports/network.ts";
 import { latin1Bytes, textOf } from "../../src/nats/wire/frames.ts";
 import { excerpt } from "./assertions.ts";

@@ -15,7 +15,7 @@ import {
   SubscriptionRequest,
   SubscriptionResponse,
   UnsubscribeRequest,
-} from "../../src/protocol/client_messages.ts";
+} from "../../src/protocol/messages/client_messages.ts";
 import { Arrivals } from "./arrivals.ts";
 import { carrierTo, type StanCarrier } from "./stan_carrier.ts";
 

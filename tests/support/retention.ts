@@ -1,5 +1,5 @@
 /** Checks what the garbage collector can free. Run such a test with `testInOwnProcess`. */
-import { returnMemory } from "../../src/system/idle_memory.ts";
+import { returnMemory } from "../../src/system/memory/idle_memory.ts";
 
 /** Collects garbage, and returns how many of the objects are still reachable. */
 export async function countRetained(references: readonly WeakRef<object>[]): Promise<number> {

@@ -2,8 +2,8 @@
 import type { Database, Query } from "../../src/ports/database.ts";
 import { silentLog } from "../../src/ports/log.ts";
 import type { Store } from "../../src/ports/store.ts";
-import { connectMysql } from "../../src/compose/plugins/mysql.ts";
-import { connectPostgres } from "../../src/compose/plugins/postgres.ts";
+import { connectMysql } from "../../src/compose/wiring/sql/mysql.ts";
+import { connectPostgres } from "../../src/compose/wiring/sql/postgres.ts";
 import {
   type Dialect,
   mysqlDialect,

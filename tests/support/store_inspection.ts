@@ -1,10 +1,10 @@
 /** Reads all of a store's files independently of the store, as a cross-check, and lists what is unreadable. */
 import type { OpenFile } from "../../src/ports/files.ts";
 import type { RecoveredSubscription } from "../../src/ports/store.ts";
-import { MsgProto } from "../../src/protocol/client_messages.ts";
-import type { ClientInfo } from "../../src/protocol/stored_records.ts";
+import { MsgProto } from "../../src/protocol/messages/client_messages.ts";
+import type { ClientInfo } from "../../src/protocol/messages/stored_records.ts";
 import type { Offset, Sequence } from "../../src/protocol/units.ts";
-import { Malformed } from "../../src/protocol/varint.ts";
+import { Malformed } from "../../src/protocol/bytes/varint.ts";
 import { join } from "../../src/store/file/context.ts";
 import {
   Checksum,

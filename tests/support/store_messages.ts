@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import type { MessageLog, RecoveredState, Store } from "../../src/ports/store.ts";
 import type { StoreLimits } from "../../src/store/mod.ts";
 import type { Nanos, Sequence } from "../../src/protocol/units.ts";
-import { MsgProto } from "../../src/protocol/client_messages.ts";
-import type { ClientInfo, ServerInfo, SubscriptionState } from "../../src/protocol/stored_records.ts";
+import { MsgProto } from "../../src/protocol/messages/client_messages.ts";
+import type { ClientInfo, ServerInfo, SubscriptionState } from "../../src/protocol/messages/stored_records.ts";
 
 /** The base timestamp, a whole second. */
 export const START: Nanos = 1_800_000_000_000_000_000n;

@@ -1,7 +1,7 @@
 /** Messages as JetStream clients publish them, packed for an operation. */
-import { writeHeadersAndData } from "../../src/protocol/message_headers.ts";
-import { MARKS, type PackedMessages } from "../../src/protocol/operations.ts";
-import { writeField } from "../../src/protocol/publish_request.ts";
+import { writeHeadersAndData } from "../../src/protocol/messages/message_headers.ts";
+import { MARKS, type PackedMessages } from "../../src/protocol/operations/operations.ts";
+import { writeField } from "../../src/protocol/messages/publish_request.ts";
 
 export interface Published {
   readonly subject: string;

@@ -10,7 +10,7 @@ import {
   SubscriptionRequest,
   SubscriptionResponse,
   type UnsubscribeRequest,
-} from "../../src/protocol/client_messages.ts";
+} from "../../src/protocol/messages/client_messages.ts";
 import { bytesOf, type RawStan, RawSubscription } from "./raw_stan_client.ts";
 
 /** A play uses its own channels and clients, and returns its observations. */

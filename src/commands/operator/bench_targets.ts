@@ -1,6 +1,6 @@
 /** The temporary stream or channel that `bench` measures, behind one interface for JetStream and STAN. */
 import type { ChannelView } from "../../protocol/administration.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";

@@ -1,6 +1,6 @@
 /** `channel`: lists and inspects channels, and deletes channels or messages. */
 import type { ChannelView } from "../../protocol/administration.ts";
-import { jsonOf } from "../../protocol/message_json.ts";
+import { jsonOf } from "../../protocol/json/message_json.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";

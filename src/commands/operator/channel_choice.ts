@@ -1,5 +1,5 @@
 /** Selects channels by comma-separated names and patterns. */
-import { matches } from "../../protocol/subjects.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
 import { CommandFailed } from "../command.ts";
 import { shown } from "./table.ts";
 

@@ -1,9 +1,9 @@
 /** Reads messages through an admin command, without a subscription or acks. */
 import type { ChannelView } from "../../protocol/administration.ts";
-import { hexOf } from "../../protocol/bytes.ts";
-import { MsgWithHeaders } from "../../protocol/client_messages.ts";
-import { messagesIn } from "../../protocol/copied_messages.ts";
-import { readLetter } from "../../protocol/letter_headers.ts";
+import { hexOf } from "../../protocol/bytes/bytes.ts";
+import { MsgWithHeaders } from "../../protocol/messages/client_messages.ts";
+import { messagesIn } from "../../protocol/messages/copied_messages.ts";
+import { readLetter } from "../../protocol/messages/letter_headers.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 import type { Invocation } from "./operator_command.ts";

@@ -1,7 +1,7 @@
 /** The frame of commands that act as ordinary STAN clients, and so need no admin permissions. */
 import type { System } from "../../compose/mod.ts";
 import { Nuid } from "../../protocol/nuid.ts";
-import { isChannelName } from "../../protocol/subjects.ts";
+import { isChannelName } from "../../protocol/subjects/subjects.ts";
 import { type Command, CommandFailed, type CommandIo, PROGRAM } from "../command.ts";
 import type { OptionKinds } from "../typed_options.ts";
 import { type Arguments, parseArguments } from "./arguments.ts";

@@ -1,6 +1,6 @@
 /** `cluster`: shows and changes membership and leadership. */
 import type { ClusterPage } from "../../ports/journal.ts";
-import { kindOfAlarm } from "../../protocol/alarm_kinds.ts";
+import { kindOfAlarm } from "../../protocol/monitoring/alarm_kinds.ts";
 import { CommandFailed } from "../command.ts";
 import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { lines, shown, table } from "./table.ts";

@@ -1,6 +1,6 @@
 /** Batches of length-prefixed messages. */
 import { COPIED_HEAD } from "../../protocol/administration.ts";
-import { endOfMessage } from "../../protocol/copied_messages.ts";
+import { endOfMessage } from "../../protocol/messages/copied_messages.ts";
 
 /** Returns a batch of `count` empty messages. */
 export function emptyMessages(count: number): Uint8Array {

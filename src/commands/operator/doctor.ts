@@ -1,6 +1,12 @@
 /** `doctor`: prints the problems of a running server or cluster, each with its cause and its remedy. */
 import { type Clock, sleep } from "../../ports/clock.ts";
-import { bySeverity, type Diagnosis, type Examined, type Finding, type FindingCode } from "../../protocol/diagnosis.ts";
+import {
+  bySeverity,
+  type Diagnosis,
+  type Examined,
+  type Finding,
+  type FindingCode,
+} from "../../protocol/monitoring/diagnosis.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 import { NO_REPLY } from "./admin_client.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import type { Diagnosis, FindingCode } from "../../protocol/diagnosis.ts";
+import type { Diagnosis, FindingCode } from "../../protocol/monitoring/diagnosis.ts";
 import { examineUntilSettled } from "./doctor.ts";
 
 /** Returns the seconds that `--wait 10m` takes if each finding ends at the given second. */

@@ -1,6 +1,11 @@
 /** `session` and `retained`: list, show and remove MQTT sessions and retained messages. */
-import { base64Of } from "../../protocol/bytes.ts";
-import type { RetainedDetails, RetainedList, SessionDetails, SessionView } from "../../protocol/mqtt_views.ts";
+import { base64Of } from "../../protocol/bytes/bytes.ts";
+import type {
+  RetainedDetails,
+  RetainedList,
+  SessionDetails,
+  SessionView,
+} from "../../protocol/monitoring/mqtt_views.ts";
 import { CommandFailed } from "../command.ts";
 import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { lines, shown, table } from "./table.ts";

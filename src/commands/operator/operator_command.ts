@@ -6,7 +6,7 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import { type Command, CommandFailed, type CommandIo, PROGRAM } from "../command.ts";
 import { ADMIN_OPTIONS, firstWord, type OptionKinds } from "../typed_options.ts";
 import { AdminClient, type AdminReply } from "./admin_client.ts";
-import { type Source, sourceOf, type Target, targetOf } from "./copy_places.ts";
+import { type Source, sourceOf, type Target, targetOf } from "./backup/copy_places.ts";
 import { type Arguments, parseArguments } from "./arguments.ts";
 import { absenceOf } from "./responders.ts";
 import { shown } from "./table.ts";

@@ -1,6 +1,6 @@
 /** `pub`: publishes messages from the command line, files or standard input. */
 import type { Clock } from "../../ports/clock.ts";
-import { joined } from "../../protocol/bytes.ts";
+import { joined } from "../../protocol/bytes/bytes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed, type CommandIo } from "../command.ts";
 import { clientCommand, clientIdOf } from "./client_command.ts";

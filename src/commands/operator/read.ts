@@ -1,7 +1,7 @@
 /** `read`: subscribes to a channel and prints its messages. */
-import { type MsgWithHeaders, StartPosition } from "../../protocol/client_messages.ts";
+import { type MsgWithHeaders, StartPosition } from "../../protocol/messages/client_messages.ts";
 import { type Millis, nanosFromMillis } from "../../protocol/units.ts";
-import { jsonOf } from "../../protocol/message_json.ts";
+import { jsonOf } from "../../protocol/json/message_json.ts";
 import { CommandFailed, type CommandIo } from "../command.ts";
 import { clientCommand, clientIdOf } from "./client_command.ts";
 import { countOf, durationOf, sequenceOf } from "./operator_command.ts";

@@ -2,7 +2,7 @@
  * Tracks which servers have replied to an admin command. With partitioning, each reply lists the other servers. Pure.
  */
 import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
-import { firstOverlap } from "../../protocol/subjects.ts";
+import { firstOverlap } from "../../protocol/subjects/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { shown } from "./table.ts";
 

@@ -1,7 +1,7 @@
 /** Publishes to a channel as an ordinary STAN client. */
 import type { System } from "../../compose/mod.ts";
 import type { Options } from "../../config/mod.ts";
-import { PubAck, PubMsg } from "../../protocol/client_messages.ts";
+import { PubAck, PubMsg } from "../../protocol/messages/client_messages.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 import { NO_REPLY } from "./admin_client.ts";

@@ -9,7 +9,7 @@ import {
   type StartPosition,
   SubscriptionRequest,
   SubscriptionResponse,
-} from "../../protocol/client_messages.ts";
+} from "../../protocol/messages/client_messages.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 import { NO_REPLY } from "./admin_client.ts";

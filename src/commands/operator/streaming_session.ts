@@ -3,7 +3,7 @@ import { connectBeside } from "../../compose/plugins/external_nats.ts";
 import type { System } from "../../compose/mod.ts";
 import type { Options } from "../../config/mod.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
-import { CloseRequest, ConnectRequest, ConnectResponse } from "../../protocol/client_messages.ts";
+import { CloseRequest, ConnectRequest, ConnectResponse } from "../../protocol/messages/client_messages.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import type { Millis } from "../../protocol/units.ts";

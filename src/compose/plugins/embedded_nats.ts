@@ -14,15 +14,15 @@ import { NetworkFailed } from "../../ports/network.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { BusPlugin, Nats, NatsPage, StoreOwner, System } from "../registry.ts";
-import { certificateWarnings } from "./certificate_warnings.ts";
-import { embeddedOptions } from "./embedded_options.ts";
-import { leafNodesOf } from "./leaf_nodes.ts";
-import { loginWarnings } from "./login_warnings.ts";
-import { announceNats, introduceNats } from "./nats_banner.ts";
-import { ownLogin } from "./own_login.ts";
-import { foreignStoreText, logInAsOwner } from "./store_owner.ts";
-import { listenFailure } from "./texts.ts";
-import { ineffectiveNats, obstacleToJetStream } from "./unsupported_nats.ts";
+import { certificateWarnings } from "../wiring/nats/certificate_warnings.ts";
+import { embeddedOptions } from "../wiring/nats/embedded_options.ts";
+import { leafNodesOf } from "../wiring/nats/leaf_nodes.ts";
+import { loginWarnings } from "../wiring/nats/login_warnings.ts";
+import { announceNats, introduceNats } from "../wiring/nats/nats_banner.ts";
+import { ownLogin } from "../wiring/nats/own_login.ts";
+import { foreignStoreText, logInAsOwner } from "../wiring/store_owner.ts";
+import { listenFailure } from "../wiring/texts.ts";
+import { ineffectiveNats, obstacleToJetStream } from "../wiring/nats/unsupported_nats.ts";
 
 const ALONE =
   "Nobody can use streaming: with an operator it needs credentials of a user in the account that it is for, " +

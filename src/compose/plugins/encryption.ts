@@ -1,7 +1,7 @@
 /** Options → encryption at rest. */
 import type { Options } from "../../config/mod.ts";
-import type { MetadataDecryptor } from "../../protocol/sealed_metadata.ts";
-import { fnv1a } from "../../protocol/text.ts";
+import type { MetadataDecryptor } from "../../protocol/messages/sealed_metadata.ts";
+import { fnv1a } from "../../protocol/bytes/text.ts";
 import { encrypted, type EncryptionOptions, logSeal, metadataDecryptor } from "../../store/encryption/mod.ts";
 import type { EncryptionPlugin, System } from "../registry.ts";
 

@@ -13,10 +13,10 @@ import { unusedNatsServer } from "../../nats/embedded/mod.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { BusPlugin, Nats, System } from "../registry.ts";
-import { ownCertificateWarnings } from "./certificate_warnings.ts";
+import { ownCertificateWarnings } from "../wiring/nats/certificate_warnings.ts";
 import { monitoringPage } from "./embedded_nats.ts";
-import { embeddedOptions } from "./embedded_options.ts";
-import { optionalTextFile } from "./texts.ts";
+import { embeddedOptions } from "../wiring/nats/embedded_options.ts";
+import { optionalTextFile } from "../wiring/texts.ts";
 
 const UNVERIFIED_WARNING = "TLS certificate chain and hostname will not be verified. DO NOT USE IN PRODUCTION!";
 

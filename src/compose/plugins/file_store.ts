@@ -4,7 +4,7 @@ import { millisFromNanos } from "../../protocol/units.ts";
 import type { StorePlugin } from "../registry.ts";
 import { openFileStore } from "../../store/file/mod.ts";
 import { inspectNode } from "../../store/file/inspect.ts";
-import { durableStoreLimits } from "./store_limits.ts";
+import { durableStoreLimits } from "../wiring/store_limits.ts";
 
 /** How long a cluster node may delay flushing its files, in milliseconds. */
 const FLUSH_LAG = 250;

@@ -16,11 +16,11 @@ import {
   prepareTables,
   recoverNode,
 } from "../../store/sql/mod.ts";
-import type { TlsFiles } from "./database_errors.ts";
-import { connectMysql } from "./mysql.ts";
-import { connectPostgres } from "./postgres.ts";
-import { durableStoreLimits } from "./store_limits.ts";
-import { readTextFile } from "./texts.ts";
+import type { TlsFiles } from "../wiring/sql/database_errors.ts";
+import { connectMysql } from "../wiring/sql/mysql.ts";
+import { connectPostgres } from "../wiring/sql/postgres.ts";
+import { durableStoreLimits } from "../wiring/store_limits.ts";
+import { readTextFile } from "../wiring/texts.ts";
 
 /** The default for `max_open_conns`. */
 const CONNECTIONS = 10;

@@ -1,5 +1,5 @@
 /** Splits the text of a configuration file into tokens. */
-import { FOREIGN_BYTE } from "../../protocol/saved_text.ts";
+import { FOREIGN_BYTE } from "../../protocol/bytes/saved_text.ts";
 import { Cursor, END, isBlank, isNewline, shown } from "./cursor.ts";
 import { ConfigError } from "./errors.ts";
 import { isDigit, scanNegative, scanNumber } from "./number_scanner.ts";

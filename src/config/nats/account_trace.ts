@@ -1,5 +1,5 @@
 /** Reads an account's `msg_trace`: a subject, or a map with `dest` and `sampling`. */
-import { hasWildcard } from "../../protocol/subjects.ts";
+import { hasWildcard } from "../../protocol/subjects/subjects.ts";
 import { ConfigMap, type Entry, quoted } from "../language/mod.ts";
 import type { NatsAccount } from "../nats_options.ts";
 import { isValidSubject } from "./permissions.ts";

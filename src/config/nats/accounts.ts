@@ -6,7 +6,7 @@ import { readPermissions } from "./permissions.ts";
 import { checkImportsAndExports, readExports, readImports, type Shared } from "./imports_exports.ts";
 import { addUsers, readUsers, type Users } from "./users.ts";
 import type { NatsProblems } from "./problems.ts";
-import { isPublicKey } from "../../protocol/nkeys.ts";
+import { isPublicKey } from "../../protocol/accounts/nkeys.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import { readAccountJetStream } from "./jetstream.ts";
 import { ConfigMap, type Entry, type Node, quoted, shownValue } from "../language/mod.ts";

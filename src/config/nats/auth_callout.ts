@@ -1,7 +1,7 @@
 /** Reads the `auth_callout` block of `authorization`. */
 import { ConfigMap, type Entry, quoted } from "../language/mod.ts";
 import type { NatsAuthCallout } from "../nats_options.ts";
-import { isPublicKey } from "../../protocol/nkeys.ts";
+import { isPublicKey } from "../../protocol/accounts/nkeys.ts";
 import type { NatsProblems } from "./problems.ts";
 
 export function readAuthCallout(entry: Entry, problems: NatsProblems): NatsAuthCallout | undefined {

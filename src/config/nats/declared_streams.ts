@@ -6,7 +6,7 @@ import {
   readStreamConfig,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
-import { overlap } from "../../protocol/subjects.ts";
+import { overlap } from "../../protocol/subjects/subjects.ts";
 import { ConfigDate, ConfigError, ConfigMap, type Entry, type Node, parseDuration } from "../language/mod.ts";
 import { suggestionFor } from "../similar_keys.ts";
 import type { NatsProblems } from "./problems.ts";

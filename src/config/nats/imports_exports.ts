@@ -1,13 +1,13 @@
 /** Reads the exports and imports of accounts. */
-import { exportWithHashes, importWithHashes } from "../../protocol/account_hashes.ts";
-import { unresolvedHashIn } from "../../protocol/subject_transform.ts";
+import { exportWithHashes, importWithHashes } from "../../protocol/accounts/account_hashes.ts";
+import { unresolvedHashIn } from "../../protocol/subjects/subject_transform.ts";
 import {
   type AccountExport,
   type AccountImport,
   importFault,
   type LatencyReports,
-} from "../../protocol/imports_exports.ts";
-import { hasWildcard } from "../../protocol/subjects.ts";
+} from "../../protocol/accounts/imports_exports.ts";
+import { hasWildcard } from "../../protocol/subjects/subjects.ts";
 import type { NatsAccount } from "../nats_options.ts";
 import { isValidSubject } from "./permissions.ts";
 import type { NatsProblems } from "./problems.ts";

@@ -1,6 +1,6 @@
 /** Reads the `leafnodes` block of the NATS server: its port for leaf nodes, and the hubs that it is a leaf of. */
-import { withHashes } from "../../protocol/account_hashes.ts";
-import { unresolvedHashIn } from "../../protocol/subject_transform.ts";
+import { withHashes } from "../../protocol/accounts/account_hashes.ts";
+import { unresolvedHashIn } from "../../protocol/subjects/subject_transform.ts";
 import { parseNatsUrl } from "../addresses.ts";
 import { ConfigError, type ConfigIo, ConfigMap, type Entry, natsKind, type Node, quoted } from "../language/mod.ts";
 import type { NatsLeafOptions, NatsLeafRemote, NatsOptions } from "../nats_options.ts";
@@ -8,7 +8,7 @@ import { canonicalKey } from "../rows/mod.ts";
 import { readSeconds } from "./cluster.ts";
 import { readCompression, readDuration, readProxy } from "./leaf_nodes_transport.ts";
 import { readAddressKey } from "./listen.ts";
-import { isPublicKey } from "../../protocol/nkeys.ts";
+import { isPublicKey } from "../../protocol/accounts/nkeys.ts";
 import { readSubjects } from "./permissions.ts";
 import { readSpan } from "./operators.ts";
 import type { NatsProblems } from "./problems.ts";

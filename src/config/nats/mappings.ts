@@ -1,6 +1,10 @@
 /** Reads subject mappings. */
-import { mappingWithHashes } from "../../protocol/account_hashes.ts";
-import { type MappingDestination, mappingFault, type SubjectMapping } from "../../protocol/subject_mappings.ts";
+import { mappingWithHashes } from "../../protocol/accounts/account_hashes.ts";
+import {
+  type MappingDestination,
+  mappingFault,
+  type SubjectMapping,
+} from "../../protocol/subjects/subject_mappings.ts";
 import { isValidSubject } from "./permissions.ts";
 import type { NatsProblems } from "./problems.ts";
 import { ConfigMap, type Entry, type Node, quoted, shownValue } from "../language/mod.ts";

@@ -1,7 +1,7 @@
 /** Parses Mosquitto's password file and access file. No problem quotes a secret. */
 import { parseFilter } from "../../protocol/mqtt/mod.ts";
-import { hashFault, isHash } from "../../protocol/password_hashes.ts";
-import type { AccessFile, TopicRule } from "../../protocol/topic_rules.ts";
+import { hashFault, isHash } from "../../protocol/accounts/password_hashes.ts";
+import type { AccessFile, TopicRule } from "../../protocol/subjects/topic_rules.ts";
 import type { NatsProblems } from "./problems.ts";
 
 type Problems = Pick<NatsProblems, "errors" | "warnings">;

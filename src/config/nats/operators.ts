@@ -1,11 +1,11 @@
 /** Reads the operators, and the resolver of account JWTs. */
-import { BadJwt, type Claims, jwtIn, parseJwt } from "../../protocol/nats_jwt.ts";
+import { BadJwt, type Claims, jwtIn, parseJwt } from "../../protocol/accounts/nats_jwt.ts";
 import { isOlderVersion, JETSTREAM_NATS_VERSION } from "../../protocol/nats_version.ts";
-import { Fields } from "../../protocol/unchecked_fields.ts";
+import { Fields } from "../../protocol/json/unchecked_fields.ts";
 import type { NatsOptions, NatsResolverOptions } from "../nats_options.ts";
 import { type ConfigIo, ConfigMap, type Entry, natsKind, parseDuration, quoted } from "../language/mod.ts";
 import { readTls } from "./tls.ts";
-import { isPublicKey } from "../../protocol/nkeys.ts";
+import { isPublicKey } from "../../protocol/accounts/nkeys.ts";
 import type { NatsProblems } from "./problems.ts";
 
 /** Reads the operators' JWTs. Each is given inline or as a file name. */

@@ -1,5 +1,5 @@
 /** Reads the `proxies` block: the keys of the proxies that may vouch for a connection. */
-import { decodePublicKey } from "../../protocol/nkeys.ts";
+import { decodePublicKey } from "../../protocol/accounts/nkeys.ts";
 import { ConfigMap, type Entry, type Node } from "../language/mod.ts";
 import type { NatsProblems } from "./problems.ts";
 

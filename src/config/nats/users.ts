@@ -2,7 +2,7 @@
 import type { NatsNkeyUser, NatsOptions, NatsPermissions, NatsUser } from "../nats_options.ts";
 import { readPermissions } from "./permissions.ts";
 import type { NatsProblems } from "./problems.ts";
-import { isPublicKey } from "../../protocol/nkeys.ts";
+import { isPublicKey } from "../../protocol/accounts/nkeys.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import { ConfigMap, type Entry, natsKind, type Node, quoted, shownValue } from "../language/mod.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { OpenFile } from "../../ports/files.ts";
 import type { Offset } from "../../protocol/units.ts";
-import { compareBytes, viewOf } from "../../protocol/bytes.ts";
+import { compareBytes, viewOf } from "../../protocol/bytes/bytes.ts";
 import { GoFileCorrupt } from "./corruption.ts";
 
 const BRANCH = 1, LEAF = 2, META = 4;

@@ -1,5 +1,5 @@
 /** Writes a new bbolt database: two meta pages, a leaf with the buckets, and a page for each large bucket. */
-import { compareBytes } from "../../protocol/bytes.ts";
+import { compareBytes } from "../../protocol/bytes/bytes.ts";
 import { fnv1a } from "./bolt_file.ts";
 
 const PAGE = 4096;

@@ -1,9 +1,19 @@
 /** The commands in a Go node's log, and its snapshots: protobuf, with the Go server's field numbers. */
-import { ConnectRequest, SubscriptionRequest } from "../../protocol/client_messages.ts";
-import { bool, bytes, int32, type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
-import { ClientInfo, SubscriptionState } from "../../protocol/stored_records.ts";
+import { ConnectRequest, SubscriptionRequest } from "../../protocol/messages/client_messages.ts";
+import {
+  bool,
+  bytes,
+  int32,
+  type Message,
+  message,
+  packed,
+  repeated,
+  string,
+  uint64,
+} from "../../protocol/bytes/schema.ts";
+import { ClientInfo, SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import type { Nanos, Offset, Sequence } from "../../protocol/units.ts";
-import { Malformed, VarintReader } from "../../protocol/varint.ts";
+import { Malformed, VarintReader } from "../../protocol/bytes/varint.ts";
 
 export const OperationType = {
   publish: 0,

@@ -9,9 +9,9 @@ import type {
   Predecessors,
 } from "../../ports/predecessor.ts";
 import type { MessageVisitor } from "../../ports/store.ts";
-import { joined } from "../../protocol/bytes.ts";
+import { joined } from "../../protocol/bytes/bytes.ts";
 import { StartFailed } from "../../protocol/errors.ts";
-import type { SubscriptionState } from "../../protocol/stored_records.ts";
+import type { SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { isPublish, type MessageTaker, type Publish, readPublish } from "./commands.ts";
 import { GoFileCorrupt } from "./corruption.ts";

@@ -1,5 +1,5 @@
 /** One entry of a Go node's log: a MessagePack map. */
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { PackReader } from "./message_pack.ts";
 
 /** The entry types. The Go server never wrote the deprecated membership types. */

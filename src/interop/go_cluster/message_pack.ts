@@ -3,7 +3,7 @@
  * accepted.
  */
 import type { Offset } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 
 /** A value with more elements is corrupt. */
 const MAX_PARTS = 1_000_000;

@@ -3,7 +3,7 @@
  * from snapshot and log.
  */
 import type { Files } from "../../ports/files.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { GoFileCorrupt } from "./corruption.ts";
 import { EntryType, readConfiguration, type Server } from "./log_entry.ts";
 import { RaftLog } from "./raft_log.ts";

@@ -1,7 +1,7 @@
 /** A Go node's `raft.log`: its term and vote, its entries, and to which channels its store's folders belong. */
 import type { OpenFile } from "../../ports/files.ts";
 import type { Offset } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { BoltFile, type Bucket } from "./bolt_file.ts";
 import { GoFileCorrupt } from "./corruption.ts";
 import { type LogEntry, readLogEntry } from "./log_entry.ts";

@@ -2,9 +2,9 @@
  * Applies a Go node's commands in memory, as the Go server does. Refused commands are in the log too, and are refused
  * again. The result depends only on the log, never on a node's store.
  */
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import {
   type ChannelSnapshot,
   isPublish,

@@ -1,6 +1,6 @@
 /** A Go node's snapshots. Each is a folder with metadata and the state as one protobuf message. */
 import { FileFailed, type Files } from "../../ports/files.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { Snapshot } from "./commands.ts";
 import { crc64 } from "./crc64.ts";
 import { GoFileCorrupt } from "./corruption.ts";

@@ -2,7 +2,7 @@
  * The replicated state of a Go cluster: clients, channels, subscriptions and pending messages. The messages are in the
  * store.
  */
-import type { ClientInfo, SubscriptionState } from "../../protocol/stored_records.ts";
+import type { ClientInfo, SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 
 /** A subscription of any kind. An offline durable and the placeholder of an empty durable group are closed. */

@@ -4,7 +4,7 @@
  */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { ChannelView } from "../../protocol/administration.ts";
-import { areEqual } from "../../protocol/bytes.ts";
+import { areEqual } from "../../protocol/bytes/bytes.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Row } from "./channel_message.ts";
 import { CopyFailed } from "./copy_failed.ts";

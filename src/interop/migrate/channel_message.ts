@@ -1,6 +1,6 @@
 /** Decodes a batch of a channel's stored messages. */
-import { messagesIn as storedIn } from "../../protocol/copied_messages.ts";
-import { bytes as data, int64, message } from "../../protocol/schema.ts";
+import { messagesIn as storedIn } from "../../protocol/messages/copied_messages.ts";
+import { bytes as data, int64, message } from "../../protocol/bytes/schema.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 
 export interface ChannelMessage {

@@ -2,7 +2,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { ChannelView } from "../../protocol/administration.ts";
-import { areEqual } from "../../protocol/bytes.ts";
+import { areEqual } from "../../protocol/bytes/bytes.ts";
 import { type Millis, nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import type { ChannelMessage } from "./channel_message.ts";
 import { CopyFailed } from "./copy_failed.ts";

@@ -1,5 +1,5 @@
 /** The plain bytes of an archive that arrives in chunks of an S2 stream. It buffers only what its reader asks for. */
-import { CHUNK_HEADER_SIZE, chunkSize, CorruptStream, decodeChunk } from "../../protocol/s2_stream.ts";
+import { CHUNK_HEADER_SIZE, chunkSize, CorruptStream, decodeChunk } from "../../protocol/bytes/s2_stream.ts";
 import type { Offset } from "../../protocol/units.ts";
 
 /** The archive is incomplete, corrupt or of an unknown format. */

@@ -1,5 +1,5 @@
 /** Reads an archive of either format in one pass, in memory that is bounded by its largest block or message. */
-import { latin1 } from "../../protocol/bytes.ts";
+import { latin1 } from "../../protocol/bytes/bytes.ts";
 import { ArchiveInput, type ChunkSource } from "./archive_input.ts";
 import type { ArchiveEnd, ArchiveSink } from "./archive_sink.ts";
 import { ENTRY_ARCHIVE_MAGIC, readEntryArchive } from "./entry_archive.ts";

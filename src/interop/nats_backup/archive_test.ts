@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { LoadedMessage } from "../../protocol/jetstream/mod.ts";
-import { writeVarint } from "../../protocol/varint.ts";
+import { writeVarint } from "../../protocol/bytes/varint.ts";
 import { BlockWriter } from "./block_writer.ts";
 import { ArchiveWriter, BadArchive, compressed, readArchive, uncompressed } from "./mod.ts";
 import { TAR_END, tarFile } from "./tar.ts";

@@ -4,13 +4,13 @@
  */
 import { encodeSourcesState, metaSum, SOURCES_FILE } from "../nats_store/formats.ts";
 import type { LoadedConsumerState, LoadedMessage, SourcesState } from "../../protocol/jetstream/mod.ts";
-import { encodeChunks, STREAM_IDENTIFIER } from "../../protocol/s2_stream.ts";
+import { encodeChunks, STREAM_IDENTIFIER } from "../../protocol/bytes/s2_stream.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { writeVarint, writeVarint64 } from "../../protocol/varint.ts";
+import { writeVarint, writeVarint64 } from "../../protocol/bytes/varint.ts";
 import { BadArchive } from "./archive_input.ts";
 import { BlockWriter, RECORD_MAX, recordSize, SUBJECT_MAX } from "./block_writer.ts";
 import { TAR_END, tarFile } from "./tar.ts";
-import { joined } from "../../protocol/bytes.ts";
+import { joined } from "../../protocol/bytes/bytes.ts";
 
 const BLOCK_BYTES = 4 * 1024 * 1024;
 /** Within a block, 2.9 needs a placeholder for every missing sequence. A longer gap lies between two blocks. */

@@ -1,6 +1,6 @@
 /** Writes a stream's message block in the format of nats-server 2.9 and later. */
 import { checksumKey } from "../nats_store/formats.ts";
-import { HighwayHash } from "../../protocol/highway_hash.ts";
+import { HighwayHash } from "../../protocol/bytes/highway_hash.ts";
 import type { LoadedMessage } from "../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 

@@ -10,7 +10,7 @@ import {
   parseApiTime,
   WrongField,
 } from "../../protocol/jetstream/mod.ts";
-import { Malformed, VarintReader } from "../../protocol/varint.ts";
+import { Malformed, VarintReader } from "../../protocol/bytes/varint.ts";
 import { type ArchiveInput, BadArchive } from "./archive_input.ts";
 import type { ArchiveEnd, ArchiveSink } from "./archive_sink.ts";
 import { MetadataBudget } from "./metadata_budget.ts";

@@ -1,5 +1,5 @@
 /** The part of the tar format that backups use: regular files, and PAX headers for long names. */
-import { latin1 } from "../../protocol/bytes.ts";
+import { latin1 } from "../../protocol/bytes/bytes.ts";
 import { type ArchiveInput, BadArchive } from "./archive_input.ts";
 
 const BLOCK = 512;

@@ -17,7 +17,7 @@ import {
   SOURCES_FILE,
   type StreamIndex,
 } from "../nats_store/formats.ts";
-import { areEqual } from "../../protocol/bytes.ts";
+import { areEqual } from "../../protocol/bytes/bytes.ts";
 import type { SourcesState } from "../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { type ArchiveInput, BadArchive } from "./archive_input.ts";

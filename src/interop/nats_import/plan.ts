@@ -6,7 +6,7 @@ import type { StoredConsumer } from "../nats_store/mod.ts";
 import { checkLoad, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import { shellWord } from "../../protocol/shell_word.ts";
-import { SubjectMap } from "../../protocol/subject_map.ts";
+import { SubjectMap } from "../../protocol/subjects/subject_map.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { type Inventory, isSkipped, type StreamCopy } from "./inventory.ts";
 import { bestConsumers, bestReplica, divergentReplica, remainingCorruption, type Replica } from "./replicas.ts";

@@ -5,7 +5,7 @@
 import { CorruptFile } from "../nats_store/mod.ts";
 import { FileFailed } from "../../ports/files.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
-import { joined } from "../../protocol/bytes.ts";
+import { joined } from "../../protocol/bytes/bytes.ts";
 import type { LoadedMessage } from "../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { StreamPlace } from "./directory.ts";

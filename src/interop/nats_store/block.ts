@@ -1,7 +1,7 @@
 /** Reads the records of a message block, `N.blk`. */
-import { sameBytes, viewOf } from "../../protocol/bytes.ts";
-import { HighwayHash } from "../../protocol/highway_hash.ts";
-import { CHUNK_HEADER_SIZE, chunkSize, CorruptStream, decodeChunk } from "../../protocol/s2_stream.ts";
+import { sameBytes, viewOf } from "../../protocol/bytes/bytes.ts";
+import { HighwayHash } from "../../protocol/bytes/highway_hash.ts";
+import { CHUNK_HEADER_SIZE, chunkSize, CorruptStream, decodeChunk } from "../../protocol/bytes/s2_stream.ts";
 import { fromHalves, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { CHECKSUM_SIZE, checksumKey } from "./checksum.ts";
 import { CorruptFile, Fields } from "./fields.ts";

@@ -1,5 +1,5 @@
 /** Finds a stream's blocks and indexes, and decrypts and decompresses them. */
-import { areEqual } from "../../protocol/bytes.ts";
+import { areEqual } from "../../protocol/bytes/bytes.ts";
 import { decompressBlock } from "./block.ts";
 import { CHECKSUM_SIZE, checksumOf } from "./checksum.ts";
 import { FileKey, type Secret } from "./encryption.ts";

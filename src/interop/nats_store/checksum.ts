@@ -1,7 +1,7 @@
 /** nats-server's checksums: HighwayHash-64, keyed by the SHA-256 of a name. */
 import { createHash } from "node:crypto";
-import { hexOf } from "../../protocol/bytes.ts";
-import { HighwayHash } from "../../protocol/highway_hash.ts";
+import { hexOf } from "../../protocol/bytes/bytes.ts";
+import { HighwayHash } from "../../protocol/bytes/highway_hash.ts";
 
 export const CHECKSUM_SIZE = 8;
 

@@ -1,5 +1,5 @@
 /** Reads the variable-length fields of nats-server's indexes and consumer states. */
-import { Malformed, VarintReader } from "../../protocol/varint.ts";
+import { Malformed, VarintReader } from "../../protocol/bytes/varint.ts";
 
 /** A file violates its format, or cannot be decrypted. The message says how; the caller knows the file's name. */
 export class CorruptFile extends Error {

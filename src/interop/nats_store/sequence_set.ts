@@ -1,6 +1,6 @@
 /** A sparse bitmap of sequences, and nats-server's encoding of one. */
 import { fromHalves, type Sequence } from "../../protocol/units.ts";
-import { viewOf } from "../../protocol/bytes.ts";
+import { viewOf } from "../../protocol/bytes/bytes.ts";
 import { CorruptFile, type Fields } from "./fields.ts";
 
 const PAGE_BITS = 1024;

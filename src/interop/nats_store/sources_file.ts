@@ -3,9 +3,9 @@
  *
  *     | version 1 | count u64 | the stream's next sequence u64 | count × | name | position varint | identity | |
  */
-import { joined, viewOf } from "../../protocol/bytes.ts";
+import { joined, viewOf } from "../../protocol/bytes/bytes.ts";
 import type { SourcesState } from "../../protocol/jetstream/mod.ts";
-import { varintLength, writeVarint } from "../../protocol/varint.ts";
+import { varintLength, writeVarint } from "../../protocol/bytes/varint.ts";
 import { CorruptFile, Fields } from "./fields.ts";
 
 export const SOURCES_FILE = "sources.db";

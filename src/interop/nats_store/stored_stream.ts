@@ -1,5 +1,5 @@
 /** Reads a stream's folder: its configuration, its live messages and its consumers. */
-import { areEqual, latin1 } from "../../protocol/bytes.ts";
+import { areEqual, latin1 } from "../../protocol/bytes/bytes.ts";
 import type { SourcesState } from "../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { BlockReader, type StoredMessage } from "./block.ts";

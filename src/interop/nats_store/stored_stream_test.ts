@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { messageLine } from "../../../tests/support/jetstream_dump.ts";
 import { filesOf, goldenStore, STORE_KEY } from "../../../tests/support/nats_server_stores.ts";
 import { rounds } from "../../../tests/support/series.ts";
-import { base64Of, joined } from "../../protocol/bytes.ts";
+import { base64Of, joined } from "../../protocol/bytes/bytes.ts";
 import { parseApiTime } from "../../protocol/jetstream/mod.ts";
 import { BlockReader, CorruptFile, openStream, type StoredStream, type StreamFolder } from "./mod.ts";
 

@@ -8,7 +8,7 @@
  * Messages that a limit removed have no tombstone. Without a current index they count as live, as they do for nats-server,
  * and the stream's limits remove them again.
  */
-import { areEqual } from "../../protocol/bytes.ts";
+import { areEqual } from "../../protocol/bytes/bytes.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { BlockReader } from "./block.ts";
 import type { BlockBuffers, BlockFiles } from "./block_files.ts";

@@ -2,11 +2,11 @@
 import { sleep } from "../../ports/clock.ts";
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { AccountRegistry } from "./account_registry.ts";
-import { AccountSetup } from "./account_setup.ts";
-import { CalloutAuthorization } from "./callout_authorization.ts";
+import type { AccountRegistry } from "./accounts/account_registry.ts";
+import { AccountSetup } from "./accounts/account_setup.ts";
+import { CalloutAuthorization } from "./accounts/callout_authorization.ts";
 import type { EmbeddedNatsOptions, OperatorOptions } from "./embedded_nats_options.ts";
-import { InProcessBus } from "./in_process_bus.ts";
+import { InProcessBus } from "./bus/in_process_bus.ts";
 import type { LocalBuses } from "./local_buses.ts";
 import {
   type AccountExchange,

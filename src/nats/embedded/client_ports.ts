@@ -4,12 +4,12 @@ import { hostPort } from "../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import { ownUrls } from "./addresses.ts";
 import type { Authority } from "./authority.ts";
-import { type AcceptingServer, ClientAcceptor } from "./client_acceptor.ts";
+import { type AcceptingServer, ClientAcceptor } from "./listeners/client_acceptor.ts";
 import { type Client, clientInfo, type ClientLogin, type InfoReader } from "./clients/mod.ts";
 import type { ClusterView } from "./cluster_view.ts";
-import { shownHostOf } from "./proxied_connection.ts";
+import { shownHostOf } from "./listeners/proxied_connection.ts";
 import type { Admission, Authenticator, Credentials } from "./security/mod.ts";
-import { WebSocketPort, type WebSocketPortDependencies } from "./web_socket_port.ts";
+import { WebSocketPort, type WebSocketPortDependencies } from "./listeners/web_socket_port.ts";
 import type { MqttPort } from "./mqtt/mod.ts";
 
 export interface ServerWithPorts extends AcceptingServer {

@@ -1,10 +1,10 @@
 /** The options of the embedded NATS server, and their defaults. */
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
-import type { AccountTrace } from "../../protocol/account_trace.ts";
+import type { AccountTrace } from "../../protocol/accounts/account_trace.ts";
 import type { Address, TlsOptions } from "../../ports/network.ts";
-import type { ImportingAccount } from "../../protocol/imports_exports.ts";
-import type { SubjectMapping } from "../../protocol/subject_mappings.ts";
-import type { SubjectAccess } from "../../protocol/topic_rules.ts";
+import type { ImportingAccount } from "../../protocol/accounts/imports_exports.ts";
+import type { SubjectMapping } from "../../protocol/subjects/subject_mappings.ts";
+import type { SubjectAccess } from "../../protocol/subjects/topic_rules.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import type { LeafNodeOptions } from "./leaf_options.ts";

@@ -1,6 +1,6 @@
 /** Random identifiers of a server: its id, and the nonces that nkey users sign. */
 import type { Random } from "../../ports/random.ts";
-import { encodePublicKey } from "../../protocol/nkeys.ts";
+import { encodePublicKey } from "../../protocol/accounts/nkeys.ts";
 
 const BASE64_URL = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 const NONCE_LENGTH = 15;

@@ -1,15 +1,15 @@
 /** The in-process buses of one server, and the account and user that they are logged in as. */
 import type { MessageBus, NatsEndpoint } from "../../ports/message_bus.ts";
 import { hostPort } from "../../protocol/addresses.ts";
-import type { AccountRegistry } from "./account_registry.ts";
-import type { BusHost, Suspension } from "./bus_host.ts";
+import type { AccountRegistry } from "./accounts/account_registry.ts";
+import type { BusHost, Suspension } from "./bus/bus_host.ts";
 import type { ClientPorts } from "./client_ports.ts";
 import { Client } from "./clients/mod.ts";
 import { type Account, RaftGuard } from "./delivery/mod.ts";
 import { newNonce } from "./identity.ts";
-import { InProcessBus } from "./in_process_bus.ts";
-import { JetStreamGrants } from "./jetstream_grants.ts";
-import type { Message } from "./message.ts";
+import { InProcessBus } from "./bus/in_process_bus.ts";
+import { JetStreamGrants } from "./accounts/jetstream_grants.ts";
+import type { Message } from "./messages/message.ts";
 import { hasNoCredentials, type OwnLogin } from "./security/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 

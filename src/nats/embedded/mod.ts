@@ -22,5 +22,5 @@ export { NatsServer } from "./nats_server.ts";
 export { MqttPortFailed, startNatsServer, unusedNatsServer } from "./startup.ts";
 export { LeafPortFailed } from "./leaves/mod.ts";
 export { RoutePortFailed } from "./routes/mod.ts";
-export { WebSocketPortFailed } from "./web_socket_port.ts";
+export { WebSocketPortFailed } from "./listeners/web_socket_port.ts";
 export { isHash } from "./security/mod.ts";

@@ -1,6 +1,6 @@
 /** The options of the MQTT port. */
 import type { BrokerLimits } from "../../ports/mqtt.ts";
-import type { AccessFile } from "../../protocol/topic_rules.ts";
+import type { AccessFile } from "../../protocol/subjects/topic_rules.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { AuthorizationOptions, ClientTlsOptions } from "./embedded_nats_options.ts";
 

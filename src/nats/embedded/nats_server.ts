@@ -1,15 +1,15 @@
 /** The embedded NATS server: connects its components, and takes them through reload, lame duck mode and shutdown. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { Address, Listener } from "../../ports/network.ts";
-import type { Page } from "../../protocol/json_page.ts";
+import type { Page } from "../../protocol/json/json_page.ts";
 import type { Nanos } from "../../protocol/units.ts";
-import { AccountRegistry } from "./account_registry.ts";
+import { AccountRegistry } from "./accounts/account_registry.ts";
 import { Authority } from "./authority.ts";
 import { ClientRegistry } from "./client_registry.ts";
 import { Client } from "./clients/mod.ts";
 import type { Account } from "./delivery/mod.ts";
 import { type EmbeddedNatsOptions, limitsOf } from "./embedded_nats_options.ts";
-import { InProcessBus } from "./in_process_bus.ts";
+import { InProcessBus } from "./bus/in_process_bus.ts";
 import { closeOneByOne } from "./lame_duck.ts";
 import type { LeafTable } from "./leaves/mod.ts";
 import { LocalBuses } from "./local_buses.ts";

@@ -1,6 +1,6 @@
 /** The connections of one server to other servers: routes within its cluster, and leaf connections. */
 import type { Listener } from "../../ports/network.ts";
-import type { AccountRegistry } from "./account_registry.ts";
+import type { AccountRegistry } from "./accounts/account_registry.ts";
 import type { Authority } from "./authority.ts";
 import type { ClientRegistry } from "./client_registry.ts";
 import type { ClusterView } from "./cluster_view.ts";

@@ -7,8 +7,8 @@ import { loadRoutes } from "./routes/mod.ts";
 import { NatsServer } from "./nats_server.ts";
 import type { NatsServerPorts } from "./server_component.ts";
 import { newServerKey } from "./security/mod.ts";
-import { openFrom } from "./deferred_listener.ts";
-import { listenForWebSockets } from "./web_socket_port.ts";
+import { openFrom } from "./listeners/deferred_listener.ts";
+import { listenForWebSockets } from "./listeners/web_socket_port.ts";
 import { loadMqtt } from "./mqtt/mod.ts";
 import type { MqttOptions } from "./mqtt_options.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { withEmbedded } from "../../../tests/support/embedded_nats.ts";
 import { hubOptions, leafPort } from "../../../tests/support/leaves.ts";
 import { bytesOf, quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
-import { mappingFault } from "../../protocol/subject_mappings.ts";
+import { mappingFault } from "../../protocol/subjects/subject_mappings.ts";
 import { utf8 } from "../wire/frames.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "./mod.ts";
 

@@ -1,9 +1,9 @@
 /** Loads message tracing when the first message asks for it. */
 import type { Log } from "../../ports/log.ts";
 import type { Account, TracedArrival, TracedPublish } from "./delivery/mod.ts";
-import type { Message } from "./message.ts";
+import type { Message } from "./messages/message.ts";
 import type { Permissions } from "./security/mod.ts";
-import { hasTraceHeaders } from "./trace_headers.ts";
+import { hasTraceHeaders } from "./messages/trace_headers.ts";
 
 /** A client that publishes. */
 export interface TracedClient {

@@ -1,6 +1,6 @@
 /** The frames that a server writes to clients and routes. */
 
-import { bytesOf, type ByteText, byteText, type PlainText } from "../../protocol/byte_text.ts";
+import { bytesOf, type ByteText, byteText, type PlainText } from "../../protocol/bytes/byte_text.ts";
 import { Buffer } from "node:buffer";
 
 const encoder = new TextEncoder();

@@ -6,7 +6,7 @@
  */
 import { Shape, Verb, type VerbRule } from "./verbs.ts";
 import { textOf } from "./frames.ts";
-import type { ByteText } from "../../protocol/byte_text.ts";
+import type { ByteText } from "../../protocol/bytes/byte_text.ts";
 
 /** Why parsing has stopped permanently. */
 export const Failure = {

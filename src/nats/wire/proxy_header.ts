@@ -1,6 +1,6 @@
 /** The header of HAProxy's PROXY protocol, versions 1 and 2, with which a load balancer names the client's address. */
 import type { Address } from "../../ports/network.ts";
-import { byteTextIn } from "../../protocol/byte_text.ts";
+import { byteTextIn } from "../../protocol/bytes/byte_text.ts";
 
 export type ProxyHeader =
   /** `length` is 0 if the bytes begin with no header. `client` is absent then, and for a health check. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { latin1Bytes } from "./frames.ts";
-import { byteTextOf } from "../../protocol/byte_text.ts";
+import { byteTextOf } from "../../protocol/bytes/byte_text.ts";
 import { parseProxyHeader } from "./proxy_header.ts";
 
 const text = (line: string) => latin1Bytes(byteTextOf(line));

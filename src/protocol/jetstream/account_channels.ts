@@ -2,7 +2,7 @@
  * A stream's channel name says which account owns it, so stores, log entries, snapshots and backups need no other
  * record of that. The streams of the streaming account have no mark. Any other account's are `$JS.@<account>.<stream>`.
  */
-import { STREAM_CHANNEL_PREFIX } from "./stream_config.ts";
+import { STREAM_CHANNEL_PREFIX } from "./streams/stream_config.ts";
 
 /** Stands for the account that has the STAN channels, whatever its name is. */
 export const STREAMING_ACCOUNT = "";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { foldCase, isChannelName } from "../subjects.ts";
+import { foldCase, isChannelName } from "../subjects/subjects.ts";
 import { accountOfChannel, streamChannelPrefix, STREAMING_ACCOUNT } from "./account_channels.ts";
 
 Deno.test("a channel's name gives back its account, whatever characters that has", () => {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import type { ApiError } from "./api_error.ts";
-import { refusalToChangeConsumer } from "./consumer_config.ts";
-import { readConsumerConfig } from "./consumer_request.ts";
+import { refusalToChangeConsumer } from "./consumers/consumer_config.ts";
+import { readConsumerConfig } from "./consumers/consumer_request.ts";
 import { isSameStream, shownStreamConfig } from "./shown_config.ts";
-import { channelOf, type StreamConfig } from "./stream_config.ts";
-import { readStreamConfig } from "./stream_request.ts";
-import { refusalToChange, settingOfNewerRelease } from "./stream_update.ts";
+import { channelOf, type StreamConfig } from "./streams/stream_config.ts";
+import { readStreamConfig } from "./streams/stream_request.ts";
+import { refusalToChange, settingOfNewerRelease } from "./streams/stream_update.ts";
 
 const ALONE = { replicas: 1 };
 

@@ -1,5 +1,5 @@
 /** Typed access to the fields of a JSON object from a client. Each field is read once; the rest are unknown fields. */
-import { foldKey, isObject, otherSpellings, parseGoJson } from "../go_json.ts";
+import { foldKey, isObject, otherSpellings, parseGoJson } from "../json/go_json.ts";
 import { parseApiTime } from "./api_time.ts";
 
 /** A field has the wrong type or is out of range. The message is the field's name. */

@@ -4,31 +4,31 @@
  * Must not know channels, or how a request is carried out.
  */
 export * from "./core.ts";
-export * from "./loaded_stream.ts";
-export * from "./stream_state.ts";
-export { extendedSettingOf, pauseLeft, refusalToChangeConsumer, samplePercent } from "./consumer_config.ts";
-export { ORDER_NEEDS_INDEX } from "./consumer_metadata.ts";
+export * from "./streams/loaded_stream.ts";
+export * from "./streams/stream_state.ts";
+export { extendedSettingOf, pauseLeft, refusalToChangeConsumer, samplePercent } from "./consumers/consumer_config.ts";
+export { ORDER_NEEDS_INDEX } from "./consumers/consumer_metadata.ts";
 export {
   changedByLimits,
   consumerNamesProblem,
   readConsumerConfig,
   readStoredConsumerConfig,
-} from "./consumer_request.ts";
+} from "./consumers/consumer_request.ts";
 export { isSameConsumer, isSameStream, shownConsumerConfig, shownStreamConfig } from "./shown_config.ts";
 export {
   FIRST_SEQUENCE_MAX,
   readStoredStreamConfig,
   readStreamConfig,
   readStreamConfigInSteps,
-} from "./stream_request.ts";
-export { randomTransformOf, refusalToChange, settingOfNewerRelease } from "./stream_update.ts";
-export { headersProblem, keywordRanges, sourceHeaderRanges } from "./header_admission.ts";
-export { extendedPublishOption } from "./publish_options.ts";
-export { isInRepublishCycle, timesRepublishedBy } from "./republish_cycles.ts";
+} from "./streams/stream_request.ts";
+export { randomTransformOf, refusalToChange, settingOfNewerRelease } from "./streams/stream_update.ts";
+export { headersProblem, keywordRanges, sourceHeaderRanges } from "./publish/header_admission.ts";
+export { extendedPublishOption } from "./streams/publish_options.ts";
+export { isInRepublishCycle, timesRepublishedBy } from "./streams/republish_cycles.ts";
 export {
   type Priorities,
   type PriorityOptions,
   readPriorityOptions,
   refusalOfPriorityOptions,
-} from "./priority_groups.ts";
+} from "./consumers/priority_groups.ts";
 export { Names } from "./unique_names.ts";

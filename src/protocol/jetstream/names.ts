@@ -1,5 +1,5 @@
 /** Rules for names and subjects, and the units and limits that stream and consumer configurations share. */
-import { hasWildcard } from "../subjects.ts";
+import { hasWildcard } from "../subjects/subjects.ts";
 
 /** Nanoseconds. */
 export const SECOND = 1_000_000_000;

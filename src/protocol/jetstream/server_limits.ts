@@ -1,8 +1,8 @@
 /** The `limits` of the server's `jetstream` block, which cap settings of the streams and consumers of all accounts. */
 import type { Millis } from "../units.ts";
 import { type ApiError, invalidStream } from "./api_error.ts";
-import type { ConsumerConfig } from "./consumer_config.ts";
-import type { StreamConfig } from "./stream_config.ts";
+import type { ConsumerConfig } from "./consumers/consumer_config.ts";
+import type { StreamConfig } from "./streams/stream_config.ts";
 
 /** An absent limit, or one that is not positive, is no limit. */
 export interface ServerLimits {

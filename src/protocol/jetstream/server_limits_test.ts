@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { ConsumerConfig } from "./consumer_config.ts";
+import type { ConsumerConfig } from "./consumers/consumer_config.ts";
 import { withinBatchLimit, withinWindowLimit } from "./server_limits.ts";
-import type { StreamConfig } from "./stream_config.ts";
+import type { StreamConfig } from "./streams/stream_config.ts";
 
 Deno.test("the server's duplicate window lowers the default and refuses a larger request", () => {
   const config = { duplicate_window: 120e9 } as StreamConfig;

@@ -1,10 +1,10 @@
 /** Stream and consumer configurations as replies show them, and as repeated create requests compare them. */
 import { API_LEVEL } from "../jetstream_level.ts";
 import { JETSTREAM_NATS_VERSION } from "../nats_version.ts";
-import { type ConsumerConfig, requiredApiLevel, withoutInternalFields } from "./consumer_config.ts";
-import { requiredLevel } from "./publish_options.ts";
-import { userMetadata } from "./stream_additions.ts";
-import { defaultDuplicateWindow, type StreamConfig } from "./stream_config.ts";
+import { type ConsumerConfig, requiredApiLevel, withoutInternalFields } from "./consumers/consumer_config.ts";
+import { requiredLevel } from "./streams/publish_options.ts";
+import { userMetadata } from "./streams/stream_additions.ts";
+import { defaultDuplicateWindow, type StreamConfig } from "./streams/stream_config.ts";
 
 /**
  * The configuration that is in effect. Unlike nats-server's, it has `subjects` and `duplicate_window` even if they are

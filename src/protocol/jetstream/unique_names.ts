@@ -1,5 +1,5 @@
 /** Derives names for streams and consumers, which allow fewer characters than channels and durables do. */
-import { fnv1a } from "../text.ts";
+import { fnv1a } from "../bytes/text.ts";
 
 /** JetStream allows 255 characters; the rest is reserved for the suffix that makes a name unique. */
 const LONGEST = 200;

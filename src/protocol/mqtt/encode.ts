@@ -1,5 +1,5 @@
 /** Encodes the packets that a server sends. Earlier versions get the nearest code that they have. */
-import { copyBytes, joined } from "../bytes.ts";
+import { copyBytes, joined } from "../bytes/bytes.ts";
 import type { Offset } from "../units.ts";
 import { NOTHING, putVarint, varintBytes, varintSize } from "./fields.ts";
 import { type AckPacket, isFailure, PacketType, Reason, type Version } from "./packets.ts";

@@ -5,7 +5,7 @@
  *     frame:  offset of its bytes (8) | bytes received from the peer (8) | bytes
  *     bytes:  batches of  length (4) | length of the JSON (4) | JSON | properties and payloads
  */
-import { joined } from "../bytes.ts";
+import { joined } from "../bytes/bytes.ts";
 import type { MqttMessage } from "./requests.ts";
 
 /** The bytes in flight. They share a route with Raft, which a slow consumer error would close. */

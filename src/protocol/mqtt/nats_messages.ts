@@ -3,7 +3,7 @@
  * subject, and three other properties have a header each.
  */
 import { Buffer } from "node:buffer";
-import { base64Of, copyBytes, joined, sameBytes } from "../bytes.ts";
+import { base64Of, copyBytes, joined, sameBytes } from "../bytes/bytes.ts";
 import type { Offset } from "../units.ts";
 import { isText, NOTHING, textOf } from "./fields.ts";
 import {

@@ -1,5 +1,5 @@
 /** The properties of MQTT 5. */
-import { joined } from "../bytes.ts";
+import { joined } from "../bytes/bytes.ts";
 import { FieldReader, malformed, NOTHING, prefixed, tooMany, varintBytes, violation } from "./fields.ts";
 
 export const Property = {

@@ -1,5 +1,5 @@
 /** Reads the message for which a NATS publisher asks for QoS 1. Three headers are options, and the others properties. */
-import { bytesOf, type ByteText, byteTextIn } from "../byte_text.ts";
+import { bytesOf, type ByteText, byteTextIn } from "../bytes/byte_text.ts";
 import { isText, textOf } from "./fields.ts";
 import { fromNats, REPLY_MAX } from "./nats_messages.ts";
 import type { MqttMessage } from "./requests.ts";

@@ -2,7 +2,7 @@
  * What a node that holds MQTT connections and the broker tell each other. The broker runs on the leader. A node repeats
  * every numbered request that has no reply after it has attached its connections to a new broker.
  */
-import type { ByteText } from "../byte_text.ts";
+import type { ByteText } from "../bytes/byte_text.ts";
 import type { Sequence } from "../units.ts";
 import { PACKET_ID_MAX, type Qos, type SubscriptionOptions } from "./packets.ts";
 

@@ -1,7 +1,7 @@
 /** Summarises the log on disk for the core. */
 import { FileFailed } from "../../ports/files.ts";
 import { StartFailed } from "../../protocol/errors.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { Entry, LogSummary, MembershipAt, TermRun } from "../core/mod.ts";
 import type { Wal, WalEntry } from "../log/mod.ts";
 import type { Snapshot } from "../snapshots/mod.ts";

@@ -4,7 +4,7 @@
  */
 import { FileFailed, type Files } from "../../ports/files.ts";
 import { StartFailed } from "../../protocol/errors.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { HardStateFile, identityInLog, Wal } from "../log/mod.ts";
 import type { CheckedOptions } from "../raft_options.ts";
 import { type Snapshot, Snapshots } from "../snapshots/mod.ts";

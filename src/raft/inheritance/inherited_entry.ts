@@ -1,5 +1,5 @@
 /** The log entry that carries a Go cluster's state to all nodes. */
-import { bytes, type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
+import { bytes, type Message, message, packed, repeated, string, uint64 } from "../../protocol/bytes/schema.ts";
 
 export const InheritedEntry = message({
   /** The node whose log was imported. */

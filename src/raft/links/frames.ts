@@ -2,8 +2,8 @@
  * A link carries frames, each a little-endian u32 length followed by that many bytes. A frame is a message, or an empty
  * ping to which any byte is the reply. On an encrypted link, frames travel inside records, which are frames themselves.
  */
-import { Malformed } from "../../protocol/varint.ts";
-import { writeU32 } from "../../protocol/bytes.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
+import { writeU32 } from "../../protocol/bytes/bytes.ts";
 
 export const LENGTH_BYTES = 4;
 /** The largest NATS message (`max_pending`, 64 MiB) plus its envelopes. */

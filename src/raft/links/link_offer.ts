@@ -1,6 +1,6 @@
 /** The part of a node's presence that lets other nodes dial it. */
 import type { Address } from "../../ports/network.ts";
-import { bool, bytes, type Message, message, string, uint64 } from "../../protocol/schema.ts";
+import { bool, bytes, type Message, message, string, uint64 } from "../../protocol/bytes/schema.ts";
 
 /** The protocol version. Nodes with different versions have no link. */
 export const LINK_VERSION = 1;

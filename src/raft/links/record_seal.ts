@@ -2,9 +2,9 @@
  * Encrypts each write to a link as one AES-256-GCM record. Records are numbered, so none can be dropped or replayed.
  */
 import { createCipheriv, createDecipheriv } from "node:crypto";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { LENGTH_BYTES } from "./frames.ts";
-import { writeU32 } from "../../protocol/bytes.ts";
+import { writeU32 } from "../../protocol/bytes/bytes.ts";
 
 const CIPHER = "aes-256-gcm";
 const TAG_BYTES = 16;

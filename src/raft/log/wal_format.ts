@@ -20,7 +20,7 @@
  */
 import { fromHalves } from "../../protocol/units.ts";
 import { crc32c, payloadChecksum } from "../wire/mod.ts";
-import { readU32, writeU32 } from "../../protocol/bytes.ts";
+import { readU32, writeU32 } from "../../protocol/bytes/bytes.ts";
 
 export const SEGMENT_HEADER = 48;
 export const RECORD_HEADER = 40;

@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
-import { bool, bytes, type Message, message, string, uint64 } from "../../protocol/schema.ts";
+import { bool, bytes, type Message, message, string, uint64 } from "../../protocol/bytes/schema.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { crc32c, discoverySubject } from "../wire/mod.ts";
 

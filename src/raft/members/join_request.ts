@@ -2,7 +2,7 @@
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
-import { int32, type Message, message, string, uint64 } from "../../protocol/schema.ts";
+import { int32, type Message, message, string, uint64 } from "../../protocol/bytes/schema.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { crc32c, joinSubject } from "../wire/mod.ts";
 

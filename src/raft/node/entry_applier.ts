@@ -2,10 +2,10 @@
 import { type Cancel, type Clock, sleep } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import { decodeFacts, decodeOperations } from "../../protocol/operation_codec.ts";
-import type { Operation } from "../../protocol/operations.ts";
-import type { Outcome } from "../../protocol/outcomes.ts";
-import type { RequestKey } from "../../protocol/request_keys.ts";
+import { decodeFacts, decodeOperations } from "../../protocol/operations/operation_codec.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import type { Outcome } from "../../protocol/operations/outcomes.ts";
+import type { RequestKey } from "../../protocol/operations/request_keys.ts";
 import { isLater, type Millis } from "../../protocol/units.ts";
 import { type Entry, entryBytes, type MembershipAt, type SnapshotMark } from "../core/mod.ts";
 import type { Proposals } from "./proposals.ts";

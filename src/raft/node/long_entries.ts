@@ -3,7 +3,7 @@
  * followers begin when it does, and each node then allows the others as much time again as it has needed itself.
  */
 import type { Clock } from "../../ports/clock.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import type { Millis } from "../../protocol/units.ts";
 
 /** The operations that can remove any number of messages in one step. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 
 const PURGE: Operation = { kind: "purge", channel: "m", incarnation: 1, filter: ">", before: 0, keep: 0 };
 

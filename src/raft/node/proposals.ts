@@ -1,8 +1,8 @@
 /** Tracks this node's pending proposals by log index. */
 import { NotCommitted } from "../../ports/journal.ts";
 import { Text } from "../../protocol/errors.ts";
-import type { Operation } from "../../protocol/operations.ts";
-import type { Outcome } from "../../protocol/outcomes.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import type { Outcome } from "../../protocol/operations/outcomes.ts";
 
 /** The outcome is unknown: this node has lost its leadership, and the next leader may still commit the entry. */
 export function leadershipLost(): NotCommitted {

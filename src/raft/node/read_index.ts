@@ -13,9 +13,9 @@
 import { AtTurnEnd, type Cancel, type Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { required } from "../../protocol/assert.ts";
-import { type Message, message, string, uint64 } from "../../protocol/schema.ts";
+import { type Message, message, string, uint64 } from "../../protocol/bytes/schema.ts";
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { Raft } from "../core/mod.ts";
 import { type LinkedProcess, nodeSubject, type ReadFrame, ReadKind, type Transport } from "../wire/mod.ts";
 import type { RaftNode } from "./raft_node.ts";

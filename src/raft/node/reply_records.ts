@@ -2,8 +2,8 @@
  * The log entry that lists requests to which the leader replied without an operation. It is an entry of kind `facts` with
  * a protobuf field of its own, so earlier releases read it as an empty list of delivery facts.
  */
-import type { RequestKey } from "../../protocol/request_keys.ts";
-import { message, packed } from "../../protocol/schema.ts";
+import type { RequestKey } from "../../protocol/operations/request_keys.ts";
+import { message, packed } from "../../protocol/bytes/schema.ts";
 
 const KEYS_FIELD = 15;
 const ReplyRecord = message({ keys: packed(KEYS_FIELD) });

@@ -12,7 +12,7 @@
  *       digest:   varint next sequence, u32 digest of the messages before it
  *       gone:     u8 1 if the channel's deletion is committed, so that no node needs its messages; otherwise nothing
  */
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { ByteReader, ByteWriter, crc32c } from "../wire/mod.ts";
 
 export type BulkRequest =

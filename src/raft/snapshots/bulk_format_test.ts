@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { BulkReply, type BulkRequest, decodeRequest, encodeRequest, readReply } from "./bulk_format.ts";
 
 const text = fc.string({ maxLength: 40 });

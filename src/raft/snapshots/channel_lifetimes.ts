@@ -2,7 +2,7 @@
  * Finds the creations and deletions of channels in the log. After a restart, the store may hold messages of entries
  * that are not yet reapplied, and a state may contain a channel that a later entry deletes.
  */
-import { decodeOperations } from "../../protocol/operation_codec.ts";
+import { decodeOperations } from "../../protocol/operations/operation_codec.ts";
 import type { Wal } from "../log/mod.ts";
 import { kindNumber } from "../wire/mod.ts";
 

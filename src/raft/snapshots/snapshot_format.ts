@@ -6,7 +6,7 @@
  *           varint length of the state, u32 CRC-32C of the state, u8 1 when the state is sealed with this node's key
  */
 import type { Offset } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { SnapshotMark } from "../core/mod.ts";
 import { ByteReader, ByteWriter, crc32c, readMark, writeMark } from "../wire/mod.ts";
 

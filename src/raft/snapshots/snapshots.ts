@@ -4,10 +4,10 @@
  */
 import { FileFailed, type Files, type OpenFile } from "../../ports/files.ts";
 import type { Seal } from "../../ports/seal.ts";
-import { sameBytes } from "../../protocol/bytes.ts";
+import { sameBytes } from "../../protocol/bytes/bytes.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { Awaitable } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { makeDurableDirectory } from "../log/mod.ts";
 import { removePartials } from "./partial_snapshot.ts";
 import {

@@ -2,8 +2,8 @@
  * The part of a message's head that names the cluster, the sender and the receiver. It is the same in nearly all messages
  * between two processes, so the recent ones are kept in both forms and are neither encoded nor decoded again.
  */
-import { sameBytes } from "../../protocol/bytes.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { sameBytes } from "../../protocol/bytes/bytes.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { Header } from "../core/mod.ts";
 import { type ByteReader, ByteWriter } from "./bytes.ts";
 

@@ -11,9 +11,9 @@
  * The checksum continues that of the addressing, so a receiver that has missed a change of it drops the frame. A whole
  * message has its format in the place of the frame kind, and no frame has the length of a read frame.
  */
-import { copyBytes } from "../../protocol/bytes.ts";
+import { copyBytes } from "../../protocol/bytes/bytes.ts";
 import { fromHalves } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { Append, AppendReply, Entry, Header, Message } from "../core/mod.ts";
 import { checksumOf, crc32c } from "./checksums.ts";
 import { DISKS, entryKind, entryPayload, type Envelope, readEntry } from "./wire_format.ts";

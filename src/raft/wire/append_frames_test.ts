@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { Malformed } from "../../protocol/varint.ts";
-import { joined } from "../../protocol/bytes.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
+import { joined } from "../../protocol/bytes/bytes.ts";
 import type { Append, AppendReply, Entry } from "../core/mod.ts";
 import {
   decodeAppendFrame,

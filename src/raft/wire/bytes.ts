@@ -1,6 +1,6 @@
 /** Writes and reads the fields of Raft's messages and files. */
-import { decodeText, encodeText } from "../../protocol/text.ts";
-import { Malformed, VarintReader, writeVarint } from "../../protocol/varint.ts";
+import { decodeText, encodeText } from "../../protocol/bytes/text.ts";
+import { Malformed, VarintReader, writeVarint } from "../../protocol/bytes/varint.ts";
 import { crc32c } from "./checksums.ts";
 
 /** A larger buffer is released after use. */

@@ -3,7 +3,7 @@
  * data, use zlib's CRC-32, which the runtime computes forty times faster.
  */
 import { crc32 } from "node:zlib";
-import { crcByTables, crcTables } from "../../protocol/crc_tables.ts";
+import { crcByTables, crcTables } from "../../protocol/bytes/crc_tables.ts";
 
 const TABLES = crcTables(0x82f63b78);
 

@@ -6,8 +6,8 @@
  *
  * A message is lost unless its chunks arrive in order. This layer does not retransmit.
  */
-import { joined } from "../../protocol/bytes.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { joined } from "../../protocol/bytes/bytes.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { ByteReader, ByteWriter } from "./bytes.ts";
 import { crc32c } from "./checksums.ts";
 

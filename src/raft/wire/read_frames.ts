@@ -4,7 +4,7 @@
  *
  *     0 u32 CRC-32C of bytes 4 to 24   4 u32 kind   8 f64 number   16 f64 value
  */
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { crc32c } from "./checksums.ts";
 
 export const READ_FRAME_BYTES = 24;

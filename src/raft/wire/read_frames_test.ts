@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { decodeReadFrame, encodeReadFrame, READ_FRAME_BYTES, ReadKind } from "./read_frames.ts";
 
 Deno.test("a read frame keeps its kind and the largest numbers", () => {

@@ -6,7 +6,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { BusReply, BusSubscription, Inbound, MessageBus, SubjectBytes } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { Message } from "../core/mod.ts";
 import { decodeAppendFrame, encodeAppendFrame, isAppendFrame, LinkAddressing } from "./append_frames.ts";
 import { cutIntoChunks, isChunk, Reassembly } from "./chunks.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Clock } from "../../ports/clock.ts";
 import type { Handler, Inbound, MessageBus } from "../../ports/message_bus.ts";
-import { joined } from "../../protocol/bytes.ts";
+import { joined } from "../../protocol/bytes/bytes.ts";
 import type { Message } from "../core/mod.ts";
 import { isAppendFrame } from "./append_frames.ts";
 import { Transport } from "./transport.ts";

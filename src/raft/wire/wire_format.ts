@@ -9,7 +9,7 @@
  * Each payload has its own checksum, so no byte is hashed twice. Messages above NATS's `max_payload` are sent in
  * chunks.
  */
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { Append, Entry, Header, HeartbeatReply, Member, Membership, Message, SnapshotMark } from "../core/mod.ts";
 import { encodeAddressing, type Processes, readAddressing } from "./addressing.ts";
 import { ByteReader, ByteWriter } from "./bytes.ts";

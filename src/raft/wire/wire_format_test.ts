@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import fc from "fast-check";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { cutIntoChunks, isChunk, Reassembly } from "./chunks.ts";
 import type { Entry, Header, Membership, Message } from "../core/mod.ts";
 import { crc32c } from "./checksums.ts";

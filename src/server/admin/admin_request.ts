@@ -1,6 +1,6 @@
 /** Parses and validates the fields of an admin command. */
 import type { Inbound } from "../../ports/message_bus.ts";
-import { parseClientJson } from "../../protocol/client_json.ts";
+import { parseClientJson } from "../../protocol/json/client_json.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 
 /** The request is malformed. The message is shown to the operator. */

@@ -13,7 +13,7 @@ import { backupCommands } from "./backups.ts";
 import { channelCommands } from "./channels.ts";
 import { clientCommands } from "./clients.ts";
 import { clusterCommands } from "./cluster.ts";
-import type { Refusal } from "../../protocol/outcomes.ts";
+import type { Refusal } from "../../protocol/operations/outcomes.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { doctorCommands, type DoctorDependencies } from "./doctor.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";

@@ -9,11 +9,11 @@ import {
   type CopiedPiece,
   type CopiedSubscription,
 } from "../../protocol/administration.ts";
-import { eraseContent } from "../../protocol/erased_message.ts";
-import { isLoading } from "../../protocol/load_operations.ts";
-import { runsOf } from "../../protocol/sequence_runs.ts";
-import { storedFields } from "../../protocol/stored_fields.ts";
-import { matches } from "../../protocol/subjects.ts";
+import { eraseContent } from "../../protocol/messages/erased_message.ts";
+import { isLoading } from "../../protocol/operations/load_operations.ts";
+import { runsOf } from "../../protocol/operations/sequence_runs.ts";
+import { storedFields } from "../../protocol/messages/stored_fields.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
 import { isLater, type Millis, type Sequence } from "../../protocol/units.ts";
 import { type Channel, durableOf, isIndexed, ownerOf, type Subscription } from "../../streaming/mod.ts";
 import { messageIds, shapeOf, streamState } from "../../streaming/inspection.ts";

@@ -5,11 +5,11 @@
 import { Buffer } from "node:buffer";
 import type { Clock } from "../../ports/clock.ts";
 import { COPIED_HEAD } from "../../protocol/administration.ts";
-import { joined } from "../../protocol/bytes.ts";
-import { MsgWithHeaders } from "../../protocol/client_messages.ts";
+import { joined } from "../../protocol/bytes/bytes.ts";
+import { MsgWithHeaders } from "../../protocol/messages/client_messages.ts";
 import { keyOfSubject } from "../../protocol/jetstream/kv.ts";
-import { byteFilter } from "../../protocol/subject_filter.ts";
-import { hasWildcard, matches } from "../../protocol/subjects.ts";
+import { byteFilter } from "../../protocol/subjects/subject_filter.ts";
+import { hasWildcard, matches } from "../../protocol/subjects/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
 import { findChannel } from "./channels.ts";

@@ -1,8 +1,8 @@
 /** The admin commands for channels. */
 import type { ChannelView } from "../../protocol/administration.ts";
-import { isLoading } from "../../protocol/load_operations.ts";
+import { isLoading } from "../../protocol/operations/load_operations.ts";
 import { goDuration } from "../../protocol/measures.ts";
-import { isRefusal } from "../../protocol/outcomes.ts";
+import { isRefusal } from "../../protocol/operations/outcomes.ts";
 import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import { type Channel, isIndexed } from "../../streaming/mod.ts";
 import { admitChannelRemoval, admitPurge, findSeen, type SeenChannel } from "../../streaming/inspection.ts";

@@ -1,6 +1,6 @@
 /** The admin command that diagnoses the server, its streams and their consumers. */
-import type { Diagnosis, DiagnosisScope } from "../../protocol/diagnosis.ts";
-import type { Refusal } from "../../protocol/outcomes.ts";
+import type { Diagnosis, DiagnosisScope } from "../../protocol/monitoring/diagnosis.ts";
+import type { Refusal } from "../../protocol/operations/outcomes.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminHandlers } from "./handlers.ts";
 

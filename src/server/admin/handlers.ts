@@ -1,6 +1,6 @@
 /** The types of admin command handlers and their results. */
 import type { AdminCommand } from "../../protocol/administration.ts";
-import type { Refusal } from "../../protocol/outcomes.ts";
+import type { Refusal } from "../../protocol/operations/outcomes.ts";
 import type { AdminRequest } from "./admin_request.ts";
 
 /** The result of a command. `elsewhere` sends no reply, e.g. because another server owns the channel and replies. */

@@ -1,11 +1,11 @@
 /** The admin command that requeues dead letters to their original channels, oldest first and in batches. */
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import { isLiteralSubject, STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/mod.ts";
-import { readLetter, requeuedHeaders } from "../../protocol/letter_headers.ts";
-import { MessageParts, withHeaders } from "../../protocol/message_headers.ts";
-import type { Operation, Publish } from "../../protocol/operations.ts";
-import { isRefusal, type Refusal, refused } from "../../protocol/outcomes.ts";
-import { isChannelName } from "../../protocol/subjects.ts";
+import { readLetter, requeuedHeaders } from "../../protocol/messages/letter_headers.ts";
+import { MessageParts, withHeaders } from "../../protocol/messages/message_headers.ts";
+import type { Operation, Publish } from "../../protocol/operations/operations.ts";
+import { isRefusal, type Refusal, refused } from "../../protocol/operations/outcomes.ts";
+import { isChannelName } from "../../protocol/subjects/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type Channel, isIndexed, rebuildProblem } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";

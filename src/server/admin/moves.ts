@@ -1,5 +1,5 @@
 /** The admin commands that migrate durables and durable groups to JetStream and back. Each is safe to repeat. */
-import { isRefusal } from "../../protocol/outcomes.ts";
+import { isRefusal } from "../../protocol/operations/outcomes.ts";
 import { type Channel, type Destination, inboxOf, movedTo, type Subscription } from "../../streaming/mod.ts";
 import { removalToJetStream, repositioning } from "../../streaming/inspection.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Operation } from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import { moveCommands } from "./moves.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { AdminRequest } from "./admin_request.ts";

@@ -1,6 +1,6 @@
 /** The admin commands for MQTT sessions and retained messages. */
 import type { AccountInspector, MqttInspector } from "../../ports/mqtt_inspection.ts";
-import { byBytes } from "../../protocol/text.ts";
+import { byBytes } from "../../protocol/bytes/text.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
 

@@ -16,8 +16,8 @@ import {
   STREAM_CHANNEL_PREFIX,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
-import { isLoading } from "../../protocol/load_operations.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import { isLoading } from "../../protocol/operations/load_operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import { type Channel, removesAcked } from "../../streaming/mod.ts";
 import { BadAdminRequest } from "./admin_request.ts";
 import type { AdminDependencies } from "./dependencies.ts";

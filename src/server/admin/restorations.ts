@@ -4,16 +4,16 @@
  * commands do with a stream.
  */
 import { assert } from "../../protocol/assert.ts";
-import type { Operation } from "../../protocol/operations.ts";
-import { isRefusal } from "../../protocol/outcomes.ts";
-import { isChannelName } from "../../protocol/subjects.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import { isRefusal } from "../../protocol/operations/outcomes.ts";
+import { isChannelName } from "../../protocol/subjects/subjects.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { type Channel, copyMark, rebuildProblem } from "../../streaming/mod.ts";
 import { durableRestoration } from "../../streaming/inspection.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
-import { messagesIn } from "../../protocol/copied_messages.ts";
+import { messagesIn } from "../../protocol/messages/copied_messages.ts";
 import type { AdminHandler, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
 import { commit, commitBarrier } from "../publish/mod.ts";

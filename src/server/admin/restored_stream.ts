@@ -1,6 +1,6 @@
 /** Passes the records of one stream of a backup to the loader. */
 import type { RestoreRecord } from "../../protocol/administration.ts";
-import { parseClientJson } from "../../protocol/client_json.ts";
+import { parseClientJson } from "../../protocol/json/client_json.ts";
 import {
   type ApiError,
   type LoadedMessage,
@@ -13,12 +13,12 @@ import {
   type StreamConfig,
   type StreamState,
 } from "../../protocol/jetstream/mod.ts";
-import { storedFields } from "../../protocol/stored_fields.ts";
+import { storedFields } from "../../protocol/messages/stored_fields.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { Channel } from "../../streaming/mod.ts";
-import { viewOf } from "../../protocol/bytes.ts";
-import { messagesIn } from "../../protocol/copied_messages.ts";
+import { viewOf } from "../../protocol/bytes/bytes.ts";
+import { messagesIn } from "../../protocol/messages/copied_messages.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 /** The part of `jetstream/load/stream_load.ts` that a restore uses. */

@@ -1,7 +1,7 @@
 /** The admin command that makes a source copy a replaced origin from its beginning. */
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import type { StreamSource } from "../../protocol/jetstream/mod.ts";
-import { refused } from "../../protocol/outcomes.ts";
+import { refused } from "../../protocol/operations/outcomes.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminHandlers } from "./handlers.ts";
 

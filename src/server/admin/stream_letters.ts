@@ -2,9 +2,9 @@
  * Requeues dead letters from or to an indexed stream. Such a stream can refuse single messages, so a letter is removed
  * only after its copy is stored. If a crash comes between the two, the copy's message id deduplicates the next attempt.
  */
-import type { Operation } from "../../protocol/operations.ts";
-import { isRefusal, type Refusal, refused } from "../../protocol/outcomes.ts";
-import { runsOf } from "../../protocol/sequence_runs.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import { isRefusal, type Refusal, refused } from "../../protocol/operations/outcomes.ts";
+import { runsOf } from "../../protocol/operations/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type Channel, isIndexed } from "../../streaming/mod.ts";
 import { packStored } from "../replica/mod.ts";

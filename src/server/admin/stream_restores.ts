@@ -10,7 +10,7 @@
 import { type Cancel, type Clock, sleep } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { RESTORE_RECORDS, type RestoreRecord, type RestoreReply } from "../../protocol/administration.ts";
-import { joined } from "../../protocol/bytes.ts";
+import { joined } from "../../protocol/bytes/bytes.ts";
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import { BadStreamState, LoadRefused } from "../../protocol/jetstream/mod.ts";
 import { BROKER_STREAM, RESTORED_BROKER_STREAM } from "../../protocol/mqtt_names.ts";

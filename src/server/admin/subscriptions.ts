@@ -1,7 +1,7 @@
 /** The admin commands for subscriptions. */
 import type { SubscriptionView } from "../../protocol/administration.ts";
-import type { Operation, Start } from "../../protocol/operations.ts";
-import { isRefusal, type Outcome, refused } from "../../protocol/outcomes.ts";
+import type { Operation, Start } from "../../protocol/operations/operations.ts";
+import { isRefusal, type Outcome, refused } from "../../protocol/operations/outcomes.ts";
 import { type Channel, consumerInUse, movedTo, ownerOf, type Subscription } from "../../streaming/mod.ts";
 import {
   conditionOf,

@@ -5,7 +5,7 @@
 import type { Cancel } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type Channel, isLeftByRestore } from "../../streaming/mod.ts";
 import { commit } from "../publish/mod.ts";

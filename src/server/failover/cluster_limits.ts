@@ -5,7 +5,7 @@
 import type { Journal } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { areSameLimits } from "../../protocol/limits.ts";
-import type { SetLimits } from "../../protocol/operations.ts";
+import type { SetLimits } from "../../protocol/operations/operations.ts";
 import { isLater } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
 

@@ -5,16 +5,16 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { DecisionObserver } from "../../ports/journal.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
-import { MARKS, messageKind, type Operation, type Publish } from "../../protocol/operations.ts";
-import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
-import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
+import { MARKS, messageKind, type Operation, type Publish } from "../../protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
+import { PublishOutcomes } from "../../protocol/operations/publish_outcomes.ts";
 import {
   operationKey,
   packedStanKey,
   packedStreamPublishKey,
   type RequestKey,
   streamSeed,
-} from "../../protocol/request_keys.ts";
+} from "../../protocol/operations/request_keys.ts";
 import { isStreamPublish, type RequestLedger } from "../publish/mod.ts";
 import { RecentPublishes } from "./recent_publishes.ts";
 import { RecentReplies } from "./recent_replies.ts";

@@ -6,9 +6,9 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { DecisionObserver } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
-import type { PackedMessages } from "../../protocol/operations.ts";
+import type { PackedMessages } from "../../protocol/operations/operations.ts";
 import type { Steps } from "../../protocol/steps.ts";
-import type { ServerInfo } from "../../protocol/stored_records.ts";
+import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
 import { clientRequests, type RequestHandlers } from "../stan/mod.ts";

@@ -1,6 +1,6 @@
 /** The JetStream requests of the system account, which concern the whole cluster. */
 import { isClusterJournal, type Journal } from "../../ports/journal.ts";
-import { parseGoJson } from "../../protocol/go_json.ts";
+import { parseGoJson } from "../../protocol/json/go_json.ts";
 import {
   type ApiError,
   ApiErrors,

@@ -1,6 +1,6 @@
 /** A set of STAN publishes, keyed by the bytes of client and guid. It allocates nothing per message. */
-import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
-import { copyBytes, grown, sameBytes } from "../../protocol/bytes.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations/operations.ts";
+import { copyBytes, grown, sameBytes } from "../../protocol/bytes/bytes.ts";
 
 const FIRST_BYTES = 64 * 1024;
 const FIRST_KEYS = 1024;

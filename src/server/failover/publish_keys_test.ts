@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
-import type { PackedMessages } from "../../protocol/operations.ts";
+import type { PackedMessages } from "../../protocol/operations/operations.ts";
 import { PublishKeys } from "./publish_keys.ts";
 
 /** One message surrounded by unrelated bytes, with a reply subject of one byte. */

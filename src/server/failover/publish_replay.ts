@@ -2,7 +2,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
-import type { RequestKey } from "../../protocol/request_keys.ts";
+import type { RequestKey } from "../../protocol/operations/request_keys.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { KnownPublishes, Publisher, RequestLedger } from "../publish/mod.ts";

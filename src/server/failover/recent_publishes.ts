@@ -4,8 +4,8 @@
  *
  * Each node keeps them in reusable slabs, and allocates nothing per message.
  */
-import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
-import { copyBytes } from "../../protocol/bytes.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations/operations.ts";
+import { copyBytes } from "../../protocol/bytes/bytes.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { KnownPublishes } from "../publish/mod.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { recorderOf } from "../../../tests/support/recorder.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { MARKS, type PackedMessages } from "../../protocol/operations/operations.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
 import { openMemoryStore } from "../../store/mod.ts";
 import { Machine } from "../../streaming/mod.ts";

@@ -4,10 +4,10 @@
  * A JetStream reply does not name its request. It is therefore repeated only if no other remembered publish used the same
  * reply subject; otherwise the client could take it for the reply to a later request.
  */
-import { copyBytes } from "../../protocol/bytes.ts";
+import { copyBytes } from "../../protocol/bytes/bytes.ts";
 import type { ApiError } from "../../protocol/jetstream/mod.ts";
-import type { Stored } from "../../protocol/publish_outcomes.ts";
-import { stanKey } from "../../protocol/request_keys.ts";
+import type { Stored } from "../../protocol/operations/publish_outcomes.ts";
+import { stanKey } from "../../protocol/operations/request_keys.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { Windows } from "../../protocol/failover_windows.ts";

@@ -3,7 +3,7 @@
  * million and clients wait for few of them.
  */
 import type { Clock } from "../../ports/clock.ts";
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { MARKS, type PackedMessages } from "../../protocol/operations/operations.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { doInSlices } from "../../ports/time_slices.ts";
 

@@ -3,7 +3,7 @@
  * own, so that a flood of publishes evicts no connect. Buffering allocates nothing per request.
  */
 import type { Inbound } from "../../ports/message_bus.ts";
-import type { RequestKey } from "../../protocol/request_keys.ts";
+import type { RequestKey } from "../../protocol/operations/request_keys.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
-import { type RequestKey, stanKey } from "../../protocol/request_keys.ts";
+import { type RequestKey, stanKey } from "../../protocol/operations/request_keys.ts";
 import type { RequestLedger } from "../publish/mod.ts";
 import type { ClientRequest } from "../stan/mod.ts";
 import { Windows } from "../../protocol/failover_windows.ts";

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
-import { CloseRequest, ConnectRequest } from "../../protocol/client_messages.ts";
-import { serverInfo } from "../../protocol/subjects.ts";
+import { CloseRequest, ConnectRequest } from "../../protocol/messages/client_messages.ts";
+import { serverInfo } from "../../protocol/subjects/subjects.ts";
 import { RequestLedger } from "../publish/request_ledger.ts";
 import { clientRequests } from "../stan/router.ts";
 import { StanReplay } from "./stan_replay.ts";
-import { operationKey } from "../../protocol/request_keys.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import { operationKey } from "../../protocol/operations/request_keys.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 
 const encoder = new TextEncoder();
 

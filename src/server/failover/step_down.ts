@@ -1,7 +1,7 @@
 /** JetStream's step-down requests, which transfer the Raft leadership. */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import { type ClusterJournal, isClusterJournal, type Journal } from "../../ports/journal.ts";
-import { parseGoJson } from "../../protocol/go_json.ts";
+import { parseGoJson } from "../../protocol/json/go_json.ts";
 import { type ApiError, ApiErrors, invalidJson, JsonFields, WrongField } from "../../protocol/jetstream/core.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 

@@ -1,7 +1,7 @@
 /** Turns the state machine's refusals, and a cluster that is not fully upgraded, into errors of the JetStream API. */
 import type { Journal } from "../../ports/journal.ts";
 import { type ApiError, ApiErrors } from "../../protocol/jetstream/mod.ts";
-import type { Refusal } from "../../protocol/outcomes.ts";
+import type { Refusal } from "../../protocol/operations/outcomes.ts";
 import { allSupport, type Feature } from "../../protocol/features.ts";
 
 const known = new Map(Object.values(ApiErrors).map((error) => [error.description, error]));

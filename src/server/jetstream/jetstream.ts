@@ -2,11 +2,11 @@
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
-import { latin1 } from "../../protocol/bytes.ts";
+import { latin1 } from "../../protocol/bytes/bytes.ts";
 import type { ApiError } from "../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
-import type { Publish } from "../../protocol/operations.ts";
-import type { Outcome } from "../../protocol/outcomes.ts";
+import type { Publish } from "../../protocol/operations/operations.ts";
+import type { Outcome } from "../../protocol/operations/outcomes.ts";
 import { StepBudget, type Steps } from "../../protocol/steps.ts";
 import type { Awaitable, Nanos } from "../../protocol/units.ts";
 import { type Channel, type Consumer, selectionOf, type Stream, type StreamEffect } from "../../streaming/mod.ts";

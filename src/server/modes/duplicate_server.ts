@@ -2,10 +2,10 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
-import { CloseRequest, ConnectRequest, ConnectResponse } from "../../protocol/client_messages.ts";
+import { CloseRequest, ConnectRequest, ConnectResponse } from "../../protocol/messages/client_messages.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
-import type { ServerInfo } from "../../protocol/stored_records.ts";
+import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
 import type { Millis } from "../../protocol/units.ts";
 
 const REPLY_TIMEOUT: Millis = 250;

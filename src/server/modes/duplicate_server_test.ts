@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { CloseRequest, ConnectRequest, ConnectResponse } from "../../protocol/client_messages.ts";
+import { CloseRequest, ConnectRequest, ConnectResponse } from "../../protocol/messages/client_messages.ts";
 import { Nuid } from "../../protocol/nuid.ts";
-import { serverInfo } from "../../protocol/subjects.ts";
+import { serverInfo } from "../../protocol/subjects/subjects.ts";
 import { refuseDuplicateServer } from "./duplicate_server.ts";
 
 class Fixture {

@@ -9,7 +9,7 @@ import type { Random } from "../../ports/random.ts";
 import { type Store, StoreFailed } from "../../ports/store.ts";
 import { messageOf, StartFailed } from "../../protocol/errors.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
-import { allFaultToleranceSubjects, faultToleranceSubject } from "../../protocol/subjects.ts";
+import { allFaultToleranceSubjects, faultToleranceSubject } from "../../protocol/subjects/subjects.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import { decodeHeartbeat, encodeHeartbeat } from "./ft_heartbeat.ts";
 import { StoreOwnership } from "./store_ownership.ts";

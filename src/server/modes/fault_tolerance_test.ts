@@ -4,7 +4,7 @@ import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { CtrlMsg, CtrlType } from "../../protocol/client_messages.ts";
+import { CtrlMsg, CtrlType } from "../../protocol/messages/client_messages.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import { FaultTolerance } from "./fault_tolerance.ts";
 import { decodeTime, encodeHeartbeat, encodeTime } from "./ft_heartbeat.ts";

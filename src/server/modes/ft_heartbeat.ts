@@ -1,8 +1,8 @@
 /** The heartbeat of the active server of a fault-tolerance group. */
 import type { Inbound } from "../../ports/message_bus.ts";
-import { CtrlMsg, CtrlType } from "../../protocol/client_messages.ts";
+import { CtrlMsg, CtrlType } from "../../protocol/messages/client_messages.ts";
 import type { Nanos } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 
 export interface Heartbeat {
   readonly serverId: string;

@@ -4,7 +4,7 @@
  * missing.
  */
 import type { ChannelServer } from "../../protocol/administration.ts";
-import { firstOverlap } from "../../protocol/subjects.ts";
+import { firstOverlap } from "../../protocol/subjects/subjects.ts";
 
 /**
  * These limits exceed any real deployment. They bound memory, because a client that may publish on the partition

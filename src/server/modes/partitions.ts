@@ -6,12 +6,12 @@
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import type { ChannelServer } from "../../protocol/administration.ts";
-import { CtrlMsg, CtrlType } from "../../protocol/client_messages.ts";
+import { CtrlMsg, CtrlType } from "../../protocol/messages/client_messages.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
-import { firstOverlap, matches, partitionSubject } from "../../protocol/subjects.ts";
+import { firstOverlap, matches, partitionSubject } from "../../protocol/subjects/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { OtherServers } from "./other_servers.ts";
 
 /** The replies count as complete after this much silence. */

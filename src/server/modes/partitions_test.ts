@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { type MemoryBus, MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { CtrlMsg, CtrlType } from "../../protocol/client_messages.ts";
+import { CtrlMsg, CtrlType } from "../../protocol/messages/client_messages.ts";
 import { Nuid } from "../../protocol/nuid.ts";
-import { overlap } from "../../protocol/subjects.ts";
+import { overlap } from "../../protocol/subjects/subjects.ts";
 import { decodeList, encodeLists, Partitions } from "./partitions.ts";
 
 const encoder = new TextEncoder();

@@ -1,6 +1,6 @@
 /** The startup banner: the log lines about the server, its cluster and its limits. */
 import { formatBytes, goDuration } from "../../protocol/measures.ts";
-import type { ServerInfo } from "../../protocol/stored_records.ts";
+import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
 import { type Nanos, nanosFromMillis } from "../../protocol/units.ts";
 import { type ChannelLimits, DEFAULT_LIMITS, type ResolvedLimits, widerPatterns } from "../../protocol/limits.ts";
 

@@ -1,5 +1,5 @@
 /** Explains why a consumer or a STAN subscription makes no progress, and what to do about it. */
-import type { Finding, FindingCode } from "../../protocol/diagnosis.ts";
+import type { Finding, FindingCode } from "../../protocol/monitoring/diagnosis.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type Consumer, ownerOf, type Subscription } from "../../streaming/mod.ts";

@@ -1,8 +1,8 @@
 /** Examines a server for `doctor` and `/metrics`. The status page calls the same functions for the rows that it shows. */
 import type { Clock } from "../../ports/clock.ts";
-import { bySeverity, type Diagnosis, type DiagnosisScope, type Finding } from "../../protocol/diagnosis.ts";
+import { bySeverity, type Diagnosis, type DiagnosisScope, type Finding } from "../../protocol/monitoring/diagnosis.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
-import { type Refusal, refused } from "../../protocol/outcomes.ts";
+import { type Refusal, refused } from "../../protocol/operations/outcomes.ts";
 import type { Channel, Subscription } from "../../streaming/mod.ts";
 import { conditionOf } from "../../streaming/inspection.ts";
 import { diagnoseSubscription } from "./consumer_diagnosis.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { monitoredServer } from "../../../tests/support/monitored_server.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { diagnose } from "./diagnosis.ts";
 import type { Monitored } from "./pages.ts";
 import { kindOf } from "./status_streams.ts";

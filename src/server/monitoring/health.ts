@@ -1,6 +1,6 @@
 /** Summarizes the health of a server and its cluster in one line. */
-import { kindOfAlarm } from "../../protocol/alarm_kinds.ts";
-import type { Finding } from "../../protocol/diagnosis.ts";
+import { kindOfAlarm } from "../../protocol/monitoring/alarm_kinds.ts";
+import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
 import type { Client } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 import { capitalized, NEAR } from "./wording.ts";

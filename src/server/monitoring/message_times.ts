@@ -1,7 +1,7 @@
 /** Reads message timestamps from the stores, and caches those that consecutive requests need. */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { ChannelStore } from "../../ports/store.ts";
-import { MsgProto } from "../../protocol/client_messages.ts";
+import { MsgProto } from "../../protocol/messages/client_messages.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 
 /** The reader yields to other work after this many reads. */

@@ -3,10 +3,10 @@
  * the other metrics are additions. Channels and subscriptions are listed up to a limit; sums are over all.
  */
 import type { ClusterPage, Role } from "../../ports/journal.ts";
-import { Histogram } from "../../protocol/histogram.ts";
+import { Histogram } from "../../protocol/monitoring/histogram.ts";
 import { ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
-import type { Page } from "../../protocol/json_page.ts";
-import { family, histogram, labelText, METRICS_TYPE, type MetricType } from "../../protocol/metrics_text.ts";
+import type { Page } from "../../protocol/json/json_page.ts";
+import { family, histogram, labelText, METRICS_TYPE, type MetricType } from "../../protocol/monitoring/metrics_text.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import { type Backlog, backlogOf, type Channel, durablesOf, ownerOf, type Subscription } from "../../streaming/mod.ts";
 import type { MessageTimes } from "./message_times.ts";

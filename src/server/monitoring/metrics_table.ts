@@ -1,5 +1,5 @@
 /** Turns rows into metric families that have the same labels. */
-import { family, type MetricType } from "../../protocol/metrics_text.ts";
+import { family, type MetricType } from "../../protocol/monitoring/metrics_text.ts";
 
 /** Name, type, help, and a row's value; rows without one are left out. */
 type Column<T> = readonly [string, MetricType, string, (row: T) => number | undefined];

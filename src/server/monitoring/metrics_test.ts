@@ -1,9 +1,9 @@
 /** Metrics as a function of the state. */
 import assert from "node:assert/strict";
 import type { ChannelStore } from "../../ports/store.ts";
-import { MsgProto, StartPosition } from "../../protocol/client_messages.ts";
-import { Histogram } from "../../protocol/histogram.ts";
-import { family, histogram, labelText } from "../../protocol/metrics_text.ts";
+import { MsgProto, StartPosition } from "../../protocol/messages/client_messages.ts";
+import { Histogram } from "../../protocol/monitoring/histogram.ts";
+import { family, histogram, labelText } from "../../protocol/monitoring/metrics_text.ts";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { monitoredServer } from "../../../tests/support/monitored_server.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";

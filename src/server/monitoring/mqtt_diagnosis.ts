@@ -1,6 +1,6 @@
 /** Finds the problems of the MQTT broker: queues that miss messages, and limits that are near. */
 import type { AccountStatus, BrokerLimits, FullQueue } from "../../ports/mqtt.ts";
-import type { Finding } from "../../protocol/diagnosis.ts";
+import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import type { Monitored } from "./pages.ts";
 import { counted, NEAR } from "./wording.ts";

@@ -1,5 +1,5 @@
 /** The `gnatsd_` metrics: every number on the NATS server's pages, named after its JSON path. */
-import { family, labelText, type MetricType, type Sample } from "../../protocol/metrics_text.ts";
+import { family, labelText, type MetricType, type Sample } from "../../protocol/monitoring/metrics_text.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 

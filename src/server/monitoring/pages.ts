@@ -3,17 +3,17 @@ import type { DiskSpace } from "../../ports/files.ts";
 import type { ClusterPage, HealthProblems } from "../../ports/journal.ts";
 import type { LeafLinks } from "../../ports/leaf_links.ts";
 import type { ChannelStore } from "../../ports/store.ts";
-import { jsonPage, LazyList, type Page, uptimeText } from "../../protocol/json_page.ts";
+import { jsonPage, LazyList, type Page, uptimeText } from "../../protocol/json/json_page.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import { type Channel, type Client, type Leader, ownerOf, type State, type Subscription } from "../../streaming/mod.ts";
 import { conditionOf, conditionPage, CONDITIONS } from "../../streaming/inspection.ts";
-import { byBytes } from "../../protocol/text.ts";
+import { byBytes } from "../../protocol/bytes/text.ts";
 import { pageOf, paging, wholeNumber } from "./paging.ts";
 import type { StartupProblem } from "./startup_problems.ts";
 import type { JetStreamState } from "./status_streams.ts";
 import { findSubscriptions } from "./subscription_list.ts";
 import type { MqttStatus } from "../../ports/mqtt.ts";
-import type { SessionView } from "../../protocol/mqtt_views.ts";
+import type { SessionView } from "../../protocol/monitoring/mqtt_views.ts";
 
 /** The input of all monitoring pages. */
 export interface Monitored {

@@ -1,5 +1,5 @@
 /** Pages and sorts lists as the Go server does. */
-import { byBytes } from "../../protocol/text.ts";
+import { byBytes } from "../../protocol/bytes/text.ts";
 
 const PAGE_LIMIT = 1024;
 

@@ -1,7 +1,7 @@
 /** The metrics of what `doctor` reports: its findings, and the state of mirrors, sources, leaf remotes and MQTT queues. */
 import type { Clock } from "../../ports/clock.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
-import { labelText } from "../../protocol/metrics_text.ts";
+import { labelText } from "../../protocol/monitoring/metrics_text.ts";
 import { diagnose } from "./diagnosis.ts";
 import { table } from "./metrics_table.ts";
 import type { Monitored } from "./pages.ts";

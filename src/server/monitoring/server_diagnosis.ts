@@ -1,5 +1,5 @@
 /** Finds the problems of a server and its cluster: failures, nodes that lag, and storage limits that are near. */
-import type { Finding } from "../../protocol/diagnosis.ts";
+import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
 import { ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import { failureOf, warningsOf } from "./health.ts";

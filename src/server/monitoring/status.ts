@@ -1,6 +1,6 @@
 /** Builds `/streaming/statusz`: an overview of the server and its cluster, and one page of one list. */
-import { bySeverity } from "../../protocol/diagnosis.ts";
-import { jsonPage, type Page, uptimeText } from "../../protocol/json_page.ts";
+import { bySeverity } from "../../protocol/monitoring/diagnosis.ts";
+import { jsonPage, type Page, uptimeText } from "../../protocol/json/json_page.ts";
 import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
 import { paging } from "./paging.ts";

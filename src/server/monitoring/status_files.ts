@@ -1,5 +1,5 @@
 /** The files of the status page. They load on first request, so that they do not delay start-up. */
-import type { Page } from "../../protocol/json_page.ts";
+import type { Page } from "../../protocol/json/json_page.ts";
 
 /** Allows only the page's own resources, as a second defence against markup in names. */
 const POLICY = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; " +

@@ -1,6 +1,6 @@
 /** The status page's list of leaf nodes and hubs, with the sources that read from each. */
 import { MILLISECOND } from "../../protocol/jetstream/mod.ts";
-import { byBytes } from "../../protocol/text.ts";
+import { byBytes } from "../../protocol/bytes/text.ts";
 import type { Monitored } from "./pages.ts";
 import { sortedPage } from "./paging.ts";
 import type { ListPage, ListQuery } from "./status_query.ts";

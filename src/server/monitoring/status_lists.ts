@@ -13,7 +13,7 @@ import {
   nextFor,
   undeliveredTo,
 } from "../../streaming/inspection.ts";
-import { byBytes } from "../../protocol/text.ts";
+import { byBytes } from "../../protocol/bytes/text.ts";
 import { diagnoseSubscription } from "./consumer_diagnosis.ts";
 import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";

@@ -1,6 +1,6 @@
 /** The status page's lists of MQTT sessions, and of the accounts with retained messages. Topics need a sign-in. */
-import type { SessionView } from "../../protocol/mqtt_views.ts";
-import { byBytes } from "../../protocol/text.ts";
+import type { SessionView } from "../../protocol/monitoring/mqtt_views.ts";
+import { byBytes } from "../../protocol/bytes/text.ts";
 import type { Monitored } from "./pages.ts";
 import { highestFirst, sortedPage } from "./paging.ts";
 import { type ListPage, type ListQuery, measureOf, type Measures } from "./status_query.ts";

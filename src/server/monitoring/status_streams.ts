@@ -3,7 +3,7 @@ import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import { type Channel, type Consumer, isIndexed, type StorageBytes, type StreamChannel } from "../../streaming/mod.ts";
-import { byBytes } from "../../protocol/text.ts";
+import { byBytes } from "../../protocol/bytes/text.ts";
 import type { Monitored } from "./pages.ts";
 import { highestFirst, sortedPage } from "./paging.ts";
 import type { RateOf } from "./rates.ts";

@@ -1,5 +1,5 @@
 /** The status page's totals and its headline. */
-import type { Finding, FindingCode } from "../../protocol/diagnosis.ts";
+import type { Finding, FindingCode } from "../../protocol/monitoring/diagnosis.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
 import { isIndexed } from "../../streaming/mod.ts";
 import { conditionNameOf, isStalled } from "../../streaming/inspection.ts";

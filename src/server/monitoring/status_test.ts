@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { monitoredServer as server } from "../../../tests/support/monitored_server.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { emptyState } from "../../streaming/mod.ts";
 import { healthOf } from "./health.ts";
 import { MessageTimes } from "./message_times.ts";

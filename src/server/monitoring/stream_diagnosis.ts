@@ -1,5 +1,5 @@
 /** Finds the problems of a stream: a mirror or source that lags or fails, a limit that is near, and abandoned messages. */
-import type { Finding } from "../../protocol/diagnosis.ts";
+import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import type { Channel, Stream } from "../../streaming/mod.ts";

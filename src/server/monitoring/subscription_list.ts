@@ -1,7 +1,7 @@
 /** Searches the subscriptions of all channels, and counts them by condition. */
 import { ownerOf, type Subscription } from "../../streaming/mod.ts";
 import { type ConditionName, conditionNameOf, undeliveredTo } from "../../streaming/inspection.ts";
-import { byBytes } from "../../protocol/text.ts";
+import { byBytes } from "../../protocol/bytes/text.ts";
 import type { Monitored } from "./pages.ts";
 
 /** An empty field matches every subscription. */

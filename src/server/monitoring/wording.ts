@@ -2,7 +2,7 @@
 import { channelLabel, streamLabel } from "../../protocol/channel_labels.ts";
 import type { Channel } from "../../streaming/mod.ts";
 
-export { NEAR } from "../../protocol/diagnosis.ts";
+export { NEAR } from "../../protocol/monitoring/diagnosis.ts";
 
 export function counted(count: number, singular: string, plural: string): string {
   return `${count} ${count === 1 ? singular : plural}`;

@@ -8,7 +8,7 @@ import type { AccountStatus, AccountTap } from "../../ports/mqtt.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { Pauses, SLICE_TIME, yieldToInput } from "../../ports/time_slices.ts";
 import { type ConnectionRequest, type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
-import type { SessionView } from "../../protocol/mqtt_views.ts";
+import type { SessionView } from "../../protocol/monitoring/mqtt_views.ts";
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
 import { Accepted } from "./accepted.ts";
 import type { AccountParts } from "./account_parts.ts";

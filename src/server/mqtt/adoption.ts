@@ -3,7 +3,7 @@
  * stream stays as it is, and a record notes that it has been copied.
  */
 import { Pauses } from "../../ports/time_slices.ts";
-import { isLoading } from "../../protocol/load_operations.ts";
+import { isLoading } from "../../protocol/operations/load_operations.ts";
 import { NATS_RETAINED_STREAM } from "../../protocol/mqtt_names.ts";
 import { retainedOfNatsServer } from "../../protocol/mqtt/mod.ts";
 import { readStored } from "../jetstream/mod.ts";

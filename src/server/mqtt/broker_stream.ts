@@ -2,9 +2,9 @@
 import { assert } from "../../protocol/assert.ts";
 import { versionOf } from "../../protocol/features.ts";
 import { readStreamConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
-import { isLoading, loadingName } from "../../protocol/load_operations.ts";
-import type { Operation } from "../../protocol/operations.ts";
-import { isRefusal } from "../../protocol/outcomes.ts";
+import { isLoading, loadingName } from "../../protocol/operations/load_operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import { isRefusal } from "../../protocol/operations/outcomes.ts";
 import { hasIndex, type IndexedChannel } from "../../streaming/mod.ts";
 import { channelNameFor } from "../jetstream/mod.ts";
 import { commit, commitBarrier } from "../publish/mod.ts";

@@ -8,7 +8,7 @@ import type { AccountTap, StreamWatch } from "../../ports/mqtt.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { readPublishConditions } from "../../protocol/jetstream/mod.ts";
 import { isBridgeState, type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
-import { streamSeed } from "../../protocol/request_keys.ts";
+import { streamSeed } from "../../protocol/operations/request_keys.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { IDS_MAX, type StreamChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";

@@ -1,6 +1,6 @@
 /** Finds the sessions whose queues miss messages, or soon will. */
 import type { BrokerLimits, FullQueue } from "../../ports/mqtt.ts";
-import { NEAR } from "../../protocol/diagnosis.ts";
+import { NEAR } from "../../protocol/monitoring/diagnosis.ts";
 import type { Session } from "./session.ts";
 
 export function fullQueuesOf(sessions: readonly Session[], limits: BrokerLimits): FullQueue[] {

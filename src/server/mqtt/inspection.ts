@@ -2,8 +2,8 @@
 import type { AccountInspector } from "../../ports/mqtt_inspection.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { NEVER_EXPIRES, NOTHING, parseFilter, subjectOfTopic, topicOfSubject } from "../../protocol/mqtt/mod.ts";
-import type { SessionDetails, SessionView } from "../../protocol/mqtt_views.ts";
-import type { Refusal } from "../../protocol/outcomes.ts";
+import type { SessionDetails, SessionView } from "../../protocol/monitoring/mqtt_views.ts";
+import type { Refusal } from "../../protocol/operations/outcomes.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { Kind } from "./records.ts";

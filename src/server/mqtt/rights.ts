@@ -3,7 +3,7 @@
  * but it knows nothing of a client that is away.
  */
 import type { RightsSource, SessionRights } from "../../ports/mqtt_rights.ts";
-import { matches } from "../../protocol/subjects.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
 import type { Session, Subscription } from "./session.ts";
 
 /** With `doubtful` the session gets a shared message only if no other member may. */

@@ -6,11 +6,11 @@
 import { type Cancel, sleep } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { Pauses } from "../../ports/time_slices.ts";
-import { MessagePacker } from "../../protocol/message_packer.ts";
+import { MessagePacker } from "../../protocol/operations/message_packer.ts";
 import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
-import type { Operation } from "../../protocol/operations.ts";
-import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
-import { runsOfSet } from "../../protocol/sequence_runs.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
+import { runsOfSet } from "../../protocol/operations/sequence_runs.ts";
 import { type Awaitable, type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import type { IndexedChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";

@@ -1,6 +1,6 @@
 /** The topics below `$SYS/broker` of one account, with Mosquitto's names. They are never stored, and never reach NATS. */
 import { type MqttMessage, natsPatternsOf, NOTHING } from "../../protocol/mqtt/mod.ts";
-import { matches } from "../../protocol/subjects.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
 import type { Peer, Session, Subscription } from "./session.ts";

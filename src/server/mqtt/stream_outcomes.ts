@@ -4,9 +4,9 @@
  */
 import type { Cancel } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
-import { type ByteText, byteTextIn } from "../../protocol/byte_text.ts";
+import { type ByteText, byteTextIn } from "../../protocol/bytes/byte_text.ts";
 import type { ApiError } from "../../protocol/jetstream/mod.ts";
-import type { Stored } from "../../protocol/publish_outcomes.ts";
+import type { Stored } from "../../protocol/operations/publish_outcomes.ts";
 import type { PublishObserver } from "../publish/mod.ts";
 
 interface Listener {

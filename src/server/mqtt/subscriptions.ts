@@ -2,8 +2,8 @@
 import type { Cancel } from "../../ports/clock.ts";
 import type { AccountTap } from "../../ports/mqtt.ts";
 import { isHiddenFrom, type MqttMessage, natsPatternsOf, type Qos } from "../../protocol/mqtt/mod.ts";
-import { SubjectMap } from "../../protocol/subject_map.ts";
-import { tokenCount } from "../../protocol/subjects.ts";
+import { SubjectMap } from "../../protocol/subjects/subject_map.ts";
+import { tokenCount } from "../../protocol/subjects/subjects.ts";
 import type { Entry } from "./records.ts";
 import type { Rights } from "./rights.ts";
 import type { Session, Subscription } from "./session.ts";

@@ -2,7 +2,7 @@
  * A map with byte-string keys that are looked up directly in a receive buffer, without creating a string. The last
  * match is tried first, because most traffic repeats.
  */
-import { sameBytes } from "../../protocol/bytes.ts";
+import { sameBytes } from "../../protocol/bytes/bytes.ts";
 
 interface Entry<T> {
   readonly key: Uint8Array;

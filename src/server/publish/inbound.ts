@@ -1,6 +1,6 @@
 /** Helpers that read a request before it is handled. */
 import type { Inbound } from "../../ports/message_bus.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 
 /** The decoder of a declared message. */
 export interface Decoder<T> {

@@ -1,5 +1,5 @@
 /** A hash table from request keys to signed counts with deadlines. It allocates nothing per key; a count of 0 is absent. */
-import type { RequestKey } from "../../protocol/request_keys.ts";
+import type { RequestKey } from "../../protocol/operations/request_keys.ts";
 import type { Millis } from "../../protocol/units.ts";
 
 const MIN_SLOTS = 256;

@@ -1,8 +1,8 @@
 /** Looks up the channels and clients of publish requests by their bytes, without allocating for known ones. */
-import { latin1 } from "../../protocol/bytes.ts";
+import { latin1 } from "../../protocol/bytes/bytes.ts";
 import { ofStream, Text } from "../../protocol/errors.ts";
-import type { PubMsgOffsets } from "../../protocol/publish_request.ts";
-import { isChannelName } from "../../protocol/subjects.ts";
+import type { PubMsgOffsets } from "../../protocol/messages/publish_request.ts";
+import { isChannelName } from "../../protocol/subjects/subjects.ts";
 import { isAccountChannel, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { isIndexed, type Machine } from "../../streaming/mod.ts";
 import { ByteTable } from "./byte_table.ts";

@@ -1,8 +1,8 @@
 /** Commits operations after everything that was received from clients before. */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
-import type { Operation } from "../../protocol/operations.ts";
-import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
 import type { Publisher } from "./publisher.ts";

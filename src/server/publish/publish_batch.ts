@@ -3,18 +3,18 @@
  * and the channel of each.
  */
 import type { Inbound } from "../../ports/message_bus.ts";
-import { sameBytes } from "../../protocol/bytes.ts";
+import { sameBytes } from "../../protocol/bytes/bytes.ts";
 import type { Deletion } from "../../protocol/disk_budget.ts";
-import { MessagePacker } from "../../protocol/message_packer.ts";
+import { MessagePacker } from "../../protocol/operations/message_packer.ts";
 import {
   type CreateChannel,
   MARKS,
   messageKind,
   type Operation,
   type PackedMessages,
-} from "../../protocol/operations.ts";
-import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
-import type { PubMsgOffsets } from "../../protocol/publish_request.ts";
+} from "../../protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
+import type { PubMsgOffsets } from "../../protocol/messages/publish_request.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 
 /** A JetStream publish and the subject under which it is stored. */

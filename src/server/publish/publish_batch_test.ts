@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { PubMsg } from "../../protocol/client_messages.ts";
-import { MARKS, type Operation, type Publish } from "../../protocol/operations.ts";
-import { type Outcome, refused } from "../../protocol/outcomes.ts";
-import { PubMsgOffsets } from "../../protocol/publish_request.ts";
+import { PubMsg } from "../../protocol/messages/client_messages.ts";
+import { MARKS, type Operation, type Publish } from "../../protocol/operations/operations.ts";
+import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
+import { PubMsgOffsets } from "../../protocol/messages/publish_request.ts";
 import { PublishBatch } from "./publish_batch.ts";
 
 const encoder = new TextEncoder();

@@ -1,7 +1,7 @@
 /** The publish queue: new channels do not delay existing ones, and each channel's messages stay in order. */
 import assert from "node:assert/strict";
-import { PubMsg } from "../../protocol/client_messages.ts";
-import { PubMsgOffsets } from "../../protocol/publish_request.ts";
+import { PubMsg } from "../../protocol/messages/client_messages.ts";
+import { PubMsgOffsets } from "../../protocol/messages/publish_request.ts";
 import type { PublishBatch } from "./publish_batch.ts";
 import { PublishQueue } from "./publish_queue.ts";
 

@@ -4,7 +4,7 @@ import type {
   ConnectRequest,
   SubscriptionRequest,
   UnsubscribeRequest,
-} from "../../protocol/client_messages.ts";
+} from "../../protocol/messages/client_messages.ts";
 import { Text } from "../../protocol/errors.ts";
 
 /** `error` is the text that the client receives. */

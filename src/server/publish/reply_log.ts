@@ -5,7 +5,7 @@
  */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
-import { type RequestKey, stanKey } from "../../protocol/request_keys.ts";
+import { type RequestKey, stanKey } from "../../protocol/operations/request_keys.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { RequestLedger } from "./request_ledger.ts";
 

@@ -10,7 +10,7 @@
  * Invariant: a balance is never too high. Whenever decisions may be missing, the ledger forgets the undecided requests.
  * Their clients time out, but no request is executed twice or after it was refused.
  */
-import { kindOfKey, type RequestKey, RequestKind } from "../../protocol/request_keys.ts";
+import { kindOfKey, type RequestKey, RequestKind } from "../../protocol/operations/request_keys.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { KeyCounts } from "./key_counts.ts";
 import { Windows } from "../../protocol/failover_windows.ts";

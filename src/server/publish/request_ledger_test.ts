@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { contentKey, operationKey, RequestKind } from "../../protocol/request_keys.ts";
+import { contentKey, operationKey, RequestKind } from "../../protocol/operations/request_keys.ts";
 import { RequestLedger } from "./request_ledger.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
 

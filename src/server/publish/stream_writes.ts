@@ -7,8 +7,8 @@
  * - Each stored message is republished once, like a client's.
  */
 import type { ApiError } from "../../protocol/jetstream/mod.ts";
-import type { Operation, Publish } from "../../protocol/operations.ts";
-import type { Outcome } from "../../protocol/outcomes.ts";
+import type { Operation, Publish } from "../../protocol/operations/operations.ts";
+import type { Outcome } from "../../protocol/operations/outcomes.ts";
 import type { Channel, Stream } from "../../streaming/mod.ts";
 
 /** The rules of the account that owns a stream. */

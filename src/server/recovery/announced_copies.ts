@@ -4,9 +4,9 @@
  * replays its log.
  */
 import type { ChannelStore, RecoveredChannel, RecoveredState, RecoveredSubscription } from "../../ports/store.ts";
-import { readProvenance } from "../../protocol/letter_headers.ts";
-import { MessageParts } from "../../protocol/message_headers.ts";
-import type { Original } from "../../protocol/operations.ts";
+import { readProvenance } from "../../protocol/messages/letter_headers.ts";
+import { MessageParts } from "../../protocol/messages/message_headers.ts";
+import type { Original } from "../../protocol/operations/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { copiedBy, COPY_PREFIX, copyKey, hasAckRetention } from "../../streaming/mod.ts";
 

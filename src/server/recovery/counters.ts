@@ -1,7 +1,7 @@
 /** Reads the counters of a stream from their last messages. */
 import type { Clock } from "../../ports/clock.ts";
 import { type Counter, readCounter, readPublishConditions } from "../../protocol/jetstream/core.ts";
-import { MessageParts } from "../../protocol/message_headers.ts";
+import { MessageParts } from "../../protocol/messages/message_headers.ts";
 import { restoreCounter, type StreamChannel } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
 import { Pauses } from "../../ports/time_slices.ts";

@@ -2,8 +2,8 @@
 import type { Log } from "../../ports/log.ts";
 import { type RecoveredState, type Store, StoreFailed } from "../../ports/store.ts";
 import { StartFailed } from "../../protocol/errors.ts";
-import type { ServerInfo } from "../../protocol/stored_records.ts";
-import { serverInfo } from "../../protocol/subjects.ts";
+import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
+import { serverInfo } from "../../protocol/subjects/subjects.ts";
 import { indexedStreamLabel } from "../../protocol/channel_labels.ts";
 import { recoveredWithCompression } from "../replica/mod.ts";
 

@@ -2,7 +2,7 @@
 import type { Journal } from "../../ports/journal.ts";
 import { type RecoveredState, StoreFailed } from "../../ports/store.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
-import type { ServerInfo } from "../../protocol/stored_records.ts";
+import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
 import type { ServerDependencies } from "../server_dependencies.ts";
 import { finishCopies } from "./announced_copies.ts";
 import { readStore } from "./server_record.ts";

@@ -5,10 +5,10 @@
 import type { ClusterClock } from "../../ports/clock.ts";
 import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
 import { deduplicatesSources, readPublishConditions, sourceKey } from "../../protocol/jetstream/core.ts";
-import { MessageParts } from "../../protocol/message_headers.ts";
-import { isErased } from "../../protocol/erased_message.ts";
+import { MessageParts } from "../../protocol/messages/message_headers.ts";
+import { isErased } from "../../protocol/messages/erased_message.ts";
 import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
-import { VarintReader } from "../../protocol/varint.ts";
+import { VarintReader } from "../../protocol/bytes/varint.ts";
 import {
   asStream,
   conditionsOfCopy,

@@ -3,9 +3,9 @@
  * only later messages; the checkpoints say what was removed since.
  */
 import type { MessageLog } from "../../ports/store.ts";
-import { MessageParts } from "../../protocol/message_headers.ts";
+import { MessageParts } from "../../protocol/messages/message_headers.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { VarintReader } from "../../protocol/varint.ts";
+import { VarintReader } from "../../protocol/bytes/varint.ts";
 import { readSummary, type StreamChannel, type StreamSummary, summaryOf } from "../../streaming/mod.ts";
 
 /** A smaller stream is read as quickly as its summary. */

@@ -6,7 +6,7 @@
 import type { Log } from "../../ports/log.ts";
 import { type MessageLog, MessagesUnreadable, type RecoveredState } from "../../ports/store.ts";
 import { type PublishConditions, readBatchSequence, readPublishConditions } from "../../protocol/jetstream/core.ts";
-import { MessageParts } from "../../protocol/message_headers.ts";
+import { MessageParts } from "../../protocol/messages/message_headers.ts";
 import { mayEndInTornBatch } from "../../streaming/mod.ts";
 import { channelTitle } from "../../protocol/channel_labels.ts";
 

@@ -13,10 +13,10 @@ import {
   type RecoveredState,
 } from "../../ports/store.ts";
 import { WrappedLog } from "../../ports/wrapped_log.ts";
-import { compressFields, decompressMessage, isCompressed } from "../../protocol/compressed_message.ts";
+import { compressFields, decompressMessage, isCompressed } from "../../protocol/messages/compressed_message.ts";
 import { STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/core.ts";
 import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";
 
 /** STAN channels are left alone, because the Go server must be able to read their files. */

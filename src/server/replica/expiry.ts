@@ -7,7 +7,7 @@ import type { ClusterClock } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { type MessageLog, StoreFailed } from "../../ports/store.ts";
-import type { Expire } from "../../protocol/operations.ts";
+import type { Expire } from "../../protocol/operations/operations.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../protocol/units.ts";
 import type { Channel, Machine } from "../../streaming/mod.ts";
 import type { Arrivals } from "./arrivals.ts";

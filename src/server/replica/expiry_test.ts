@@ -4,7 +4,7 @@ import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import { Arrivals } from "./arrivals.ts";
 import type { TimeBounds } from "../../ports/clock.ts";
 import { ClusterTime } from "./cluster_time.ts";

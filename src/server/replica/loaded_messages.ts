@@ -1,5 +1,5 @@
 /** Writes the messages of a `load messages` operation to the store, with the gaps between them. */
-import { type LoadMessages, LoadRecordReader } from "../../protocol/load_operations.ts";
+import { type LoadMessages, LoadRecordReader } from "../../protocol/operations/load_operations.ts";
 import { isLater } from "../../protocol/units.ts";
 import { leaveGap } from "./placeholders.ts";
 import type { Recorder } from "./recorder.ts";

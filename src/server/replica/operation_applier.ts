@@ -14,8 +14,8 @@ import {
   type Original,
   type PackedMessages,
   type Publish,
-} from "../../protocol/operations.ts";
-import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
+} from "../../protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
 import { findInSteps, type Steps } from "../../protocol/steps.ts";
 import { type Awaitable, handled, isLater, type Millis, type Nanos, type Sequence } from "../../protocol/units.ts";
 import {

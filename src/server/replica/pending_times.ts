@@ -1,8 +1,8 @@
 /** Reads the timestamps of unacknowledged messages, from which a new leader computes their ack deadlines. */
 import type { Clock } from "../../ports/clock.ts";
 import { type MessageLog, StoreFailed } from "../../ports/store.ts";
-import { MsgProto } from "../../protocol/client_messages.ts";
-import { runsOf } from "../../protocol/sequence_runs.ts";
+import { MsgProto } from "../../protocol/messages/client_messages.ts";
+import { runsOf } from "../../protocol/operations/sequence_runs.ts";
 import { StepBudget, type Steps } from "../../protocol/steps.ts";
 import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import type { State } from "../../streaming/mod.ts";

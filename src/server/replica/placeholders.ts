@@ -3,9 +3,9 @@
  * placeholders: messages without subject and content.
  */
 import type { MessageLog, MessageVisitor } from "../../ports/store.ts";
-import { SKIPPED_GAP_MIN } from "../../protocol/load_operations.ts";
+import { SKIPPED_GAP_MIN } from "../../protocol/operations/load_operations.ts";
 import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
-import { writeVarint, writeVarint64 } from "../../protocol/varint.ts";
+import { writeVarint, writeVarint64 } from "../../protocol/bytes/varint.ts";
 import { splitStored } from "./stored_message.ts";
 
 const SEQUENCE_TAG = 0x08;

@@ -1,6 +1,6 @@
 /** The records that a standalone server flushes after it has applied their changes. */
 import { type ChannelStore, type Store, StoreFailed } from "../../ports/store.ts";
-import type { ClientInfo } from "../../protocol/stored_records.ts";
+import type { ClientInfo } from "../../protocol/messages/stored_records.ts";
 import { type Awaitable, isLater } from "../../protocol/units.ts";
 import type { RecordSource } from "./write_policy.ts";
 

@@ -11,8 +11,8 @@ import {
   StoreFailed,
 } from "../../ports/store.ts";
 import { isLow } from "../../protocol/disk_budget.ts";
-import { type CreateChannel, MARKS, type Original } from "../../protocol/operations.ts";
-import type { ClientInfo, SubscriptionState } from "../../protocol/stored_records.ts";
+import { type CreateChannel, MARKS, type Original } from "../../protocol/operations/operations.ts";
+import type { ClientInfo, SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { copyKey, type Repair, type Subscription } from "../../streaming/mod.ts";
 import { CompressedLog, withCompression } from "./compressed_log.ts";

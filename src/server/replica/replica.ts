@@ -6,9 +6,9 @@ import type { Clock } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { Corruption, MessageVisitor, SpaceReserve } from "../../ports/store.ts";
-import type { DeliveryFact, Operation } from "../../protocol/operations.ts";
+import type { DeliveryFact, Operation } from "../../protocol/operations/operations.ts";
 import type { ResolvedLimits } from "../../protocol/limits.ts";
-import type { Outcome } from "../../protocol/outcomes.ts";
+import type { Outcome } from "../../protocol/operations/outcomes.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import {

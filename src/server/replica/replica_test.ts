@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Clock } from "../../ports/clock.ts";
-import { MsgProto } from "../../protocol/client_messages.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import { MsgProto } from "../../protocol/messages/client_messages.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import { openMemoryStore } from "../../store/mod.ts";
 import { Machine } from "../../streaming/mod.ts";
 import type { Recorder } from "./recorder.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { MessageSink, MessageSource } from "../../ports/journal.ts";
 import type { ChannelLimits } from "../../ports/store.ts";
-import { MsgProto } from "../../protocol/client_messages.ts";
+import { MsgProto } from "../../protocol/messages/client_messages.ts";
 import type { ChannelSnapshot } from "../../streaming/mod.ts";
 import type { Recorder } from "./recorder.ts";
 import { restoreMessages } from "./restore.ts";

@@ -1,7 +1,7 @@
 /** Converts this server's state to the stored records that the Go server also uses. */
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { ChannelStore } from "../../ports/store.ts";
-import type { SubscriptionState } from "../../protocol/stored_records.ts";
+import type { SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import {
   type Channel,
   isIndexed,

@@ -4,10 +4,10 @@
  * without fsync or a restored older log. The newly committed messages then win.
  */
 import { type MessageLog, MessagesUnreadable, type MessageVisitor } from "../../ports/store.ts";
-import { MsgProto } from "../../protocol/client_messages.ts";
-import { isErased } from "../../protocol/erased_message.ts";
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
-import { sameBytes } from "../../protocol/bytes.ts";
+import { MsgProto } from "../../protocol/messages/client_messages.ts";
+import { isErased } from "../../protocol/messages/erased_message.ts";
+import { MARKS, type PackedMessages } from "../../protocol/operations/operations.ts";
+import { sameBytes } from "../../protocol/bytes/bytes.ts";
 import { andThen, type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { isPlaceholder, readWithPlaceholders } from "./placeholders.ts";
 import { splitStored } from "./stored_message.ts";

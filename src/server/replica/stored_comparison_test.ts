@@ -1,7 +1,7 @@
 /** Replaying messages under sequences that the store already holds. */
 import assert from "node:assert/strict";
-import { MsgProto } from "../../protocol/client_messages.ts";
-import type { PackedMessages } from "../../protocol/operations.ts";
+import { MsgProto } from "../../protocol/messages/client_messages.ts";
+import type { PackedMessages } from "../../protocol/operations/operations.ts";
 import { type MessageLog, MessagesUnreadable } from "../../ports/store.ts";
 import { openMemoryStore } from "../../store/mod.ts";
 import { firstDifference } from "./stored_comparison.ts";

@@ -1,6 +1,6 @@
 /** Locates the fields of a stored message (MsgProto). */
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
-import { varintLength, VarintReader, writeVarint } from "../../protocol/varint.ts";
+import { MARKS, type PackedMessages } from "../../protocol/operations/operations.ts";
+import { varintLength, VarintReader, writeVarint } from "../../protocol/bytes/varint.ts";
 
 /** Tags of a stored message's fields. */
 const SUBJECT = 0x12;

@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import { type MessageLog, MessagesUnreadable } from "../../ports/store.ts";
-import { MessageParts } from "../../protocol/message_headers.ts";
+import { MessageParts } from "../../protocol/messages/message_headers.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { ChannelContents, type Machine, sizeOf, type StreamChannel } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";

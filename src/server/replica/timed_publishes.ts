@@ -1,7 +1,7 @@
 /** Prepares every publish for a time that has stepped or is uncertain, whichever component proposes it. */
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
-import type { CorrectTime, Operation } from "../../protocol/operations.ts";
+import type { CorrectTime, Operation } from "../../protocol/operations/operations.ts";
 import { isLater, type Nanos } from "../../protocol/units.ts";
 import { isAhead, type Machine } from "../../streaming/mod.ts";
 import type { ClusterTime } from "./cluster_time.ts";

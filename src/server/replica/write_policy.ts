@@ -17,7 +17,7 @@ import { NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { type SpaceReserve, StoreFailed } from "../../ports/store.ts";
 import { type Demand, demandOf } from "../../protocol/disk_budget.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import { type Awaitable, handled, isLater, type Millis } from "../../protocol/units.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";
 

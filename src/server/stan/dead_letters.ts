@@ -6,11 +6,11 @@ import type { Clock } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import { letterHeaders } from "../../protocol/letter_headers.ts";
-import { MessageParts, withHeaders } from "../../protocol/message_headers.ts";
-import type { Operation, Publish } from "../../protocol/operations.ts";
-import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
-import { decodeText } from "../../protocol/text.ts";
+import { letterHeaders } from "../../protocol/messages/letter_headers.ts";
+import { MessageParts, withHeaders } from "../../protocol/messages/message_headers.ts";
+import type { Operation, Publish } from "../../protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
+import { decodeText } from "../../protocol/bytes/text.ts";
 import type { Millis } from "../../protocol/units.ts";
 import {
   accountState,

@@ -3,8 +3,8 @@ import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
-import { MsgProto } from "../../protocol/client_messages.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import { MsgProto } from "../../protocol/messages/client_messages.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import { type DeadLetterDependencies, DeadLetters } from "./dead_letters.ts";
 import { StreamWrites } from "../publish/stream_writes.ts";
 

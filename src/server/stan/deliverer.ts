@@ -8,10 +8,10 @@ import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
-import { withoutHeaders } from "../../protocol/message_headers.ts";
-import { AckOffsets } from "../../protocol/publish_request.ts";
+import { withoutHeaders } from "../../protocol/messages/message_headers.ts";
+import { AckOffsets } from "../../protocol/messages/publish_request.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
-import { writeVarint } from "../../protocol/varint.ts";
+import { writeVarint } from "../../protocol/bytes/varint.ts";
 import { DELIVERY_BATCH, type Effect, type Machine, type Subscription } from "../../streaming/mod.ts";
 import {
   type MessageReader,

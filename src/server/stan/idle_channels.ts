@@ -3,7 +3,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import type { DeleteChannel } from "../../protocol/operations.ts";
+import type { DeleteChannel } from "../../protocol/operations/operations.ts";
 import type { Machine } from "../../streaming/mod.ts";
 import type { Outbound } from "../replica/mod.ts";
 import type { Publisher } from "../publish/mod.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { silentLog } from "../../ports/log.ts";
-import type { DeleteChannel } from "../../protocol/operations.ts";
+import type { DeleteChannel } from "../../protocol/operations/operations.ts";
 import { IdleChannels } from "./idle_channels.ts";
 
 /** Commits end when the test says so. */

@@ -5,13 +5,13 @@ import {
   ConnectRequest,
   SubscriptionRequest,
   UnsubscribeRequest,
-} from "../../protocol/client_messages.ts";
-import type { ServerInfo } from "../../protocol/stored_records.ts";
-import { pingSubject } from "../../protocol/subjects.ts";
+} from "../../protocol/messages/client_messages.ts";
+import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
+import { pingSubject } from "../../protocol/subjects/subjects.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 import { decoded, type Decoder, type Publisher } from "../publish/mod.ts";
-import { contentKey, type RequestKey } from "../../protocol/request_keys.ts";
+import { contentKey, type RequestKey } from "../../protocol/operations/request_keys.ts";
 
 export interface RequestHandlers {
   readonly sessions: Sessions;

@@ -11,13 +11,13 @@ import {
   ConnectResponse,
   Ping,
   PingResponse,
-} from "../../protocol/client_messages.ts";
+} from "../../protocol/messages/client_messages.ts";
 import { Text } from "../../protocol/errors.ts";
-import { latin1 } from "../../protocol/bytes.ts";
-import type { Connect, Operation } from "../../protocol/operations.ts";
-import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
-import type { ServerInfo } from "../../protocol/stored_records.ts";
-import { pingSubject } from "../../protocol/subjects.ts";
+import { latin1 } from "../../protocol/bytes/bytes.ts";
+import type { Connect, Operation } from "../../protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
+import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
+import { pingSubject } from "../../protocol/subjects/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { admitClose, admitConnect, admitPing, type Client, type Machine } from "../../streaming/mod.ts";
 import type { Outbound } from "../replica/mod.ts";

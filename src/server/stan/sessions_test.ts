@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { ConnectRequest, ConnectResponse } from "../../protocol/client_messages.ts";
-import type { Operation } from "../../protocol/operations.ts";
-import { serverInfo } from "../../protocol/subjects.ts";
+import { ConnectRequest, ConnectResponse } from "../../protocol/messages/client_messages.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import { serverInfo } from "../../protocol/subjects/subjects.ts";
 import { Machine } from "../../streaming/mod.ts";
 import { Sessions } from "./sessions.ts";
 

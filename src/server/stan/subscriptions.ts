@@ -5,13 +5,17 @@ import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import { SubscriptionRequest, SubscriptionResponse, UnsubscribeRequest } from "../../protocol/client_messages.ts";
+import {
+  SubscriptionRequest,
+  SubscriptionResponse,
+  UnsubscribeRequest,
+} from "../../protocol/messages/client_messages.ts";
 import { Text } from "../../protocol/errors.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
-import type { Operation } from "../../protocol/operations.ts";
-import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
-import type { ServerInfo } from "../../protocol/stored_records.ts";
-import { isChannelName } from "../../protocol/subjects.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
+import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
+import { isChannelName } from "../../protocol/subjects/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
   admitSubscribe,

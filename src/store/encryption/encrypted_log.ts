@@ -9,7 +9,7 @@ import {
 } from "../../ports/store.ts";
 import { WrappedLog } from "../../ports/wrapped_log.ts";
 import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { encryptedSummary } from "./encrypted_summary.ts";
 import type { MessageCipher } from "./message_cipher.ts";
 import { SealBroken } from "./sealer.ts";

@@ -12,7 +12,7 @@ import { createHmac } from "node:crypto";
 import type { Random } from "../../ports/random.ts";
 import { type MetadataLog, StoreFailed } from "../../ports/store.ts";
 import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
-import { SEALED_METADATA } from "../../protocol/sealed_metadata.ts";
+import { SEALED_METADATA } from "../../protocol/messages/sealed_metadata.ts";
 import { type Cipher, derivedKey, type MasterKeys, SealBroken, type Sealer, sealerWithRandomNonce } from "./sealer.ts";
 
 interface StoredRecord {

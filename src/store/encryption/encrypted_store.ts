@@ -7,7 +7,7 @@ import {
   type Store,
   StoreFailed,
 } from "../../ports/store.ts";
-import type { MetadataDecryptor } from "../../protocol/sealed_metadata.ts";
+import type { MetadataDecryptor } from "../../protocol/messages/sealed_metadata.ts";
 import { EncryptedLog } from "./encrypted_log.ts";
 import { MetadataCipher } from "./encrypted_metadata.ts";
 import { type KeyedChannel, recordPreviousKey, requireEarlierKeys, withoutKeyRecords } from "./key_change.ts";

@@ -1,8 +1,8 @@
 /** Encryption at rest. */
 import assert from "node:assert/strict";
 import { type MessageLog, MessagesUnreadable, StoreFailed } from "../../ports/store.ts";
-import { MsgProto } from "../../protocol/client_messages.ts";
-import { MessageParts, writeHeadersAndData } from "../../protocol/message_headers.ts";
+import { MsgProto } from "../../protocol/messages/client_messages.ts";
+import { MessageParts, writeHeadersAndData } from "../../protocol/messages/message_headers.ts";
 import { readFile } from "../../../tests/support/store_fixtures.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { limitsWith, lookup, messagesOf, put, start, textOf } from "../../../tests/support/store_messages.ts";

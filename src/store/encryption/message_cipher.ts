@@ -7,9 +7,9 @@
  * finds the message unreadable instead of delivering it under a garbled subject.
  */
 import type { Random } from "../../ports/random.ts";
-import { HEADERS_TAG } from "../../protocol/message_headers.ts";
+import { HEADERS_TAG } from "../../protocol/messages/message_headers.ts";
 import type { Offset, Sequence } from "../../protocol/units.ts";
-import { varintLength, VarintReader, writeVarint } from "../../protocol/varint.ts";
+import { varintLength, VarintReader, writeVarint } from "../../protocol/bytes/varint.ts";
 import { type Cipher, isSealed, type MasterKeys, SEALED_OVERHEAD, Sealer, sealerWithRandomNonce } from "./sealer.ts";
 
 const SUBJECT_TAG = 0x12;

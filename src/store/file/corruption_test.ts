@@ -12,7 +12,7 @@ import { Place } from "../../../tests/support/store_place.ts";
 import { inspectClients, inspectMessages, inspectSubscriptions } from "../../../tests/support/store_inspection.ts";
 import { type Corruption, inspectServer, listChannels } from "./inspect.ts";
 import { HEADER_SIZE, MAX_TYPED_PAYLOAD, VERSION_SIZE } from "./format/record.ts";
-import { readU32 } from "../../protocol/bytes.ts";
+import { readU32 } from "../../protocol/bytes/bytes.ts";
 import { ownMemory } from "../../../tests/support/own_memory.ts";
 import { rounds } from "../../../tests/support/series.ts";
 

@@ -11,7 +11,7 @@ import {
   StoreFailed,
 } from "../../ports/store.ts";
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
-import type { ClientInfo, ServerInfo } from "../../protocol/stored_records.ts";
+import type { ClientInfo, ServerInfo } from "../../protocol/messages/stored_records.ts";
 import { defaultLimits, type ResolvedLimits, resolveLimits, type StoreLimits } from "../limits.ts";
 import { ClientsLog, FileMetadataLog, FileSubscriptionsLog } from "./records/mod.ts";
 import { ChannelDirectories } from "./channel_directories.ts";

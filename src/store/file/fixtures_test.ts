@@ -1,6 +1,6 @@
 /** Every directory written by the Go server yields the same content, or the same error, as in the Go server. */
 import assert from "node:assert/strict";
-import { MsgProto } from "../../protocol/client_messages.ts";
+import { MsgProto } from "../../protocol/messages/client_messages.ts";
 import { type MessageLog, type RecoveredState, type Store, StoreFailed } from "../../ports/store.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { anyCharacter } from "../../../tests/support/any_character.ts";
 import { AWKWARD_NAMES } from "../../../tests/support/awkward_names.ts";
-import { isChannelName } from "../../protocol/subjects.ts";
-import { isEntryName } from "../../system/files.ts";
+import { isChannelName } from "../../protocol/subjects/subjects.ts";
+import { isEntryName } from "../../system/files/files.ts";
 import { channelOfFolder, escapedFolder, isHashedFolder, mayStayUnescaped } from "./folder_names.ts";
 
 Deno.test("escaped names never change, because stored directories have them", () => {

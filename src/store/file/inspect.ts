@@ -3,7 +3,7 @@
  * errors are reported instead of thrown.
  */
 import { FileFailed, type Files, type OpenFile } from "../../ports/files.ts";
-import { ServerInfo } from "../../protocol/stored_records.ts";
+import { ServerInfo } from "../../protocol/messages/stored_records.ts";
 import type { Offset } from "../../protocol/units.ts";
 import { Checksum, crcProblem, IEEE, RecordScanner, VERSION_SIZE, versionProblem } from "./format/mod.ts";
 import { listChannelFolders } from "./channel_folder.ts";

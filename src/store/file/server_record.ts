@@ -3,8 +3,8 @@
  * Raft log, and recreates the file if it is corrupt or missing.
  */
 import { type Corruption, StoreFailed } from "../../ports/store.ts";
-import { ServerInfo } from "../../protocol/stored_records.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { ServerInfo } from "../../protocol/messages/stored_records.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { corruptionText, openOrCreate, recoveryFailure } from "./recovery/mod.ts";
 import { type FileContext, join } from "./context.ts";
 import type { FileHandle } from "./disk/mod.ts";

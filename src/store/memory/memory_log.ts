@@ -1,6 +1,6 @@
 /** A channel's messages in memory: blocks in ascending order, possibly with sequence gaps between them. */
 import type { ChannelLimits, CompactionRequest, MessageLog, MessageVisitor } from "../../ports/store.ts";
-import { eraseContent } from "../../protocol/erased_message.ts";
+import { eraseContent } from "../../protocol/messages/erased_message.ts";
 import type { Nanos, Offset, Sequence } from "../../protocol/units.ts";
 import { ReadCursor, visitBlock } from "./read_cursor.ts";
 import { entryTime, findBlock, firstBlockFrom, MessageBlock, neededRuns, storedSize, WORDS } from "./message_block.ts";

@@ -1,5 +1,5 @@
 /** A store that keeps everything in memory and persists nothing. */
-import type { ClientInfo, ServerInfo } from "../../protocol/stored_records.ts";
+import type { ClientInfo, ServerInfo } from "../../protocol/messages/stored_records.ts";
 import { type ChannelLimits, type ChannelStore, type Store, StoreFailed } from "../../ports/store.ts";
 import { type Log, silentLog } from "../../ports/log.ts";
 import { defaultLimits, type ResolvedLimits, resolveLimits, type StoreLimits } from "../limits.ts";

@@ -3,7 +3,7 @@
  * Blocks hold recent appends, cached reads, and all messages of a memory store.
  */
 import type { MsgStamp } from "./message_stamp.ts";
-import { varintLength, writeVarint } from "../../protocol/varint.ts";
+import { varintLength, writeVarint } from "../../protocol/bytes/varint.ts";
 import { fromHalves, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 
 /** Words of an entry: sequence (2), offset (2), time (2), size, checksum; the layout of an index file. */

@@ -2,7 +2,7 @@
  * A timestamp in the two forms in which it is stored: as MsgProto field 5 and as two 32-bit halves. Computed once a
  * batch.
  */
-import { writeVarint64 } from "../../protocol/varint.ts";
+import { writeVarint64 } from "../../protocol/bytes/varint.ts";
 import type { Nanos } from "../../protocol/units.ts";
 
 const FIELD_5_VARINT = 0x28;

@@ -1,7 +1,7 @@
 /** Writes client changes to the database in batches, because many clients connect at once after a restart. */
 import type { Database } from "../../ports/database.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import { ClientInfo } from "../../protocol/stored_records.ts";
+import { ClientInfo } from "../../protocol/messages/stored_records.ts";
 import { nameObstacle, recordObstacle } from "./column_limits.ts";
 import { REPLY_TIMEOUT, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";

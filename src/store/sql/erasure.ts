@@ -1,9 +1,9 @@
 /** Overwrites the content of a deleted message in the database. */
 import { DatabaseFailed } from "../../ports/database.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import { eraseContent } from "../../protocol/erased_message.ts";
+import { eraseContent } from "../../protocol/messages/erased_message.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { SqlContext } from "./context.ts";
 import type { PageReader } from "./page_reader.ts";
 

@@ -1,7 +1,7 @@
 /** The statements for MySQL and MariaDB. Tables and columns are those of the Go server; only data may be longer. */
 import type { Statement } from "../../ports/database.ts";
 import { type Dialect, sequenceList } from "./dialect.ts";
-import { hexOf } from "../../protocol/bytes.ts";
+import { hexOf } from "../../protocol/bytes/bytes.ts";
 import type { RowBatch } from "./row_batch.ts";
 
 const tables = [

@@ -2,7 +2,7 @@
 import type { Statement } from "../../ports/database.ts";
 import { copiedRows } from "./copied_rows.ts";
 import { type Dialect, sequenceList } from "./dialect.ts";
-import { hexOf } from "../../protocol/bytes.ts";
+import { hexOf } from "../../protocol/bytes/bytes.ts";
 import type { RowBatch } from "./row_batch.ts";
 
 const tables = [

@@ -2,9 +2,9 @@
 import type { ExpiredUpTo } from "../../protocol/clock_steps.ts";
 import { bytesOf, type DatabaseRow } from "../../ports/database.ts";
 import { type ChannelLimits, StoreFailed } from "../../ports/store.ts";
-import { ClientInfo, ServerInfo, SubscriptionState } from "../../protocol/stored_records.ts";
+import { ClientInfo, ServerInfo, SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { Malformed } from "../../protocol/varint.ts";
+import { Malformed } from "../../protocol/bytes/varint.ts";
 import { queryWithoutTimeout, type SqlContext } from "./context.ts";
 import type { GapRecord } from "./gap_record.ts";
 import { SqlMessageLog } from "./message_log.ts";

@@ -10,7 +10,7 @@ import {
   type Store,
   StoreFailed,
 } from "../../ports/store.ts";
-import { type ClientInfo, ServerInfo } from "../../protocol/stored_records.ts";
+import { type ClientInfo, ServerInfo } from "../../protocol/messages/stored_records.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { defaultLimits, type ResolvedLimits, resolveLimits, type StoreLimits } from "../limits.ts";
 import { removeChannelRows } from "./channel_removal.ts";

@@ -1,6 +1,6 @@
 /** A channel's subscriptions in the database. Changes are buffered until the next flush. */
 import { type RecoveredSubscription, StoreFailed, type SubscriptionLog } from "../../ports/store.ts";
-import { SubscriptionState } from "../../protocol/stored_records.ts";
+import { SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { recordObstacle } from "./column_limits.ts";
 import type { PendingRow, SubscriptionRow } from "./dialect.ts";

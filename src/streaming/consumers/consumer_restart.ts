@@ -1,7 +1,7 @@
 /** Resets a consumer to a new start position while its JetStream clients stay attached. */
 import { ApiErrors } from "../../protocol/jetstream/core.ts";
-import type { RestartConsumer } from "../../protocol/operations.ts";
-import { type Outcome, refused } from "../../protocol/outcomes.ts";
+import type { RestartConsumer } from "../../protocol/operations/operations.ts";
+import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import {
   type Consumer,

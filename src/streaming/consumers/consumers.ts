@@ -5,8 +5,8 @@
  */
 import { Text } from "../../protocol/errors.ts";
 import { ApiErrors, type ConsumerConfig, SECOND } from "../../protocol/jetstream/core.ts";
-import type { DeleteConsumer, SetConsumer, Start } from "../../protocol/operations.ts";
-import { type Outcome, refused } from "../../protocol/outcomes.ts";
+import type { DeleteConsumer, SetConsumer, Start } from "../../protocol/operations/operations.ts";
+import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
 import { runAtOnce, StepBudget, type Steps } from "../../protocol/steps.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { findLastMatch, oldestLastValue, SubjectPatterns } from "../contents/mod.ts";

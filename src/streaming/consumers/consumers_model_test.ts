@@ -7,7 +7,7 @@ import { inboxOf, MachineDriver } from "../../../tests/support/machine_driver.ts
 import { rounds } from "../../../tests/support/series.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
-import type { DeliveryFact, Operation } from "../../protocol/operations.ts";
+import type { DeliveryFact, Operation } from "../../protocol/operations/operations.ts";
 import { DeliveryReports } from "../../raft/delivery_reports.ts";
 import { sharedDurable } from "../stan/shared_durables.ts";
 import { decodeSnapshot } from "../snapshot/mod.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { MILLISECOND, SECOND } from "../../protocol/jetstream/mod.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 
 function streaming(messages = 0): MachineDriver {
   const driver = new MachineDriver();

@@ -6,9 +6,9 @@
  * the others again.
  */
 import { Text } from "../../protocol/errors.ts";
-import type { CommitAcks, ImportAcks } from "../../protocol/operations.ts";
-import { type Outcome, refused } from "../../protocol/outcomes.ts";
-import { sequencesIn } from "../../protocol/sequence_runs.ts";
+import type { CommitAcks, ImportAcks } from "../../protocol/operations/operations.ts";
+import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
+import { sequencesIn } from "../../protocol/operations/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
   awaitsKeys,

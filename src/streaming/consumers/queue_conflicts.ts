@@ -1,6 +1,6 @@
 /** In a work queue, at most one worker may match each subject. The state machine checks this for new consumers. */
 import { type ApiError, ApiErrors, type ConsumerConfig, isCopying } from "../../protocol/jetstream/core.ts";
-import type { SetConsumer } from "../../protocol/operations.ts";
+import type { SetConsumer } from "../../protocol/operations/operations.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import {
   allConsumersOf,

@@ -2,10 +2,10 @@
  * Invariant: once an operation has its outcome, a message that it removed is not ack-pending, so it does not count against
  * `max_ack_pending`. Only the leader releases such messages; followers learn of that like of any ack.
  */
-import type { Operation } from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import { StepBudget, type Steps } from "../../protocol/steps.ts";
-import { covers } from "../../protocol/subjects.ts";
-import { decodeText } from "../../protocol/text.ts";
+import { covers } from "../../protocol/subjects/subjects.ts";
+import { decodeText } from "../../protocol/bytes/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
   allConsumersOf,

@@ -5,9 +5,9 @@
  * Only the deleted sequences are replicated. Each node takes the first sequence and the sizes of existing messages from
  * its own store, so the outcome of an operation must not depend on them.
  */
-import type { ByteRun } from "../../protocol/bytes.ts";
-import { matches } from "../../protocol/subjects.ts";
-import { decodeText } from "../../protocol/text.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
+import { decodeText } from "../../protocol/bytes/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { DeletedSequences } from "./deleted_sequences.ts";
 import { endOfPage, MessageSizes } from "./message_sizes.ts";

@@ -1,5 +1,5 @@
 /** The observer of a subject index, through which consumers learn of added and removed messages. */
-import type { ByteRun } from "../../protocol/bytes.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Subject } from "./subject.ts";
 

@@ -6,8 +6,8 @@
  * positions from the newest to the oldest, and ends at the first position that has left the queue. Eviction therefore
  * only advances the queue's start.
  */
-import { copyBytes, grown, sameBytes } from "../../protocol/bytes.ts";
-import { encodeText } from "../../protocol/text.ts";
+import { copyBytes, grown, sameBytes } from "../../protocol/bytes/bytes.ts";
+import { encodeText } from "../../protocol/bytes/text.ts";
 import type { Millis, Offset, Sequence } from "../../protocol/units.ts";
 
 /** Beyond this many ids, the oldest are evicted. */

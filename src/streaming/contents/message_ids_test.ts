@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { rounds } from "../../../tests/support/series.ts";
-import { decodeText } from "../../protocol/text.ts";
+import { decodeText } from "../../protocol/bytes/text.ts";
 import { type IdRun, IDS_MAX, MessageIds, type StoredId } from "./message_ids.ts";
 
 function listed(runs: readonly IdRun[]): string {

@@ -3,7 +3,7 @@
  * link to the next message of the same subject. A removed message leaves an empty row until its page is compacted, so
  * memory use follows the number of live messages.
  */
-import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
+import { pieceOf, type PieceReader } from "../../protocol/bytes/pieces.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
   CELLS,

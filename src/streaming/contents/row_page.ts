@@ -1,5 +1,5 @@
 /** A page of the rows in `message_rows.ts`. */
-import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
+import { pieceOf, type PieceReader } from "../../protocol/bytes/pieces.ts";
 import type { Sequence } from "../../protocol/units.ts";
 
 export const PAGE_ROWS = 4096;

@@ -5,7 +5,7 @@
  * - `ChannelContents` backs a stream that STAN clients also use as a channel: one subject, consecutive sequences.
  * - `SubjectIndex` backs every other stream.
  */
-import type { ByteRun } from "../../protocol/bytes.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { SubjectPatterns } from "./subject_patterns.ts";
 

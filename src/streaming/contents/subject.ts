@@ -1,6 +1,6 @@
 /** One subject of a stream and its live messages. */
-import type { ByteRun } from "../../protocol/bytes.ts";
-import { decodeText } from "../../protocol/text.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
+import { decodeText } from "../../protocol/bytes/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { SubjectIndex } from "./subject_index.ts";
 

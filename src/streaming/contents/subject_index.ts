@@ -2,10 +2,10 @@
  * The contents of an indexed stream, by sequence and by subject. The index is replicated, so every node decides
  * retention alike.
  */
-import type { ByteRun } from "../../protocol/bytes.ts";
-import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
-import { hasWildcard } from "../../protocol/subjects.ts";
-import { encodeText } from "../../protocol/text.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
+import { pieceOf, type PieceReader } from "../../protocol/bytes/pieces.ts";
+import { hasWildcard } from "../../protocol/subjects/subjects.ts";
+import { encodeText } from "../../protocol/bytes/text.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { IndexWatcher } from "./index_watcher.ts";
 import { MessageExpiries } from "./message_ttl.ts";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { rounds } from "../../../tests/support/series.ts";
-import { decodeText } from "../../protocol/text.ts";
-import { matches } from "../../protocol/subjects.ts";
+import { decodeText } from "../../protocol/bytes/text.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
 import { SubjectIndex } from "./subject_index.ts";
 import { SubjectPatterns } from "./subject_patterns.ts";
 import { countSubjects, oldestLastValue } from "./subject_search.ts";

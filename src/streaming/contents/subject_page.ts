@@ -1,5 +1,5 @@
 /** The names and counters of consecutive subject ids. Growing, compacting or copying a page takes bounded time. */
-import { type ByteRun, copyBytes, sameBytes } from "../../protocol/bytes.ts";
+import { type ByteRun, copyBytes, sameBytes } from "../../protocol/bytes/bytes.ts";
 import { fromHalves, type Offset, type Sequence } from "../../protocol/units.ts";
 
 export const PAGE_SHIFT = 12;

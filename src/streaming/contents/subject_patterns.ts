@@ -1,7 +1,7 @@
 /** A set of patterns, compiled for lookups in a subject index. */
-import { PatternTrie } from "../../protocol/pattern_trie.ts";
-import { anyByteFilter, type ByteFilter } from "../../protocol/subject_filter.ts";
-import { hasWildcard } from "../../protocol/subjects.ts";
+import { PatternTrie } from "../../protocol/subjects/pattern_trie.ts";
+import { anyByteFilter, type ByteFilter } from "../../protocol/subjects/subject_filter.ts";
+import { hasWildcard } from "../../protocol/subjects/subjects.ts";
 import { TokenQuery } from "./token_hashes.ts";
 
 /** Up to this many patterns are tried one by one. More are looked up in a trie. */

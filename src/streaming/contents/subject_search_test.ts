@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { rounds } from "../../../tests/support/series.ts";
-import { PieceReader } from "../../protocol/pieces.ts";
-import { subjectFilter } from "../../protocol/subject_filter.ts";
+import { PieceReader } from "../../protocol/bytes/pieces.ts";
+import { subjectFilter } from "../../protocol/subjects/subject_filter.ts";
 import { SubjectIndex } from "./subject_index.ts";
 import { SubjectPatterns } from "./subject_patterns.ts";
 

@@ -2,8 +2,8 @@
  * Interns the subjects that have messages in a stream. Ids start at 1 and are reused after a subject is deleted. The
  * names share a few buffers and are found through a hash table, so a subject costs only its bytes and a few numbers.
  */
-import type { ByteRun } from "../../protocol/bytes.ts";
-import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
+import { pieceOf, type PieceReader } from "../../protocol/bytes/pieces.ts";
 import type { Offset, Sequence } from "../../protocol/units.ts";
 import { HashSlots } from "./hash_slots.ts";
 import { CELLS, COUNT, FIRST, HASH, LAST, LENGTH, PAGE_ROWS, PAGE_SHIFT, START, SubjectPage } from "./subject_page.ts";

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { rounds } from "../../../tests/support/series.ts";
-import type { ByteRun } from "../../protocol/bytes.ts";
-import { PieceReader } from "../../protocol/pieces.ts";
-import { decodeText } from "../../protocol/text.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
+import { PieceReader } from "../../protocol/bytes/pieces.ts";
+import { decodeText } from "../../protocol/bytes/text.ts";
 import { SubjectTable } from "./subject_table.ts";
 
 function runOf(name: string): ByteRun {

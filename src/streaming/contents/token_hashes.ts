@@ -3,7 +3,7 @@
  * each block of subjects has a Bloom filter of these tokens. A lookup skips the blocks that lack one of a pattern's literal
  * tokens, and compares two words per subject in the others.
  */
-import type { ByteRun } from "../../protocol/bytes.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 
 const TOKENS = 8;
 const BLOCK_SHIFT = 8;

@@ -1,6 +1,6 @@
 /** The streams of each account. Names and subjects are unique only within an account. */
 import { qualifiedName, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
-import { SubjectMap } from "../../protocol/subject_map.ts";
+import { SubjectMap } from "../../protocol/subjects/subject_map.ts";
 import type { AccountStreams, State, Stream, StreamChannel } from "./state.ts";
 
 /** Stands in for an account without streams. It is never changed. */

@@ -1,9 +1,9 @@
 /** Message timestamps. They never decrease within a channel, except to correct a clock that was ahead. */
 import { EARLIEST_NOW } from "../../protocol/clock_steps.ts";
 import { Text } from "../../protocol/errors.ts";
-import { MessageParts } from "../../protocol/message_headers.ts";
-import type { CorrectTime, PackedMessages } from "../../protocol/operations.ts";
-import { type Outcome, refused } from "../../protocol/outcomes.ts";
+import { MessageParts } from "../../protocol/messages/message_headers.ts";
+import type { CorrectTime, PackedMessages } from "../../protocol/operations/operations.ts";
+import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import type { Channel, Stream } from "./state.ts";

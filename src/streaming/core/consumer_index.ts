@@ -2,9 +2,9 @@
  * The consumers of an indexed stream, by filter. It routes each change of the subject index to the consumers whose
  * filters match, so that a publish or a removal costs nothing for the others.
  */
-import type { ByteRun } from "../../protocol/bytes.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
-import { SubjectMap } from "../../protocol/subject_map.ts";
+import { SubjectMap } from "../../protocol/subjects/subject_map.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { FilterBatch } from "./filter_batch.ts";
 import { FilterTree } from "./filter_tree.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { rounds } from "../../../tests/support/series.ts";
-import { matches } from "../../protocol/subjects.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
 import { SubjectIndex } from "../contents/mod.ts";
 import { ConsumerIndex } from "./consumer_index.ts";
 import { Selection } from "./selection.ts";

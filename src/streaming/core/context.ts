@@ -1,9 +1,9 @@
 /** The context that the machine's functions share: the state, the leader flag and the effect queue. */
 import type { ApiError, StreamConfig } from "../../protocol/jetstream/mod.ts";
-import type { Operation, Publish } from "../../protocol/operations.ts";
-import type { Refusal } from "../../protocol/outcomes.ts";
+import type { Operation, Publish } from "../../protocol/operations/operations.ts";
+import type { Refusal } from "../../protocol/operations/outcomes.ts";
 import type { Steps } from "../../protocol/steps.ts";
-import type { SubjectMap } from "../../protocol/subject_map.ts";
+import type { SubjectMap } from "../../protocol/subjects/subject_map.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Effect } from "./effects.ts";
 import type { Rollup, StagedPublish } from "./staged_publish.ts";

@@ -2,7 +2,7 @@
  * The side effects that the machine requests; it performs none itself. Their order matters: state is recorded before
  * anything is sent. `Outbound` performs them, and drops those that send while this server is passive.
  */
-import type { SubscriptionState } from "../../protocol/stored_records.ts";
+import type { SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, Client, Consumer, Subscription } from "./state.ts";
 

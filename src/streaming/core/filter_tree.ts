@@ -1,9 +1,9 @@
 /** Maps subject filters to values, and finds the values whose filters match a subject without visiting the others. */
-import { type ByteText, byteTextIn, byteTextOf, type PlainText, splitBytes } from "../../protocol/byte_text.ts";
-import type { ByteRun } from "../../protocol/bytes.ts";
+import { type ByteText, byteTextIn, byteTextOf, type PlainText, splitBytes } from "../../protocol/bytes/byte_text.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import { findInSteps, type Steps } from "../../protocol/steps.ts";
-import { TokenNode } from "../../protocol/token_node.ts";
-import { someOverlap } from "../../protocol/trie_overlap.ts";
+import { TokenNode } from "../../protocol/subjects/token_node.ts";
+import { someOverlap } from "../../protocol/subjects/trie_overlap.ts";
 
 /** Tokens have one character per byte. The wildcards are tokens like any other. */
 class Node<T> extends TokenNode<Node<T>> {

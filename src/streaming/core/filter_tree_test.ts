@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { runAtOnce } from "../../protocol/steps.ts";
-import { byteFilter } from "../../protocol/subject_filter.ts";
-import { overlap } from "../../protocol/subjects.ts";
+import { byteFilter } from "../../protocol/subjects/subject_filter.ts";
+import { overlap } from "../../protocol/subjects/subjects.ts";
 import { FilterTree } from "./filter_tree.ts";
 
 const tokens = fc.array(fc.constantFrom("a", "b", "ü", "*"), { minLength: 1, maxLength: 3 });

@@ -2,8 +2,8 @@
  * Finds the messages that wait for an earlier message of their key. A key that is the whole subject needs no memory,
  * because the index chains the messages of each subject. A key of some tokens has a queue, and beyond a limit a scan.
  */
-import { bytesOf, type ByteText, byteText, joinBytes } from "../../protocol/byte_text.ts";
-import type { ByteRun } from "../../protocol/bytes.ts";
+import { bytesOf, type ByteText, byteText, joinBytes } from "../../protocol/bytes/byte_text.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Subject, SubjectIndex } from "../contents/mod.ts";
 

@@ -1,5 +1,5 @@
 /** What ordering by key changes in a consumer's delivery state. See `key_order.ts`. */
-import type { ByteRun } from "../../protocol/bytes.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { type Consumer, isIndexed } from "./state.ts";

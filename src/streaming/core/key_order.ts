@@ -16,8 +16,8 @@
  * This class is the leader's index of that state. Its size and its cost per message do not depend on the held messages,
  * apart from the bounded queues in `held_messages.ts`.
  */
-import type { ByteText } from "../../protocol/byte_text.ts";
-import type { ByteRun } from "../../protocol/bytes.ts";
+import type { ByteText } from "../../protocol/bytes/byte_text.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { HeldMessages, HeldOfKey, type HeldSource } from "./held_messages.ts";
 

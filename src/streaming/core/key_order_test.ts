@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { byteTextOf } from "../../protocol/byte_text.ts";
+import { byteTextOf } from "../../protocol/bytes/byte_text.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { rounds } from "../../../tests/support/series.ts";
 import { SubjectIndex } from "../contents/mod.ts";

@@ -2,15 +2,15 @@
  * What releases without checkpoints recorded about removed messages. Recovery uses it once, writes a checkpoint, and
  * deletes these records.
  */
-import type { ByteRun } from "../../protocol/bytes.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
-import { type ByteFilter, byteFilter } from "../../protocol/subject_filter.ts";
-import { hasWildcard } from "../../protocol/subjects.ts";
-import { decodeText } from "../../protocol/text.ts";
+import { type ByteFilter, byteFilter } from "../../protocol/subjects/subject_filter.ts";
+import { hasWildcard } from "../../protocol/subjects/subjects.ts";
+import { decodeText } from "../../protocol/bytes/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type RecoveredCheckpoints, RemovedRuns } from "./checkpoints.ts";
 import type { StreamLimits } from "./state.ts";
-import type { Original } from "../../protocol/operations.ts";
+import type { Original } from "../../protocol/operations/operations.ts";
 
 const FLOOR_PREFIX = "floor/";
 const GONE_KEY = "gone";

@@ -5,7 +5,7 @@
  *     <prefix><span>  ->  <first> <last> ...     the ranges of the span's sequences
  */
 import { assert } from "../../protocol/assert.ts";
-import { sequencesIn } from "../../protocol/sequence_runs.ts";
+import { sequencesIn } from "../../protocol/operations/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 
 const SPAN = 256;

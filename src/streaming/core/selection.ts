@@ -1,8 +1,8 @@
 /** Which messages of an indexed stream belong to a consumer, according to its filters and its deliver policy. */
 import type { ConsumerConfig } from "../../protocol/jetstream/mod.ts";
-import type { ByteRun } from "../../protocol/bytes.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import type { Steps } from "../../protocol/steps.ts";
-import { matches } from "../../protocol/subjects.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { ConsumerIndex } from "./consumer_index.ts";
 import { type Channel, type Consumer, indexOf, type Stream, type StreamChannel } from "./state.ts";

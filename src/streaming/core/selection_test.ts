@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { rounds } from "../../../tests/support/series.ts";
-import { matches } from "../../protocol/subjects.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
 import { Selection } from "./selection.ts";
 import { SubjectIndex } from "../contents/subject_index.ts";
 

@@ -1,7 +1,7 @@
 /** The result of staging a publish: what its conditions let through, and how to roll that back. */
-import type { ByteRun } from "../../protocol/bytes.ts";
-import type { PackedMessages } from "../../protocol/operations.ts";
-import type { AckDetails, Unstored } from "../../protocol/outcomes.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
+import type { PackedMessages } from "../../protocol/operations/operations.ts";
+import type { AckDetails, Unstored } from "../../protocol/operations/outcomes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Stream } from "./state.ts";
 

@@ -8,7 +8,7 @@ import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import type { AckState } from "./ack_state.ts";
 import type { PinnedAckFloor } from "./consumer_position.ts";
 import type { DispatchState } from "./dispatch_state.ts";
-import { SubjectMap } from "../../protocol/subject_map.ts";
+import { SubjectMap } from "../../protocol/subjects/subject_map.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import type { CheckpointLog } from "./checkpoints.ts";
 import type { DeletedSequences, MessageIds, MessageSchedules, StreamContents, SubjectIndex } from "../contents/mod.ts";

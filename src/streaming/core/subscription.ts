@@ -1,6 +1,6 @@
 /** A subscription of any kind: its record, pending messages, in-flight limit and redelivery timer. */
-import type { Subscribe } from "../../protocol/operations.ts";
-import type { SubscriptionState } from "../../protocol/stored_records.ts";
+import type { Subscribe } from "../../protocol/operations/operations.ts";
+import type { SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { isCounted, repeatsOf, repeatWait } from "./delivery_limits.ts";

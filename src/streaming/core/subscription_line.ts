@@ -1,5 +1,5 @@
 /** Debug log lines about subscriptions. Scripts match their text. */
-import type { Start, Subscribe } from "../../protocol/operations.ts";
+import type { Start, Subscribe } from "../../protocol/operations/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Subscription } from "./state.ts";
 

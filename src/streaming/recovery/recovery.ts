@@ -1,7 +1,7 @@
 /** Rebuilds clients, channels and subscriptions from a store at startup, and lists the repairs that the store needs. */
 import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
 import { DEFAULT_LIMITS, type ResolvedLimits } from "../../protocol/limits.ts";
-import type { ClientInfo, SubscriptionState } from "../../protocol/stored_records.ts";
+import type { ClientInfo, SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import {
   addChannel,

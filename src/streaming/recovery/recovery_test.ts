@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import type { ClientInfo, SubscriptionState } from "../../protocol/stored_records.ts";
+import type { ClientInfo, SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import { recoverState, type StoredChannel } from "./recovery.ts";
 
 function client(id: string): ClientInfo {

@@ -1,8 +1,8 @@
 /** Applies the operations that state a consumer's acks. */
 import { assert } from "../../protocol/assert.ts";
 import type { AcksRecord } from "../../protocol/jetstream/mod.ts";
-import type { ImportAcks } from "../../protocol/operations.ts";
-import { sequencesIn } from "../../protocol/sequence_runs.ts";
+import type { ImportAcks } from "../../protocol/operations/operations.ts";
+import { sequencesIn } from "../../protocol/operations/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type Channel, CommittedAcks, type Consumer, type Context, type IndexedChannel } from "../core/mod.ts";
 import { isWorkQueue, recordAck, retains } from "./evidence.ts";

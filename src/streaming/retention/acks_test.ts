@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { messagesOf } from "../../../tests/support/stream_messages.ts";
 import { readStreamConfig } from "../../protocol/jetstream/mod.ts";
-import type { Publish } from "../../protocol/operations.ts";
+import type { Publish } from "../../protocol/operations/operations.ts";
 import type { Consumer } from "../core/mod.ts";
 import { Feature } from "../../protocol/features.ts";
 

@@ -7,7 +7,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import { SubjectPatterns } from "../contents/mod.ts";
 import { type Channel, filtersOf, hasIndex, type IndexedChannel, startOf } from "../core/mod.ts";
 import { isWorkQueue } from "./evidence.ts";
-import { ascending } from "../../protocol/sequence_runs.ts";
+import { ascending } from "../../protocol/operations/sequence_runs.ts";
 
 /** `hasFloors`: the ack floors are stored ones. Without them a work queue delivers again what it still has. */
 export function withPresumedAcks(

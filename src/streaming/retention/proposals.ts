@@ -4,10 +4,10 @@
  * Where the log has no acks yet, they are inferred from a consumer's cursor and pending messages. That happens once for
  * each consumer of an interest stream, and continually while a member's release has no `commit acks`.
  */
-import type { Operation } from "../../protocol/operations.ts";
-import { runsOf, runsOfSet } from "../../protocol/sequence_runs.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import { runsOf, runsOfSet } from "../../protocol/operations/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { ByteRun } from "../../protocol/bytes.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import {
   allConsumersOf,
   type Channel,

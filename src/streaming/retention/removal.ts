@@ -1,9 +1,9 @@
 /** Decides which messages of an interest stream no consumer needs, and removes messages from an indexed stream. */
 import { assert } from "../../protocol/assert.ts";
 import { Text } from "../../protocol/errors.ts";
-import type { RemoveMessages } from "../../protocol/operations.ts";
-import { type Outcome, refused } from "../../protocol/outcomes.ts";
-import { sequencesIn } from "../../protocol/sequence_runs.ts";
+import type { RemoveMessages } from "../../protocol/operations/operations.ts";
+import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
+import { sequencesIn } from "../../protocol/operations/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
   allConsumersOf,

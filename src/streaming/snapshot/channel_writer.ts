@@ -13,7 +13,7 @@ import {
 import { REASSIGNED } from "../stan/mod.ts";
 import { fieldOf, writeStream, type Writing } from "../streams/mod.ts";
 import { CHANNELS_FIELD, ChannelSnapshot, type ConsumerSnapshot, STREAMS_FIELD } from "./format.ts";
-import { runsOfSet } from "../../protocol/sequence_runs.ts";
+import { runsOfSet } from "../../protocol/operations/sequence_runs.ts";
 
 /** This many pending messages cost as much as one subscription. */
 const PENDING_PER_ITEM = 32;

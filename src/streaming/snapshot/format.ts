@@ -3,7 +3,7 @@
  * delivery reports write the same bytes. The exception is the recent publishes, which a snapshot for another node
  * includes.
  */
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { MARKS, type PackedMessages } from "../../protocol/operations/operations.ts";
 import {
   bool,
   bytes,
@@ -15,9 +15,9 @@ import {
   repeated,
   string,
   uint64,
-} from "../../protocol/schema.ts";
+} from "../../protocol/bytes/schema.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
-import { ClientInfo } from "../../protocol/stored_records.ts";
+import { ClientInfo } from "../../protocol/messages/stored_records.ts";
 import { StreamSnapshot } from "../streams/mod.ts";
 
 /** A snapshot that this version cannot read is refused rather than misread. */

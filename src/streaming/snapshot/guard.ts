@@ -2,7 +2,7 @@
  * Keeps a snapshot that is written in steps consistent while the state changes. The guard owns the machine's context,
  * and hands it out only to a caller that names what it is about to change. That part is written to the snapshot first.
  */
-import type { Operation } from "../../protocol/operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { Channel, Consumer, Context, Subscription } from "../core/mod.ts";
 import type { SnapshotWriter } from "./writer.ts";

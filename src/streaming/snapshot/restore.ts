@@ -19,7 +19,7 @@ import { DIGEST_SCHEME, UNKNOWN_DIGEST } from "../digest.ts";
 import { addClient, newClient, newGroup, REASSIGNED } from "../stan/mod.ts";
 import { addChannel, channelLimits, newChannel, restoreStreamFrom } from "../streams/mod.ts";
 import type { ChannelSnapshot, ConsumerSnapshot, StateSnapshot } from "./format.ts";
-import { sequencesIn } from "../../protocol/sequence_runs.ts";
+import { sequencesIn } from "../../protocol/operations/sequence_runs.ts";
 
 /** Builds the state that a snapshot holds, in steps. Throws Malformed. */
 export function* stateOf(decoded: StateSnapshot): Steps<State> {

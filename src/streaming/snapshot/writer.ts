@@ -1,6 +1,6 @@
 /** Writes snapshots of the replicated state. */
 import { limitsWritten } from "../../protocol/limits.ts";
-import type { PackedMessages } from "../../protocol/operations.ts";
+import type { PackedMessages } from "../../protocol/operations/operations.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Channel, Client, State } from "../core/mod.ts";

@@ -2,8 +2,15 @@
  * Translates admin commands into the same operations that client requests become. Every release that a cluster node may
  * run knows these operations, and a repeated command ends in the same state.
  */
-import type { Disconnect, Expire, Operation, Start, Subscribe, Unsubscribe } from "../../protocol/operations.ts";
-import { type Refusal, refused } from "../../protocol/outcomes.ts";
+import type {
+  Disconnect,
+  Expire,
+  Operation,
+  Start,
+  Subscribe,
+  Unsubscribe,
+} from "../../protocol/operations/operations.ts";
+import { type Refusal, refused } from "../../protocol/operations/outcomes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type Destination, inboxOf } from "./moved.ts";
 import { durableOf } from "./shared_durables.ts";

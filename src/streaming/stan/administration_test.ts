@@ -1,10 +1,10 @@
 /** Admin commands use the same operations as client requests, and clients keep working. */
 import assert from "node:assert/strict";
 import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine_driver.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
-import type { Operation, Start } from "../../protocol/operations.ts";
-import { isRefusal, type Refusal } from "../../protocol/outcomes.ts";
+import type { Operation, Start } from "../../protocol/operations/operations.ts";
+import { isRefusal, type Refusal } from "../../protocol/operations/outcomes.ts";
 import {
   admitChannelRemoval,
   admitEviction,

@@ -9,11 +9,11 @@ import type {
   Ping,
   SubscriptionRequest,
   UnsubscribeRequest,
-} from "../../protocol/client_messages.ts";
+} from "../../protocol/messages/client_messages.ts";
 import { ofStream, Text } from "../../protocol/errors.ts";
-import type { Connect, Disconnect, Subscribe, Unsubscribe } from "../../protocol/operations.ts";
-import { type Refusal, refused } from "../../protocol/outcomes.ts";
-import { isChannelName } from "../../protocol/subjects.ts";
+import type { Connect, Disconnect, Subscribe, Unsubscribe } from "../../protocol/operations/operations.ts";
+import { type Refusal, refused } from "../../protocol/operations/outcomes.ts";
+import { isChannelName } from "../../protocol/subjects/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { refusalToCreate } from "../streams/mod.ts";
@@ -21,7 +21,7 @@ import { refusalOfMoved } from "./moved.ts";
 import { startOf } from "./start_position.ts";
 import { type Client, hasIndex, type State } from "../core/mod.ts";
 import { refusalToAttach, refusalToEnd } from "./subscription_lifecycle.ts";
-import { latin1 } from "../../protocol/bytes.ts";
+import { latin1 } from "../../protocol/bytes/bytes.ts";
 
 const CLIENT_ID = /^[a-zA-Z0-9_-]+$/;
 /** The shortest ack wait that a client may ask for, in seconds; {@link Text.invalidAckWait} names it. */

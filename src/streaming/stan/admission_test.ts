@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { StartPosition, type SubscriptionRequest } from "../../protocol/client_messages.ts";
+import { StartPosition, type SubscriptionRequest } from "../../protocol/messages/client_messages.ts";
 import { DEFAULT_LIMITS } from "../../protocol/limits.ts";
-import { isRefusal } from "../../protocol/outcomes.ts";
+import { isRefusal } from "../../protocol/operations/outcomes.ts";
 import {
   admitClose,
   admitConnect,

@@ -1,9 +1,9 @@
 /** Client registration, replacement and heartbeats. */
 import { Text } from "../../protocol/errors.ts";
-import { latin1 } from "../../protocol/bytes.ts";
-import type { Connect, Disconnect } from "../../protocol/operations.ts";
-import { type Outcome, refused } from "../../protocol/outcomes.ts";
-import type { ClientInfo } from "../../protocol/stored_records.ts";
+import { latin1 } from "../../protocol/bytes/bytes.ts";
+import type { Connect, Disconnect } from "../../protocol/operations/operations.ts";
+import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
+import type { ClientInfo } from "../../protocol/messages/stored_records.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Client, Context, State } from "../core/mod.ts";
 import { close } from "./subscription_lifecycle.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 
 const FAST = { heartbeatInterval: 50, heartbeatTimeout: 10, heartbeatFailCount: 5 };
 

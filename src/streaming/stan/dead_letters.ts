@@ -5,7 +5,7 @@
  * that retains them is applied.
  */
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
-import type { Original } from "../../protocol/operations.ts";
+import type { Original } from "../../protocol/operations/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
   awaitsFirstDelivery,

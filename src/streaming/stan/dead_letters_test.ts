@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { messagesOf } from "../../../tests/support/stream_messages.ts";
 import type { DeliveryLimits } from "../../protocol/limits.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 
 const THREE: DeliveryLimits = { maxDeliver: 3, deadLetter: "dead" };
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine_driver.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import type { Effect } from "../core/effects.ts";
 
 function connected(): MachineDriver {

@@ -3,8 +3,8 @@
  * Stores, snapshots and nodes of every release already support that representation.
  */
 import { movedToJetStream } from "../../protocol/errors.ts";
-import type { Subscribe } from "../../protocol/operations.ts";
-import { type Refusal, refused } from "../../protocol/outcomes.ts";
+import type { Subscribe } from "../../protocol/operations/operations.ts";
+import { type Refusal, refused } from "../../protocol/operations/outcomes.ts";
 import { groupOf } from "./shared_durables.ts";
 import { type Channel, durableKey, type Subscription } from "../core/mod.ts";
 

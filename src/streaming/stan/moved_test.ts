@@ -4,8 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine_driver.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
-import { isRefusal } from "../../protocol/outcomes.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
+import { isRefusal } from "../../protocol/operations/outcomes.ts";
 import { removalToJetStream, repositioning } from "./administration.ts";
 import { durablesOf } from "./backlog.ts";
 import { movedTo, refusalOfMoved } from "./moved.ts";

@@ -4,7 +4,7 @@
  * The leader assigns messages to members and reports that to followers. Only the successor of a leaving member is
  * chosen by each replica itself, so that choice depends only on the sequence and the member ids.
  */
-import type { Subscribe } from "../../protocol/operations.ts";
+import type { Subscribe } from "../../protocol/operations/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
   armAtMost,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { chooseForRedelivery } from "./queue_group.ts";
 
 function connected(...clients: string[]): MachineDriver {

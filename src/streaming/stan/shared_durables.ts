@@ -2,7 +2,7 @@
  * Plain durables that are shared with JetStream clients. Such a durable becomes a durable group whose only STAN member
  * is its client, so both sides share position, pending messages and load as in any group.
  */
-import type { Subscribe } from "../../protocol/operations.ts";
+import type { Subscribe } from "../../protocol/operations/operations.ts";
 import { type Channel, type Context, durableKey, type QueueGroup, type Subscription } from "../core/mod.ts";
 import { groupName, newGroup, storeRecord } from "./queue_group.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { durableOf, sharedDurable } from "./shared_durables.ts";
 
 const NAME = sharedDurable({ clientId: "me", durableName: "d" });

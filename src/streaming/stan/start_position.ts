@@ -1,6 +1,6 @@
 /** Resolves a subscription's start position. */
-import { StartPosition, type SubscriptionRequest } from "../../protocol/client_messages.ts";
-import type { Start } from "../../protocol/operations.ts";
+import { StartPosition, type SubscriptionRequest } from "../../protocol/messages/client_messages.ts";
+import type { Start } from "../../protocol/operations/operations.ts";
 import { goTime } from "../../protocol/measures.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { StartPosition, SubscriptionRequest } from "../../protocol/client_messages.ts";
+import { StartPosition, SubscriptionRequest } from "../../protocol/messages/client_messages.ts";
 
 const SECOND = 1_000_000_000n;
 

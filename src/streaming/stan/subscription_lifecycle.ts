@@ -1,7 +1,7 @@
 /** The subscription lifecycle: create, resume, replace, close and remove. */
 import { Text } from "../../protocol/errors.ts";
-import type { Start, Subscribe, Unsubscribe } from "../../protocol/operations.ts";
-import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
+import type { Start, Subscribe, Unsubscribe } from "../../protocol/operations/operations.ts";
+import { type Outcome, type Refusal, refused } from "../../protocol/operations/outcomes.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { startIdling, stopIdling } from "../streams/mod.ts";
 import {

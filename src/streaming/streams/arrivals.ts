@@ -1,5 +1,5 @@
 /** Adding a message to an indexed stream. An interest stream keeps it only if a consumer's filter matches it. */
-import type { ByteRun } from "../../protocol/bytes.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { allConsumersOf, indexOf, type Stream, type StreamChannel, type StreamLimits } from "../core/mod.ts";
 import { type Arrival, take, type UndoLog } from "./retention.ts";

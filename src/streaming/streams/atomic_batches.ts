@@ -6,8 +6,8 @@
  * recognizes by this that a crash has cut a batch short.
  */
 import { END_OF_BATCH, LEVEL_HEADER } from "../../protocol/jetstream/core.ts";
-import type { PackedMessages } from "../../protocol/operations.ts";
-import { NO_ACK } from "../../protocol/outcomes.ts";
+import type { PackedMessages } from "../../protocol/operations/operations.ts";
+import { NO_ACK } from "../../protocol/operations/outcomes.ts";
 import { BatchCheck } from "./batch_check.ts";
 import { messageAt, rewritten, type StagedMessage } from "./staged_message.ts";
 import type { Staging } from "./staging.ts";

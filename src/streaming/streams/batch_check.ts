@@ -10,8 +10,8 @@ import {
   refusalOfSequences,
   rollupFailed,
 } from "../../protocol/jetstream/core.ts";
-import type { PackedMessages } from "../../protocol/operations.ts";
-import { decodeText } from "../../protocol/text.ts";
+import type { PackedMessages } from "../../protocol/operations/operations.ts";
+import { decodeText } from "../../protocol/bytes/text.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { StreamChannel } from "../core/mod.ts";
 import { count, type Counted, counterOf } from "./counters.ts";

@@ -4,7 +4,7 @@ import { capturedBy, caseConflict, Text } from "../../protocol/errors.ts";
 import { areSameLimits, type ChannelLimits, limitsOf } from "../../protocol/limits.ts";
 import { STREAM_CHANNEL_PREFIX, streamLimits } from "../../protocol/jetstream/core.ts";
 import { goDuration } from "../../protocol/measures.ts";
-import { MessageParts } from "../../protocol/message_headers.ts";
+import { MessageParts } from "../../protocol/messages/message_headers.ts";
 import {
   type CreateChannel,
   type DeleteChannel,
@@ -13,9 +13,9 @@ import {
   type PackedMessages,
   type Publish,
   type SetLimits,
-} from "../../protocol/operations.ts";
-import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
-import { foldCase } from "../../protocol/subjects.ts";
+} from "../../protocol/operations/operations.ts";
+import { type Outcome, type Refusal, refused } from "../../protocol/operations/outcomes.ts";
+import { foldCase } from "../../protocol/subjects/subjects.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { StartPosition } from "../../protocol/client_messages.ts";
+import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { DEFAULT_LIMITS, type ResolvedLimits } from "../../protocol/limits.ts";
 
 /** Channels idle for 100 ms are deleted; `more` lists patterns with other waits, in ms (0: never). */

@@ -21,8 +21,8 @@ import {
   withSourceValue,
   ZERO_COUNTER,
 } from "../../protocol/jetstream/core.ts";
-import type { MessageParts } from "../../protocol/message_headers.ts";
-import type { DeleteMessage } from "../../protocol/operations.ts";
+import type { MessageParts } from "../../protocol/messages/message_headers.ts";
+import type { DeleteMessage } from "../../protocol/operations/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { indexOf, type Stream } from "../core/mod.ts";
 import { contentOf, type Destination, rewritten, type StagedMessage } from "./staged_message.ts";

@@ -17,8 +17,8 @@ import {
   readFastBatchStep,
   readRefusal,
 } from "../../protocol/jetstream/core.ts";
-import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
-import { type AckDetails, NO_ACK, type Unstored } from "../../protocol/outcomes.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations/operations.ts";
+import { type AckDetails, NO_ACK, type Unstored } from "../../protocol/operations/outcomes.ts";
 import type { FastBatch, Stream } from "../core/mod.ts";
 import { rewritten, type StagedMessage } from "./staged_message.ts";
 import type { Staging } from "./staging.ts";

@@ -1,6 +1,6 @@
 /** Turns a channel-backed stream into an indexed one, when an update needs that. */
 import { channelOf, type StreamConfig } from "../../protocol/jetstream/core.ts";
-import type { SetStream } from "../../protocol/operations.ts";
+import type { SetStream } from "../../protocol/operations/operations.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import { SubjectIndex } from "../contents/mod.ts";
 import type { Channel, Context, StreamChannel } from "../core/mod.ts";

@@ -1,9 +1,9 @@
 /** The snapshot of an indexed stream's subject index. It is written in steps while the stream keeps changing. */
 import { assert } from "../../protocol/assert.ts";
-import { bytesView, type Message, message } from "../../protocol/schema.ts";
+import { bytesView, type Message, message } from "../../protocol/bytes/schema.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { VarintReader } from "../../protocol/varint.ts";
+import { VarintReader } from "../../protocol/bytes/varint.ts";
 import type { ExpiryPage, SubjectIndex } from "../contents/mod.ts";
 import { FieldWriter, linesOf, type Writing } from "./snapshot_pieces.ts";
 

@@ -1,9 +1,9 @@
 /** Deleting single messages. A channel-backed stream keeps their sequences, because its store keeps their records. */
 import { Text } from "../../protocol/errors.ts";
 import { COUNTER_CHANGED } from "../../protocol/jetstream/core.ts";
-import type { DeleteMessage } from "../../protocol/operations.ts";
-import { type Outcome, refused } from "../../protocol/outcomes.ts";
-import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
+import type { DeleteMessage } from "../../protocol/operations/operations.ts";
+import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
+import { runsOf, sequencesIn } from "../../protocol/operations/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Channel, Context, Stream, StreamChannel } from "../core/mod.ts";
 import { rewindCounter } from "./counters.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import type { Outcome } from "../../protocol/outcomes.ts";
+import type { Outcome } from "../../protocol/operations/outcomes.ts";
 import { recoverState } from "../recovery/recovery.ts";
 
 function erase(driver: MachineDriver, sequence: number): Outcome {

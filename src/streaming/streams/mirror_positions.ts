@@ -11,8 +11,8 @@
  */
 import { Feature, supports } from "../../protocol/features.ts";
 import { ApiErrors, type CounterSource, sourceKey } from "../../protocol/jetstream/core.ts";
-import { MARKS, messageKind, type PackedMessages, type RestartSource } from "../../protocol/operations.ts";
-import { type Outcome, refused } from "../../protocol/outcomes.ts";
+import { MARKS, messageKind, type PackedMessages, type RestartSource } from "../../protocol/operations/operations.ts";
+import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { type Channel, checkpoint, type Context, type Stream, type StreamChannel } from "../core/mod.ts";
 

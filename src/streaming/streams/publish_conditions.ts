@@ -3,7 +3,7 @@
  * log order, before it is stored, and has the same result.
  */
 import { MILLISECOND } from "../../protocol/jetstream/core.ts";
-import { messageKind, type PackedMessages, type Publish } from "../../protocol/operations.ts";
+import { messageKind, type PackedMessages, type Publish } from "../../protocol/operations/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context, StagedPublish, StoredMessages, Stream } from "../core/mod.ts";
 import { stageAtomicBatch } from "./atomic_batches.ts";

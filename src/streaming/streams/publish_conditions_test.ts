@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { HEADERS_OVERHEAD, writeHeadersAndData } from "../../protocol/message_headers.ts";
-import { MARKS, type PackedMessages, type Publish } from "../../protocol/operations.ts";
-import type { Outcome } from "../../protocol/outcomes.ts";
+import { HEADERS_OVERHEAD, writeHeadersAndData } from "../../protocol/messages/message_headers.ts";
+import { MARKS, type PackedMessages, type Publish } from "../../protocol/operations/operations.ts";
+import type { Outcome } from "../../protocol/operations/outcomes.ts";
 import { Feature } from "../../protocol/features.ts";
 
 const encoder = new TextEncoder();

@@ -1,7 +1,7 @@
 /** Purging an indexed stream. A channel-backed stream is purged by an `expire` operation, unless the purge advances it. */
 import { ApiErrors, STREAM_KEY } from "../../protocol/jetstream/core.ts";
-import type { Purge } from "../../protocol/operations.ts";
-import { type Outcome, refused } from "../../protocol/outcomes.ts";
+import type { Purge } from "../../protocol/operations/operations.ts";
+import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context, StreamChannel } from "../core/mod.ts";
 import { forgetDeleted } from "./message_deletion.ts";

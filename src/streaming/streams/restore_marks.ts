@@ -1,6 +1,6 @@
 /** The mark on a plain channel whose restore has not ended. With it, any leader can delete what a killed `restore` has left. */
-import type { MarkRestore } from "../../protocol/load_operations.ts";
-import type { Outcome } from "../../protocol/outcomes.ts";
+import type { MarkRestore } from "../../protocol/operations/load_operations.ts";
+import type { Outcome } from "../../protocol/operations/outcomes.ts";
 import type { Channel, Context, RestoreMark } from "../core/mod.ts";
 
 const KEY = "restore";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import type { MarkRestore } from "../../protocol/load_operations.ts";
+import type { MarkRestore } from "../../protocol/operations/load_operations.ts";
 import { isLeftByRestore, recoverRestoreMark } from "./restore_marks.ts";
 
 const MARK: MarkRestore = { kind: "mark restore", channel: "foo", step: "begin", job: "j", last: 0, time: 0n };

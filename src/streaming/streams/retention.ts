@@ -1,7 +1,7 @@
 /** Retention by limits: which messages a stream keeps when a message arrives or its limits change. */
 import { readTtl, type ScheduleHeaders } from "../../protocol/jetstream/core.ts";
-import type { ByteRun } from "../../protocol/bytes.ts";
-import type { MessageParts } from "../../protocol/message_headers.ts";
+import type { ByteRun } from "../../protocol/bytes/bytes.ts";
+import type { MessageParts } from "../../protocol/messages/message_headers.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, Context, Stream, StreamLimits } from "../core/mod.ts";
 import {

@@ -19,8 +19,8 @@ import {
   ScheduleErrors,
   type ScheduleHeaders,
 } from "../../protocol/jetstream/core.ts";
-import type { MessageParts } from "../../protocol/message_headers.ts";
-import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
+import type { MessageParts } from "../../protocol/messages/message_headers.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { MessageSchedules, type Subject } from "../contents/mod.ts";
 import { type Context, indexOf, type Stream } from "../core/mod.ts";

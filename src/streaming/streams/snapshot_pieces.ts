@@ -1,8 +1,8 @@
 /** Writes large protobuf fields as lists of pieces, so that no step copies or measures all of their bytes. */
-import { type ByteRun, copyBytes } from "../../protocol/bytes.ts";
+import { type ByteRun, copyBytes } from "../../protocol/bytes/bytes.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Offset } from "../../protocol/units.ts";
-import { writeVarint } from "../../protocol/varint.ts";
+import { writeVarint } from "../../protocol/bytes/varint.ts";
 
 const LENGTH_DELIMITED = 2;
 const CR = 0x0d;

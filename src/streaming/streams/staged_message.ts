@@ -1,8 +1,8 @@
 /** One message of a publish while it is staged. */
-import { joined } from "../../protocol/bytes.ts";
+import { joined } from "../../protocol/bytes/bytes.ts";
 import { editHeaders, type PublishConditions, readPublishConditions } from "../../protocol/jetstream/core.ts";
-import { MessageParts, withContent } from "../../protocol/message_headers.ts";
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { MessageParts, withContent } from "../../protocol/messages/message_headers.ts";
+import { MARKS, type PackedMessages } from "../../protocol/operations/operations.ts";
 import type { Millis, Offset } from "../../protocol/units.ts";
 import type { Stream } from "../core/mod.ts";
 import { type Arrival, goneAt, recordsTtls, sizeOf } from "./retention.ts";

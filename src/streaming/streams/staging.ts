@@ -6,8 +6,8 @@ import {
   notStored,
   refusalToStore,
 } from "../../protocol/jetstream/core.ts";
-import type { PackedMessages } from "../../protocol/operations.ts";
-import type { AckDetails, Unstored } from "../../protocol/outcomes.ts";
+import type { PackedMessages } from "../../protocol/operations/operations.ts";
+import type { AckDetails, Unstored } from "../../protocol/operations/outcomes.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { indexOf, type Rollup, type StagedPublish, type Stream, type StreamChannel } from "../core/mod.ts";
 import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";

@@ -3,8 +3,8 @@ import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { rounds } from "../../../tests/support/series.ts";
 import { channelOf, readStreamConfig } from "../../protocol/jetstream/mod.ts";
-import { MessagePacker } from "../../protocol/message_packer.ts";
-import type { Publish } from "../../protocol/operations.ts";
+import { MessagePacker } from "../../protocol/operations/message_packer.ts";
+import type { Publish } from "../../protocol/operations/operations.ts";
 import { Feature } from "../../protocol/features.ts";
 
 const encoder = new TextEncoder();

@@ -1,8 +1,8 @@
 /** What the machine does before and after every operation on a stream, whatever the operation is. */
 import { ApiErrors } from "../../protocol/jetstream/core.ts";
-import { isLoading } from "../../protocol/load_operations.ts";
-import type { Operation } from "../../protocol/operations.ts";
-import { type Refusal, refused } from "../../protocol/outcomes.ts";
+import { isLoading } from "../../protocol/operations/load_operations.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import { type Refusal, refused } from "../../protocol/operations/outcomes.ts";
 import { ChannelContents } from "../contents/mod.ts";
 import {
   checkpoint,

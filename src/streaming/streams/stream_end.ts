@@ -1,6 +1,6 @@
 /** The state of a stream that a message's publish conditions are checked against. */
 import type { StreamEnd } from "../../protocol/jetstream/mod.ts";
-import { matches } from "../../protocol/subjects.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Channel } from "../core/mod.ts";
 import type { Destination, StagedMessage } from "./staged_message.ts";

@@ -1,10 +1,19 @@
 /** A channel's stream state in a snapshot. */
-import { bytes, bytesView, type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
-import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
+import {
+  bytes,
+  bytesView,
+  type Message,
+  message,
+  packed,
+  repeated,
+  string,
+  uint64,
+} from "../../protocol/bytes/schema.ts";
+import { runsOf, sequencesIn } from "../../protocol/operations/sequence_runs.ts";
 import type { Steps } from "../../protocol/steps.ts";
-import { decodeText } from "../../protocol/text.ts";
+import { decodeText } from "../../protocol/bytes/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { VarintReader } from "../../protocol/varint.ts";
+import { VarintReader } from "../../protocol/bytes/varint.ts";
 import { IndexSnapshot, restoreIndex, writeIndex } from "./index_snapshot.ts";
 import { fieldOf, FieldWriter, linesOf, type Writing } from "./snapshot_pieces.ts";
 import type { IdRun, MessageIds } from "../contents/mod.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { message, packed, string, uint64 } from "../../protocol/schema.ts";
+import { message, packed, string, uint64 } from "../../protocol/bytes/schema.ts";
 import { MessageIds } from "../contents/mod.ts";
 import { concatenated, written } from "./snapshot_pieces.ts";
 import { IdsSnapshot, restoreIds, writeIds } from "./stream_snapshot.ts";

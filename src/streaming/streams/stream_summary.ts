@@ -2,7 +2,7 @@
  * A standalone server's summary of a stream up to some sequence: the subject index and the recent message ids. With it,
  * the next start need not read all messages. It may be older than the last shutdown.
  */
-import { pieceOf, PieceReader, PiecesMissing } from "../../protocol/pieces.ts";
+import { pieceOf, PieceReader, PiecesMissing } from "../../protocol/bytes/pieces.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { indexOf, type Stream, type StreamChannel } from "../core/mod.ts";

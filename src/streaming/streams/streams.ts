@@ -7,10 +7,10 @@ import {
   STREAM_KEY,
   type StreamConfig,
 } from "../../protocol/jetstream/core.ts";
-import type { SetStream } from "../../protocol/operations.ts";
-import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
+import type { SetStream } from "../../protocol/operations/operations.ts";
+import { type Outcome, type Refusal, refused } from "../../protocol/operations/outcomes.ts";
 import { Text } from "../../protocol/errors.ts";
-import { SubjectMap } from "../../protocol/subject_map.ts";
+import { SubjectMap } from "../../protocol/subjects/subject_map.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import { accountOfChannel, isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";

@@ -1,7 +1,7 @@
 /** Full disks recover through the server alone, whatever has filled them. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { ConnectRequest, ConnectResponse, PubAck, PubMsg } from "../../../src/protocol/client_messages.ts";
+import { ConnectRequest, ConnectResponse, PubAck, PubMsg } from "../../../src/protocol/messages/client_messages.ts";
 import { PERSISTENT } from "../../support/mqtt_wire.ts";
 import { END, entry, entryArchive } from "../jetstream_api/backup_clients.ts";
 import { DISK, diskTest, MAX_PAYLOAD, PAYLOAD } from "./disk_user.ts";

@@ -1,7 +1,7 @@
 /** The client's side of a backup and of a restore, in virtual time. */
 import assert from "node:assert/strict";
 import { compressed } from "../../../src/interop/nats_backup/mod.ts";
-import { writeVarint64 } from "../../../src/protocol/varint.ts";
+import { writeVarint64 } from "../../../src/protocol/bytes/varint.ts";
 import type { Json, VirtualJetStream } from "./virtual_jetstream.ts";
 
 const encoder = new TextEncoder();

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../support/machine_driver.ts";
 import type { MessageLog } from "../../../src/ports/store.ts";
-import { MessagePacker } from "../../../src/protocol/message_packer.ts";
-import type { Publish } from "../../../src/protocol/operations.ts";
+import { MessagePacker } from "../../../src/protocol/operations/message_packer.ts";
+import type { Publish } from "../../../src/protocol/operations/operations.ts";
 import { contentsOf } from "../../../src/server/jetstream/read/contents.ts";
 import { TestConsumer } from "./test_consumer.ts";
 import { standalone, threeNodes, virtualTest } from "./virtual_jetstream.ts";

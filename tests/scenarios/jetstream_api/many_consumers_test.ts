@@ -1,6 +1,6 @@
 /** Streams with so many consumers that the server updates them in bulk, or checks their interest in steps. */
 import assert from "node:assert/strict";
-import { matches } from "../../../src/protocol/subjects.ts";
+import { matches } from "../../../src/protocol/subjects/subjects.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { fill, MANY, range, sequencesIn, withPending } from "./large_streams.ts";
 import { HOUR, sequencesOf, TestConsumer } from "./test_consumer.ts";

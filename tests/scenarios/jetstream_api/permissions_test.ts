@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import type { EmbeddedNatsOptions } from "../../../src/nats/embedded/mod.ts";
-import { ConnectRequest, SubscriptionRequest } from "../../../src/protocol/client_messages.ts";
+import { ConnectRequest, SubscriptionRequest } from "../../../src/protocol/messages/client_messages.ts";
 import { optionsFrom } from "../../support/configured_nats.ts";
 import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 import { startEmbedded } from "../../support/embedded_nats.ts";

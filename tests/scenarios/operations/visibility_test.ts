@@ -1,6 +1,6 @@
 /** Each condition that drops or holds up data shows in `doctor`, the status page, a metric and an alert, until its remedy. */
 import assert from "node:assert/strict";
-import type { Finding } from "../../../src/protocol/diagnosis.ts";
+import type { Finding } from "../../../src/protocol/monitoring/diagnosis.ts";
 import { firing, series, testRules } from "../../support/alert_rules.ts";
 import { MqttSite, type SiteNode, type SiteOptions, siteTest } from "../../support/mqtt_site.ts";
 import { PERSISTENT } from "../../support/mqtt_wire.ts";

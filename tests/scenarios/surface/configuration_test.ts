@@ -1,12 +1,12 @@
 /** Holds the configuration readers to the keys and the mapping functions of the table. */
 import { isDeepStrictEqual } from "node:util";
 import { createAccount, createCurve, createOperator, createUser } from "@nats-io/nkeys";
-import { ineffectiveNats } from "../../../src/compose/plugins/unsupported_nats.ts";
+import { ineffectiveNats } from "../../../src/compose/wiring/nats/unsupported_nats.ts";
 import type { Options } from "../../../src/config/mod.ts";
 import { rowOfKey } from "../../../src/config/rows/mod.ts";
 import { parseCommandLine } from "../../../src/config/with_files.ts";
-import { byteTextOf } from "../../../src/protocol/byte_text.ts";
-import { SubjectMappings } from "../../../src/protocol/subject_mappings.ts";
+import { byteTextOf } from "../../../src/protocol/bytes/byte_text.ts";
+import { SubjectMappings } from "../../../src/protocol/subjects/subject_mappings.ts";
 import { token } from "../../support/nats_credentials.ts";
 import { checkRows, type Row } from "./table.ts";
 

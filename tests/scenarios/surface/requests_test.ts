@@ -1,7 +1,7 @@
 /** Holds a server with a system account to the requests and the events of the table. */
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
-import { matches } from "../../../src/protocol/subjects.ts";
+import { matches } from "../../../src/protocol/subjects/subjects.ts";
 import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 import { scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";

@@ -1,5 +1,5 @@
 /** A channel with an age limit: no message may expire early, whatever the hosts' wall clocks show. */
-import { MsgProto } from "../../../src/protocol/client_messages.ts";
+import { MsgProto } from "../../../src/protocol/messages/client_messages.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import { Violation } from "../simulation.ts";
 import type { HostSimulation } from "./host_simulation.ts";

@@ -4,8 +4,8 @@
  */
 import { ENTRY_OVERHEAD_BYTES, type Membership } from "../../../src/raft/core/mod.ts";
 import { entryFrom } from "../../../src/raft/wire/mod.ts";
-import { decodeOperations } from "../../../src/protocol/operation_codec.ts";
-import { MARKS } from "../../../src/protocol/operations.ts";
+import { decodeOperations } from "../../../src/protocol/operations/operation_codec.ts";
+import { MARKS } from "../../../src/protocol/operations/operations.ts";
 import type { Host } from "./host.ts";
 import type { WatchedEntry } from "./log_watch.ts";
 import { PositionWatch } from "./position_watch.ts";

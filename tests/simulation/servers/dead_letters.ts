@@ -1,8 +1,8 @@
 /** The channel whose messages are never acknowledged, and the dead letters that they become. */
 import { StoreFailed } from "../../../src/ports/store.ts";
 import type { ResolvedLimits } from "../../../src/protocol/limits.ts";
-import { readLetter } from "../../../src/protocol/letter_headers.ts";
-import { MessageParts } from "../../../src/protocol/message_headers.ts";
+import { readLetter } from "../../../src/protocol/messages/letter_headers.ts";
+import { MessageParts } from "../../../src/protocol/messages/message_headers.ts";
 import type { Sequence } from "../../../src/protocol/units.ts";
 import { Violation } from "../simulation.ts";
 import type { Host } from "./host.ts";

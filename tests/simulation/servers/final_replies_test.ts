@@ -1,7 +1,7 @@
 /** Across a leader change a refused publish stays refused, every other one is stored once, and no reply goes astray. */
 import assert from "node:assert/strict";
-import { PubAck, PubMsg } from "../../../src/protocol/client_messages.ts";
-import { MessageParts } from "../../../src/protocol/message_headers.ts";
+import { PubAck, PubMsg } from "../../../src/protocol/messages/client_messages.ts";
+import { MessageParts } from "../../../src/protocol/messages/message_headers.ts";
 import { DecisionTracker } from "../../../src/server/failover/decision_tracker.ts";
 import { RecentReplies } from "../../../src/server/failover/recent_replies.ts";
 import { ReplyLog, RequestLedger } from "../../../src/server/publish/mod.ts";

@@ -1,7 +1,7 @@
 /** One server whose disk fills up: publishers are refused with a reason, nothing acknowledged is lost, and it resumes by itself. */
 import assert from "node:assert/strict";
-import { MsgProto, PubAck, PubMsg } from "../../../src/protocol/client_messages.ts";
-import { ConnectRequest } from "../../../src/protocol/client_messages.ts";
+import { MsgProto, PubAck, PubMsg } from "../../../src/protocol/messages/client_messages.ts";
+import { ConnectRequest } from "../../../src/protocol/messages/client_messages.ts";
 import { SoloJournal } from "../../../src/server/solo_journal.ts";
 import { StreamingServer } from "../../../src/server/mod.ts";
 import { openFileStore } from "../../../src/store/mod.ts";

@@ -13,7 +13,7 @@ import {
   SubscriptionRequest,
   SubscriptionResponse,
   UnsubscribeRequest,
-} from "../../../src/protocol/client_messages.ts";
+} from "../../../src/protocol/messages/client_messages.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import type { ServerSettings } from "../../../src/server/mod.ts";
 import { type MemoryBus, MemoryNet } from "../../support/memory_bus.ts";

@@ -7,7 +7,7 @@ import {
   SubscriptionRequest,
   SubscriptionResponse,
   UnsubscribeRequest,
-} from "../../../src/protocol/client_messages.ts";
+} from "../../../src/protocol/messages/client_messages.ts";
 import type { Inbound } from "../../../src/ports/message_bus.ts";
 import { CLUSTER, type SimulatedNode } from "./simulated_node.ts";
 import { connectedTest as test, type Harness } from "./harness.ts";

@@ -3,7 +3,7 @@
  * at sequence 1.
  */
 import { StoreFailed } from "../../../src/ports/store.ts";
-import { MsgProto } from "../../../src/protocol/client_messages.ts";
+import { MsgProto } from "../../../src/protocol/messages/client_messages.ts";
 import { limitsOf } from "../../../src/protocol/limits.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import { Violation } from "../simulation.ts";

@@ -1,6 +1,6 @@
 /** The expected contents of all stores: every message that any of them has held, by channel and sequence. */
 import { type MessageLog, StoreFailed } from "../../../src/ports/store.ts";
-import { MsgProto } from "../../../src/protocol/client_messages.ts";
+import { MsgProto } from "../../../src/protocol/messages/client_messages.ts";
 import type { Sequence } from "../../../src/protocol/units.ts";
 import { Violation } from "../simulation.ts";
 import { CHANNELS } from "./population.ts";

@@ -2,7 +2,7 @@
  * The committed position of each plain and durable subscription, read from the delivery reports in the log. No leader
  * may redeliver a message that these reports show as acknowledged.
  */
-import { decodeFacts } from "../../../src/protocol/operation_codec.ts";
+import { decodeFacts } from "../../../src/protocol/operations/operation_codec.ts";
 import type { Sequence } from "../../../src/protocol/units.ts";
 import { Violation } from "../simulation.ts";
 

@@ -3,8 +3,8 @@
  * healing phase, every acknowledged message must be stored once, in order, on every node, and be delivered. Invariants
  * are checked after every event.
  */
-import { Malformed } from "../../../src/protocol/varint.ts";
-import { Ack } from "../../../src/protocol/client_messages.ts";
+import { Malformed } from "../../../src/protocol/bytes/varint.ts";
+import { Ack } from "../../../src/protocol/messages/client_messages.ts";
 import type { RaftOptions } from "../../../src/raft/raft_options.ts";
 import { DEFAULT_LIMITS as DEFAULT_RAFT_LIMITS, type Message, type RaftLimits } from "../../../src/raft/core/mod.ts";
 import { Presence } from "../../../src/raft/members/mod.ts";

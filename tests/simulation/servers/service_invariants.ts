@@ -1,5 +1,5 @@
 /** The invariants that clients rely on: acknowledgements, deliveries and leases. */
-import { MsgProto, PubAck } from "../../../src/protocol/client_messages.ts";
+import { MsgProto, PubAck } from "../../../src/protocol/messages/client_messages.ts";
 import type { Member } from "../../../src/raft/core/mod.ts";
 import type { Subscription } from "../../../src/streaming/core/state.ts";
 import { majorityOf } from "../raft_memberships.ts";

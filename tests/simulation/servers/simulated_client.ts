@@ -16,7 +16,7 @@ import {
   SubscriptionRequest,
   SubscriptionResponse,
   UnsubscribeRequest,
-} from "../../../src/protocol/client_messages.ts";
+} from "../../../src/protocol/messages/client_messages.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import type { MemoryBus } from "../../support/memory_bus.ts";
 import type { VirtualClock } from "../../support/virtual_clock.ts";

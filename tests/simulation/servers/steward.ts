@@ -2,7 +2,7 @@
  * Manages a channel through admin commands alone, one at a time, and retries each until it gets a reply. The command
  * must then have been executed exactly once, whichever node leads.
  */
-import { MsgProto } from "../../../src/protocol/client_messages.ts";
+import { MsgProto } from "../../../src/protocol/messages/client_messages.ts";
 import { type AdminCommand, adminSubject, COPIED_HEAD } from "../../../src/protocol/administration.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import type { MemoryBus } from "../../support/memory_bus.ts";

@@ -1,6 +1,6 @@
 /** Leader changes at awkward moments. */
 import assert from "node:assert/strict";
-import { Ping, PubAck, PubMsg, SubscriptionRequest } from "../../../src/protocol/client_messages.ts";
+import { Ping, PubAck, PubMsg, SubscriptionRequest } from "../../../src/protocol/messages/client_messages.ts";
 import type { Inbound } from "../../../src/ports/message_bus.ts";
 import { connectedTest as test, type Harness, stored } from "./harness.ts";
 import type { SimulatedNode } from "./simulated_node.ts";

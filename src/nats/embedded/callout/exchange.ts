@@ -1,17 +1,17 @@
 /** Sends authorization requests, and waits for their responses. */
 import { Buffer } from "node:buffer";
-import type { Jwt } from "../../../protocol/nats_jwt.ts";
-import { encodePublicKey } from "../../../protocol/nkeys.ts";
+import type { Jwt } from "../../../protocol/accounts/nats_jwt.ts";
+import { encodePublicKey } from "../../../protocol/accounts/nkeys.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
 import { ImportSubscription, setHeaders } from "../imports/mod.ts";
-import type { Message } from "../message.ts";
-import { readdressed } from "../readdressed.ts";
+import type { Message } from "../messages/message.ts";
+import { readdressed } from "../messages/readdressed.ts";
 import { loadVerifier, type LoginAttempt, type LoginPeer, type ServerKey } from "../security/mod.ts";
 import type { ServerComponent } from "../server_component.ts";
 import { CALLOUT_INBOX, CALLOUT_SUBJECT } from "../subjects/mod.ts";
-import { textMessage } from "../text_message.ts";
+import { textMessage } from "../messages/text_message.ts";
 import { type RequestFacts, requestJwt } from "./request.ts";
 import { type Expectation, userIn } from "./response.ts";
 

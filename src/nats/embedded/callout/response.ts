@@ -1,7 +1,7 @@
 /** Verifies an authorization response. Refusals have nats-server's texts, which events carry. */
-import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
-import { isPublicKey } from "../../../protocol/nkeys.ts";
-import { Fields } from "../../../protocol/unchecked_fields.ts";
+import { BadJwt, type Jwt, parseJwt } from "../../../protocol/accounts/nats_jwt.ts";
+import { isPublicKey } from "../../../protocol/accounts/nkeys.ts";
+import { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { Verifier } from "../security/mod.ts";
 
 export interface Expectation {

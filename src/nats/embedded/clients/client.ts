@@ -10,7 +10,7 @@ import { parseFault } from "../../wire/parse_fault.ts";
 import { Failure } from "../../wire/parser.ts";
 import { clientVerbs } from "../../wire/verbs.ts";
 import type { Account, ClientLimits, Delivery } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { slowDown } from "../output/mod.ts";
 import { type Admission, closeReasonOf, type Permissions, USER_EXPIRED } from "../security/mod.ts";
 import { CLIENT_BUFFERS, Session, type SessionHost } from "../sessions/mod.ts";

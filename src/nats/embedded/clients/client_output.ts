@@ -1,8 +1,8 @@
 /** Writes MSG and HMSG frames for a client, reusing a cached prefix and the publisher's bytes where possible. */
-import { copyBytes } from "../../../protocol/bytes.ts";
+import { copyBytes } from "../../../protocol/bytes/bytes.ts";
 import { writeNumber } from "../../wire/frames.ts";
-import type { Message } from "../message.ts";
-import { writeSizeAndPayload } from "../message_output.ts";
+import type { Message } from "../messages/message.ts";
+import { writeSizeAndPayload } from "../messages/message_output.ts";
 import type { Outbox } from "../output/mod.ts";
 import type { NatsSubscription } from "../subjects/mod.ts";
 

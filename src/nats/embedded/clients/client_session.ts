@@ -2,17 +2,17 @@
  * Executes a client's commands. Each takes full effect, including the queueing of messages to routes, before the next
  * is read. A client's `flush` relies on this when it waits for a PONG.
  */
-import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
-import { parseClientJson } from "../../../protocol/client_json.ts";
+import { type ByteText, byteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
+import { parseClientJson } from "../../../protocol/json/client_json.ts";
 import type { Connection } from "../../../ports/network.ts";
-import { isReservedDestination } from "../../../protocol/reserved_subjects.ts";
+import { isReservedDestination } from "../../../protocol/subjects/reserved_subjects.ts";
 import { latin1Bytes, NO_RESPONDERS, OK, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { Failure, type FrameParser, token } from "../../wire/parser.ts";
 import { Verb } from "../../wire/verbs.ts";
 import { type Interested, RecentSubject, type TracedPublish } from "../delivery/mod.ts";
 import { withoutRequestInfo } from "../imports/mod.ts";
-import { Message } from "../message.ts";
-import { mapped } from "../readdressed.ts";
+import { Message } from "../messages/message.ts";
+import { mapped } from "../messages/readdressed.ts";
 import type { Admission } from "../security/mod.ts";
 import {
   JETSTREAM_API,
@@ -23,7 +23,7 @@ import {
   validLiteral,
   validSubject,
 } from "../subjects/mod.ts";
-import { textMessage } from "../text_message.ts";
+import { textMessage } from "../messages/text_message.ts";
 import { mayBeTraced } from "../trace_loader.ts";
 import { Client, type ClientHost } from "./client.ts";
 import { noRespondersSize, writeNoResponders } from "./client_output.ts";

@@ -1,7 +1,7 @@
 /** Logs a client's protocol lines at trace level, without secrets. */
 import type { Log } from "../../../ports/log.ts";
 import type { FrameParser } from "../../wire/parser.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { CALLOUT_INBOX, type NatsSubscription } from "../subjects/mod.ts";
 import { textOf } from "../../wire/frames.ts";
 import { Verb } from "../../wire/verbs.ts";

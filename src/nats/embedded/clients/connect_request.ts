@@ -1,5 +1,5 @@
 /** Reads the JSON of CONNECT. */
-import { foldKey, parseGoJson } from "../../../protocol/go_json.ts";
+import { foldKey, parseGoJson } from "../../../protocol/json/go_json.ts";
 
 /** The options in a client's CONNECT. The initial values are the protocol's defaults. */
 export class ConnectRequest {

@@ -1,9 +1,9 @@
 /** Recovers the beginning of a message that exceeds the payload limit, so that its trace can report the refusal. */
-import { type ByteText, sliceBytes } from "../../../protocol/byte_text.ts";
+import { type ByteText, sliceBytes } from "../../../protocol/bytes/byte_text.ts";
 import { textOf } from "../../wire/frames.ts";
 import type { FrameParser } from "../../wire/parser.ts";
-import type { Message } from "../message.ts";
-import { textMessage } from "../text_message.ts";
+import type { Message } from "../messages/message.ts";
+import { textMessage } from "../messages/text_message.ts";
 
 const LF = 10;
 

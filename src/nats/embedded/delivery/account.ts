@@ -1,5 +1,5 @@
 /** An account: a separate subject space with its subscriptions. */
-import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
+import { type ByteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import type { AccountOptions, Limits } from "../embedded_nats_options.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Nanos } from "../../../protocol/units.ts";

@@ -1,6 +1,6 @@
 /** Delivers one message to plain subscriptions, to one member of each queue group, and to other servers. */
 import type { Match, MatchedGroup, NatsSubscription, RemoteInterest } from "../subjects/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import type { Random } from "../../../ports/random.ts";
 import { type Origin, passes, type ServerLink } from "./server_link.ts";
 

@@ -2,8 +2,8 @@
  * Keeps clients out of the Raft traffic of a cluster that stores the streams of several accounts. That traffic runs in
  * the streaming account, whose users must not read or forge the other accounts' data, whatever their permissions are.
  */
-import { sameBytes } from "../../../protocol/bytes.ts";
-import type { Message } from "../message.ts";
+import { sameBytes } from "../../../protocol/bytes/bytes.ts";
+import type { Message } from "../messages/message.ts";
 import type { Guard, Interested } from "./delivery.ts";
 import type { Origin } from "./server_link.ts";
 

@@ -1,5 +1,5 @@
 /** Caches the match for a publisher's last subject, because most publish to one subject many times in a row. */
-import { copyBytes, sameBytes } from "../../../protocol/bytes.ts";
+import { copyBytes, sameBytes } from "../../../protocol/bytes/bytes.ts";
 import type { Account } from "./account.ts";
 import type { Interested } from "./delivery.ts";
 

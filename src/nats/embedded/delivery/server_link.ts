@@ -1,6 +1,6 @@
 /** Connections to other servers, and the rules for forwarding between them. */
-import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
-import type { Message } from "../message.ts";
+import { type ByteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
+import type { Message } from "../messages/message.ts";
 import type { Place, RemoteInterest } from "../subjects/mod.ts";
 
 /** The role of the other server: a member of this server's cluster, its leaf node, or its hub. */

@@ -1,9 +1,9 @@
-import type { ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import { utf8 } from "../../wire/frames.ts";
 import assert from "node:assert/strict";
 import { RemoteInterest } from "../subjects/mod.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { Message } from "../message.ts";
+import { Message } from "../messages/message.ts";
 import { Account } from "./account.ts";
 import { Delivery } from "./delivery.ts";
 import type { Relation, ServerLink } from "./server_link.ts";

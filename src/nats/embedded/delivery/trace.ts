@@ -1,6 +1,6 @@
 /** What sessions and imports know of message tracing. The implementation is loaded with the first traced message. */
-import type { ByteText } from "../../../protocol/byte_text.ts";
-import type { Message } from "../message.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
+import type { Message } from "../messages/message.ts";
 import type { NatsSubscription } from "../subjects/mod.ts";
 import type { Account } from "./account.ts";
 import type { Interested } from "./delivery.ts";

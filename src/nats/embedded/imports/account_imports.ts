@@ -1,5 +1,5 @@
 /** Applies the accounts' imports, at the start and after each change. */
-import { type AccountImport, exportFor, type ImportingAccount } from "../../../protocol/imports_exports.ts";
+import { type AccountImport, exportFor, type ImportingAccount } from "../../../protocol/accounts/imports_exports.ts";
 import type { Account } from "../delivery/mod.ts";
 import { type Interest, RemoteInterest } from "../subjects/mod.ts";
 import { type ServiceHost, ServiceImport } from "./service_import.ts";

@@ -1,10 +1,10 @@
 /** Publishes the latency of a service in its account, if the export asks for that. */
-import type { LatencyReports as Rules } from "../../../protocol/imports_exports.ts";
+import type { LatencyReports as Rules } from "../../../protocol/accounts/imports_exports.ts";
 import { type Millis, nanosFromMillis } from "../../../protocol/units.ts";
 import { textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
-import { textMessage } from "../text_message.ts";
+import type { Message } from "../messages/message.ts";
+import { textMessage } from "../messages/text_message.ts";
 import type { ServiceHost } from "./service_import.ts";
 import { traceIn } from "./trace_headers.ts";
 

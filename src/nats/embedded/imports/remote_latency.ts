@@ -2,14 +2,14 @@
  * Latency tracking across servers. The server that the service is connected to reports who replied, and how long it
  * took.
  */
-import { type ByteText, byteText, NO_BYTES, splitBytes } from "../../../protocol/byte_text.ts";
-import { parseClientJson } from "../../../protocol/client_json.ts";
+import { type ByteText, byteText, NO_BYTES, splitBytes } from "../../../protocol/bytes/byte_text.ts";
+import { parseClientJson } from "../../../protocol/json/client_json.ts";
 import type { Cancel, Clock } from "../../../ports/clock.ts";
-import { Fields } from "../../../protocol/unchecked_fields.ts";
+import { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import { type Millis, nanosFromMillis } from "../../../protocol/units.ts";
 import { readable, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import type { NatsSubscription, Target } from "../subjects/mod.ts";
 import { ImportSubscription } from "./import_subscription.ts";
 

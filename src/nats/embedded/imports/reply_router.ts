@@ -1,13 +1,13 @@
 /** Routes replies from the account that exports a service back to the account that sent the request. */
-import type { ByteText } from "../../../protocol/byte_text.ts";
-import type { AccountExport } from "../../../protocol/imports_exports.ts";
-import { fastBatchTokens } from "../../../protocol/jetstream/batches.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
+import type { AccountExport } from "../../../protocol/accounts/imports_exports.ts";
+import { fastBatchTokens } from "../../../protocol/jetstream/publish/batches.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
-import { readdressed } from "../readdressed.ts";
+import type { Message } from "../messages/message.ts";
+import { readdressed } from "../messages/readdressed.ts";
 import type { NatsSubscription, Target } from "../subjects/mod.ts";
 import { LatencyReports, type Measured } from "./latency_reports.ts";
 import { ImportSubscription } from "./import_subscription.ts";

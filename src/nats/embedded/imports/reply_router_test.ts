@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
-import { readdressed } from "../readdressed.ts";
-import { textMessage } from "../text_message.ts";
+import { readdressed } from "../messages/readdressed.ts";
+import { textMessage } from "../messages/text_message.ts";
 import { ReplyRouter } from "./reply_router.ts";
 
 Deno.test("a long chain of reply subjects between two accounts is not followed", async () => {

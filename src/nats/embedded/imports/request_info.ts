@@ -1,8 +1,8 @@
 /** The header that describes the requester to a service in another account. Only a server may set it. */
-import { type ByteText, byteText, joinBytes, splitBytes } from "../../../protocol/byte_text.ts";
+import { type ByteText, byteText, joinBytes, splitBytes } from "../../../protocol/bytes/byte_text.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
-import type { Message } from "../message.ts";
-import { readdressed } from "../readdressed.ts";
+import type { Message } from "../messages/message.ts";
+import { readdressed } from "../messages/readdressed.ts";
 
 const NAME = "Nats-Request-Info";
 /** Client libraries differ in what ends a line, and in whether case and white space around a name count. */

@@ -2,7 +2,7 @@
  * Reply subjects whose interest follows the requester's. Another server sees only interest, so behind a permanent
  * wildcard a consumer there would go on delivering to a requester that has gone.
  */
-import type { ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import { latin1Bytes, utf8 } from "../../wire/frames.ts";
 import type { Account, PlaceWatcher } from "../delivery/mod.ts";
 import type { Target } from "../subjects/mod.ts";

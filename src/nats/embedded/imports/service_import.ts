@@ -1,13 +1,13 @@
 /** A service import: forwards requests to the exporting account, and replies back. */
-import { type ByteText, byteText, sliceBytes } from "../../../protocol/byte_text.ts";
-import { type AccountExport, type AccountImport, namesOf } from "../../../protocol/imports_exports.ts";
-import { overlap } from "../../../protocol/subjects.ts";
+import { type ByteText, byteText, sliceBytes } from "../../../protocol/bytes/byte_text.ts";
+import { type AccountExport, type AccountImport, namesOf } from "../../../protocol/accounts/imports_exports.ts";
+import { overlap } from "../../../protocol/subjects/subjects.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { latin1Bytes, textOf } from "../../wire/frames.ts";
 import type { Account, Delivery, Interested, Trace } from "../delivery/mod.ts";
-import { Message } from "../message.ts";
-import { readdressed } from "../readdressed.ts";
+import { Message } from "../messages/message.ts";
+import { readdressed } from "../messages/readdressed.ts";
 import { CALLOUT_SUBJECT, JETSTREAM_API, type NatsSubscription, type Target } from "../subjects/mod.ts";
 import { isPull, ReplyRouter } from "./reply_router.ts";
 import type { RemoteLatency } from "./remote_latency.ts";

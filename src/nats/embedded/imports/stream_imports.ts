@@ -1,16 +1,16 @@
 /** Stream imports: each matching interest gets a shadow subscription in the exporting account. */
-import type { ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import {
   type AccountExport,
   type AccountImport,
   type ImportNames,
   namesOf,
   wantedThere,
-} from "../../../protocol/imports_exports.ts";
+} from "../../../protocol/accounts/imports_exports.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { Account, Carrier, Crossing, InterestListener, ServerLink, Trace } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
-import { readdressed } from "../readdressed.ts";
+import type { Message } from "../messages/message.ts";
+import { readdressed } from "../messages/readdressed.ts";
 import {
   CALLOUT_INBOX,
   CALLOUT_SUBJECT,

@@ -6,7 +6,7 @@ import { quoted, utf8 } from "../../wire/frames.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import { Verb } from "../../wire/verbs.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { type Admission, closeReasonOf, type Permissions, USER_EXPIRED } from "../security/mod.ts";
 import { hasWhitespace } from "../subjects/mod.ts";
 import { agreesOnS2, compressesAt } from "./compression.ts";

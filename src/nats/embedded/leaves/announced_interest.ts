@@ -1,7 +1,7 @@
 /**
  * The interest that was sent to the peer of a leaf connection. Each change is sent once, because the peer counts them.
  */
-import { type ByteText, byteText, joinBytes, NO_BYTES } from "../../../protocol/byte_text.ts";
+import { type ByteText, byteText, joinBytes, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import { type Account, listenersAt, type Origin, type PlaceWatcher } from "../delivery/mod.ts";
 import type { Place } from "../subjects/mod.ts";
 import { latin1Bytes } from "../../wire/frames.ts";

@@ -1,5 +1,5 @@
 /** A leaf connection that this server has dialed. It authenticates, and learns its permissions. */
-import { NO_BYTES } from "../../../protocol/byte_text.ts";
+import { NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import type { Account } from "../delivery/mod.ts";

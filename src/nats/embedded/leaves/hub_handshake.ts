@@ -3,7 +3,7 @@ import type { Cancel } from "../../../ports/clock.ts";
 import { exchangeHttpHeads } from "../../../ports/http_request.ts";
 import { dialInsistently } from "../../../ports/insistent_dial.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
-import { base64Of } from "../../../protocol/bytes.ts";
+import { base64Of } from "../../../protocol/bytes/bytes.ts";
 import { statusOf } from "../../../protocol/http_head.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { LeafProxyOptions, LeafRemoteOptions } from "../embedded_nats_options.ts";

@@ -1,5 +1,5 @@
 /** A connection between a hub and a leaf node, on either side: the exchange of interest and messages. */
-import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
+import { type ByteText, byteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { LeafDrop } from "../../../ports/leaf_links.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -10,15 +10,15 @@ import { leafVerbs, Verb } from "../../wire/verbs.ts";
 import type { Account, Relation, ServerLink } from "../delivery/mod.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
 import { withRequesterOf } from "../imports/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
-import { mapped } from "../readdressed.ts";
+import { mapped } from "../messages/readdressed.ts";
 import type { Admission } from "../security/mod.ts";
 import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
 import { type Interest, NO_MEMORY_TO_SUBSCRIBE, USER_INFO, validSubject } from "../subjects/mod.ts";
-import { textMessage } from "../text_message.ts";
-import { hasTraceHeaders, untraced } from "../trace_headers.ts";
+import { textMessage } from "../messages/text_message.ts";
+import { hasTraceHeaders, untraced } from "../messages/trace_headers.ts";
 import type { Tracer } from "../trace_loader.ts";
 import { compressesAt } from "./compression.ts";
 import type { LeafHost } from "./leaf_host.ts";

@@ -4,7 +4,7 @@
  */
 import type { PermissionRules, SubjectRules } from "../embedded_nats_options.ts";
 import { type JsonFields, readFields, text, texts } from "../peers/mod.ts";
-import { TRACING_PROTOCOL } from "../trace_headers.ts";
+import { TRACING_PROTOCOL } from "../messages/trace_headers.ts";
 
 /** A hub's INFO. */
 export interface HubInfo {

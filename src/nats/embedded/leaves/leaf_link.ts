@@ -1,6 +1,6 @@
 /** The byte stream under a leaf connection: compresses it once that is negotiated, and counts what arrives. */
 import { type Address, type Connection, NetworkFailed, type TlsInfo } from "../../../ports/network.ts";
-import { joined } from "../../../protocol/bytes.ts";
+import { joined } from "../../../protocol/bytes/bytes.ts";
 import {
   CHUNK_HEADER_SIZE,
   chunkSize,
@@ -8,7 +8,7 @@ import {
   decodeChunk,
   encodeChunks,
   STREAM_IDENTIFIER,
-} from "../../../protocol/s2_stream.ts";
+} from "../../../protocol/bytes/s2_stream.ts";
 
 const READ_SIZE = 128 * 1024;
 

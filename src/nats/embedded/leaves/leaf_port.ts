@@ -11,7 +11,7 @@ import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
 import { demandsCertificates, type LeafCompression, type LeafPortOptions } from "../embedded_nats_options.ts";
 import { ownUrls } from "../addresses.ts";
-import { acceptHandshake } from "../tls_handshake.ts";
+import { acceptHandshake } from "../listeners/tls_handshake.ts";
 import { newNonce } from "../identity.ts";
 import type { Admission, Authenticator } from "../security/mod.ts";
 import { AcceptedLeaf, type LeafAcceptor } from "./accepted_leaf.ts";
@@ -20,7 +20,7 @@ import type { LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { hubInfoLine, type LeafConnect, type OwnLeafInfo, type Welcome } from "./leaf_info.ts";
 import { LeafLink } from "./leaf_link.ts";
-import { acceptConnections } from "../accepted_connections.ts";
+import { acceptConnections } from "../listeners/accepted_connections.ts";
 import { LeafPortFailed } from "./leaf_table.ts";
 
 const AUTH_TIMEOUT: Millis = 2_000;

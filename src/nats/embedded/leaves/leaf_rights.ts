@@ -2,9 +2,9 @@
  * The deny lists of a leaf connection, applied to the subjects that its `SubjectFilter`s do not see: the
  * stored subject of a consumer's delivery, and the result of a mapping.
  */
-import { isReservedDestination } from "../../../protocol/reserved_subjects.ts";
+import { isReservedDestination } from "../../../protocol/subjects/reserved_subjects.ts";
 import type { PermissionRules, SubjectRules } from "../embedded_nats_options.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { DenyList } from "../security/mod.ts";
 import { OWN_JETSTREAM } from "./subject_filter.ts";
 

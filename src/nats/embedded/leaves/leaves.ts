@@ -1,6 +1,6 @@
 /** All leaf connections of this server, accepted and dialed. */
 import { utf8 } from "../../wire/frames.ts";
-import type { ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { LeafConnectionState, LeafDrop, LeafDrops, LeafRemoteState } from "../../../ports/leaf_links.ts";
 import type { Address, Connection, Listener } from "../../../ports/network.ts";

@@ -1,11 +1,11 @@
 /** The subjects that may cross a leaf connection in one direction. */
 import { readable } from "../../wire/frames.ts";
-import type { ByteText } from "../../../protocol/byte_text.ts";
-import { hasWildcard, matches, overlap } from "../../../protocol/subjects.ts";
-import { sameBytes } from "../../../protocol/bytes.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
+import { hasWildcard, matches, overlap } from "../../../protocol/subjects/subjects.ts";
+import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import { MQTT_FEED, MQTT_PUBLISH_PREFIX } from "../../../protocol/mqtt_names.ts";
 import type { SubjectRules } from "../embedded_nats_options.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import type { ClusterView } from "../cluster_view.ts";
 import { DenyList } from "../security/mod.ts";
 import { ACKS, acksInDomain, JETSTREAM_API, splitEntry, wireEntries } from "../subjects/mod.ts";

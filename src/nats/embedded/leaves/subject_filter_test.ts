@@ -1,6 +1,6 @@
 import { utf8 } from "../../wire/frames.ts";
 import assert from "node:assert/strict";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { ownSubjects, SubjectFilter } from "./subject_filter.ts";
 
 function messageOn(subject: string): Message {

@@ -1,6 +1,6 @@
 /** Turns the rules of a Mosquitto access file into the permissions of one client. */
 import { natsPatternsOf, parseFilter } from "../../../protocol/mqtt/mod.ts";
-import type { AccessFile, SubjectAccess, TopicRule } from "../../../protocol/topic_rules.ts";
+import type { AccessFile, SubjectAccess, TopicRule } from "../../../protocol/subjects/topic_rules.ts";
 
 const PLACEHOLDER = /%[uc]/g;
 

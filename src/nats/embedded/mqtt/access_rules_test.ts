@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
-import { byteTextOf } from "../../../protocol/byte_text.ts";
+import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import { subjectOfTopic } from "../../../protocol/mqtt/mod.ts";
-import type { TopicRule } from "../../../protocol/topic_rules.ts";
+import type { TopicRule } from "../../../protocol/subjects/topic_rules.ts";
 import { Permissions } from "../security/mod.ts";
 import { AccessRules } from "./access_rules.ts";
 

@@ -3,7 +3,7 @@
  * client sees none of that: it gets each queued message once per connection.
  */
 import type { Cancel } from "../../../ports/clock.ts";
-import { byteTextOf } from "../../../protocol/byte_text.ts";
+import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import {
   type AckPacket,
   type Delivery,

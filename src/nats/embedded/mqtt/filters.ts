@@ -1,5 +1,5 @@
 /** SUBSCRIBE and UNSUBSCRIBE of one connection. The client's list of subscriptions serves monitoring only. */
-import { byteTextOf } from "../../../protocol/byte_text.ts";
+import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import {
   encodeSuback,
   encodeUnsuback,

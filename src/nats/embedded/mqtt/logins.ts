@@ -2,8 +2,8 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { SessionRights } from "../../../ports/mqtt_rights.ts";
 import type { Connection } from "../../../ports/network.ts";
-import { byteTextOf } from "../../../protocol/byte_text.ts";
-import { Fields } from "../../../protocol/unchecked_fields.ts";
+import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
+import { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { Account } from "../delivery/mod.ts";
 import type {
   AuthorizationOptions,

@@ -1,5 +1,5 @@
 /** Caches the forms of recent subjects, because each message needs several of them. */
-import { type ByteText, byteTextIn } from "../../../protocol/byte_text.ts";
+import { type ByteText, byteTextIn } from "../../../protocol/bytes/byte_text.ts";
 import { isText, subjectOfTopic, textOf, topicOfSubject } from "../../../protocol/mqtt/mod.ts";
 
 const CACHED_MAX = 4_096;

@@ -3,11 +3,11 @@
  * address is a subject below its server's id.
  */
 import { AtTurnEnd, type Clock } from "../../../ports/clock.ts";
-import { byteTextOf } from "../../../protocol/byte_text.ts";
+import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import { Link, type LinkItem, NOTHING } from "../../../protocol/mqtt/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Account, Delivery } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { NatsSubscription, type Target } from "../subjects/mod.ts";
 import { publishRaw, type Sender } from "./raw_messages.ts";
 

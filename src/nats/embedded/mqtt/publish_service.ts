@@ -1,11 +1,11 @@
 /** Receives an account's requests to publish with QoS 1: those of NATS clients, and the deliveries of push consumers. */
 import type { Clock } from "../../../ports/clock.ts";
 import type { NatsPublishHandler, NatsPublishResult } from "../../../ports/mqtt.ts";
-import { bytesOf, byteTextOf } from "../../../protocol/byte_text.ts";
+import { bytesOf, byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import { MQTT_FEED, MQTT_PUBLISH_PREFIX } from "../../../protocol/mqtt_names.ts";
 import { isReservedSubject, type MqttMessage, NOTHING, requestedMessage } from "../../../protocol/mqtt/mod.ts";
 import type { Account, Delivery } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { ACKS, NatsSubscription, type Target } from "../subjects/mod.ts";
 import type { Names } from "./names.ts";
 import { hasStatus, publishRaw, type Sender } from "./raw_messages.ts";

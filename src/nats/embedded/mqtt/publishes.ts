@@ -1,5 +1,5 @@
 /** The publishes of one connection: topic aliases, permissions, the receive maximum, and the acks. */
-import { sameBytes } from "../../../protocol/bytes.ts";
+import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import { encodeAck, isFailure, PacketType, type PublishPacket, Reason } from "../../../protocol/mqtt/mod.ts";
 import { type Established, RECEIVE_MAXIMUM, TOPIC_ALIAS_MAXIMUM } from "./established.ts";
 import type { Name } from "./names.ts";

@@ -1,8 +1,8 @@
 /** Publishes in an account without a connection, and therefore without mappings and permissions. */
-import { joined } from "../../../protocol/bytes.ts";
+import { joined } from "../../../protocol/bytes/bytes.ts";
 import type { NatsParts } from "../../../protocol/mqtt/mod.ts";
 import type { Account, Delivery, Interested } from "../delivery/mod.ts";
-import { Message } from "../message.ts";
+import { Message } from "../messages/message.ts";
 
 /** In a header block, a status follows `NATS/1.0` after a space. */
 const STATUS_AT = 8;

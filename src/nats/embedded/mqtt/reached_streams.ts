@@ -1,11 +1,11 @@
 /** Finds the streams of this server that a message reaches, in its account and through imports. */
 import type { ReachedStream, StreamWatch } from "../../../ports/mqtt.ts";
-import { bytesOf, byteTextIn } from "../../../protocol/byte_text.ts";
-import { BusSubscription } from "../bus_subscription.ts";
+import { bytesOf, byteTextIn } from "../../../protocol/bytes/byte_text.ts";
+import { BusSubscription } from "../bus/bus_subscription.ts";
 import type { Account, Guard, Interested } from "../delivery/mod.ts";
 import { ServiceImport, StreamImporter } from "../imports/mod.ts";
-import { InProcessBus } from "../in_process_bus.ts";
-import type { Message } from "../message.ts";
+import { InProcessBus } from "../bus/in_process_bus.ts";
+import type { Message } from "../messages/message.ts";
 import type { NatsSubscription } from "../subjects/mod.ts";
 
 /** Returns the streams that a message in the account may reach, also through imports. Nothing is delivered. */

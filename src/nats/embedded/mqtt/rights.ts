@@ -1,5 +1,5 @@
 /** What a client may publish, subscribe to and receive: the permissions and limits of its user, in terms of topics. */
-import { bytesOf, type ByteText, byteTextOf } from "../../../protocol/byte_text.ts";
+import { bytesOf, type ByteText, byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import {
   type Content,
   type Delivery,

@@ -5,11 +5,11 @@
  */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { AccountTap, ReachedStream, StreamWatch } from "../../../ports/mqtt.ts";
-import { bytesOf, byteTextOf } from "../../../protocol/byte_text.ts";
-import { base64Of } from "../../../protocol/bytes.ts";
+import { bytesOf, byteTextOf } from "../../../protocol/bytes/byte_text.ts";
+import { base64Of } from "../../../protocol/bytes/bytes.ts";
 import { fromNats, isReservedSubject, type MqttMessage, type NatsParts, textOf } from "../../../protocol/mqtt/mod.ts";
 import type { Account, Delivery, Interested } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { NatsSubscription, type Target } from "../subjects/mod.ts";
 import type { Names } from "./names.ts";
 import { hasStatus, publishRaw, type Sender } from "./raw_messages.ts";

@@ -1,11 +1,11 @@
 /** The claims of an account's JWT. */
-import { exportWithHashes, importWithHashes, mappingWithHashes } from "../../../protocol/account_hashes.ts";
+import { exportWithHashes, importWithHashes, mappingWithHashes } from "../../../protocol/accounts/account_hashes.ts";
 import { assert } from "../../../protocol/assert.ts";
-import { type Claims, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
-import { Fields, isObject } from "../../../protocol/unchecked_fields.ts";
-import type { AccountExport, AccountImport, LatencyReports } from "../../../protocol/imports_exports.ts";
-import { mappingFault, type SubjectMapping } from "../../../protocol/subject_mappings.ts";
-import { covers, hasWildcard } from "../../../protocol/subjects.ts";
+import { type Claims, type Jwt, parseJwt } from "../../../protocol/accounts/nats_jwt.ts";
+import { Fields, isObject } from "../../../protocol/json/unchecked_fields.ts";
+import type { AccountExport, AccountImport, LatencyReports } from "../../../protocol/accounts/imports_exports.ts";
+import { mappingFault, type SubjectMapping } from "../../../protocol/subjects/subject_mappings.ts";
+import { covers, hasWildcard } from "../../../protocol/subjects/subjects.ts";
 import { ALL_TIERS, type TierLimits } from "../../../protocol/jetstream/account_limits.ts";
 import type { AccountOptions, PermissionRules } from "../embedded_nats_options.ts";
 import { ACCOUNT_CLAIMS } from "./claim_types.ts";

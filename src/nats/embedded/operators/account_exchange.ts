@@ -1,8 +1,8 @@
 /** Account JWTs that servers store on disk: pushes by operators, synchronization, and lookups. */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
-import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
-import { Fields } from "../../../protocol/unchecked_fields.ts";
+import { BadJwt, type Jwt, parseJwt } from "../../../protocol/accounts/nats_jwt.ts";
+import { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { AccountStore } from "../embedded_nats_options.ts";
 import { isNoNewer } from "./account_claims.ts";
 import type { ClaimedAccounts } from "./claimed_accounts.ts";

@@ -1,7 +1,7 @@
 /** What auth callout has in common in a configuration file and in operator mode. */
 import type { Clock } from "../../../ports/clock.ts";
-import type { Claims, Jwt } from "../../../protocol/nats_jwt.ts";
-import { Fields } from "../../../protocol/unchecked_fields.ts";
+import type { Claims, Jwt } from "../../../protocol/accounts/nats_jwt.ts";
+import { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
 import type { Callout, CalloutExchange, CalloutHost } from "../callout/mod.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";

@@ -2,8 +2,8 @@
  * The JSON types of user and account claims. `Fields` reads a value of the wrong type as absent, which would silently
  * lift a restriction, so a JWT is checked against these types before any claim is read.
  */
-import { isPublicKey, type NkeyKind } from "../../../protocol/nkeys.ts";
-import { isObject } from "../../../protocol/unchecked_fields.ts";
+import { isPublicKey, type NkeyKind } from "../../../protocol/accounts/nkeys.ts";
+import { isObject } from "../../../protocol/json/unchecked_fields.ts";
 import { hasWhitespace, validLiteral } from "../subjects/mod.ts";
 import { isAddressRange } from "./address_ranges.ts";
 import { isTimeOfDay, isTimeZone } from "./times_of_day.ts";

@@ -1,11 +1,11 @@
 /** The accounts in operator mode. Each is fetched on first use and kept in line with its JWT. */
 import { type Cancel, type Clock, sleep } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
-import { type AccountImport, exportFor, importFault } from "../../../protocol/imports_exports.ts";
-import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
+import { type AccountImport, exportFor, importFault } from "../../../protocol/accounts/imports_exports.ts";
+import { BadJwt, type Jwt, parseJwt } from "../../../protocol/accounts/nats_jwt.ts";
 import type { AccountOptions, OperatorOptions } from "../embedded_nats_options.ts";
 import { loadVerifier, type Verifier } from "../security/mod.ts";
-import { SYSTEM_EXPORTS } from "../system_imports.ts";
+import { SYSTEM_EXPORTS } from "../accounts/system_imports.ts";
 import {
   type AccountClaims,
   accountClaimsOf,

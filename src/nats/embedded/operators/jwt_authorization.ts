@@ -1,9 +1,9 @@
 /** Authenticates users by a JWT that their account has signed. A claim that cannot be enforced refuses the login. */
 import type { Clock } from "../../../ports/clock.ts";
-import { BadJwt, isUserJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
-import { isPublicKey } from "../../../protocol/nkeys.ts";
+import { BadJwt, isUserJwt, type Jwt, parseJwt } from "../../../protocol/accounts/nats_jwt.ts";
+import { isPublicKey } from "../../../protocol/accounts/nkeys.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
-import { Fields } from "../../../protocol/unchecked_fields.ts";
+import { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
 import type { Admission, Authenticator, ConnectionType, LoginAttempt, StoredLogin } from "../security/mod.ts";

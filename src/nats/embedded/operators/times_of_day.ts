@@ -1,5 +1,5 @@
 /** The times of day at which a user may be connected. */
-import { Fields } from "../../../protocol/unchecked_fields.ts";
+import { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 
 const DAY = 86_400;

@@ -1,5 +1,5 @@
 /** The permissions in a JWT, and the templates that a scoped signing key's permissions may contain. */
-import type { Fields } from "../../../protocol/unchecked_fields.ts";
+import type { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { PermissionRules, SubjectRules } from "../embedded_nats_options.ts";
 import { hasWhitespace, validLiteral } from "../subjects/mod.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Fields } from "../../../protocol/unchecked_fields.ts";
+import { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import { isAddressWithin } from "./address_ranges.ts";
 import { secondsLeft } from "./times_of_day.ts";
 import { rulesOf } from "./user_rules.ts";

@@ -1,6 +1,6 @@
 /** Backpressure: slows publishers down while a consumer of their messages, a client or a server, lags. */
 import type { Clock } from "../../../ports/clock.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Outbox } from "./outbox.ts";
 

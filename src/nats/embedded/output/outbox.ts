@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Connection } from "../../../ports/network.ts";
-import { copyBytes } from "../../../protocol/bytes.ts";
+import { copyBytes } from "../../../protocol/bytes/bytes.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { LARGE_SLAB, type Slabs } from "./slabs.ts";
 

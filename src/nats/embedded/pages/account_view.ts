@@ -1,8 +1,8 @@
 /** An account's exports, imports, mappings and JWT, in the form of nats-server's `/accountz`. */
-import { type AccountExport, type AccountImport, exportFor } from "../../../protocol/imports_exports.ts";
-import { claimsIn, parseJwt } from "../../../protocol/nats_jwt.ts";
-import { Fields } from "../../../protocol/unchecked_fields.ts";
-import type { SubjectMapping } from "../../../protocol/subject_mappings.ts";
+import { type AccountExport, type AccountImport, exportFor } from "../../../protocol/accounts/imports_exports.ts";
+import { claimsIn, parseJwt } from "../../../protocol/accounts/nats_jwt.ts";
+import { Fields } from "../../../protocol/json/unchecked_fields.ts";
+import type { SubjectMapping } from "../../../protocol/subjects/subject_mappings.ts";
 import type { AccountOptions } from "../embedded_nats_options.ts";
 import { timeText } from "./page_texts.ts";
 

@@ -1,6 +1,6 @@
 /** `/accountz` and `/accstatz`: the accounts, one of them in detail, and their traffic. */
 import type { Account } from "../delivery/mod.ts";
-import { systemImports } from "../system_imports.ts";
+import { systemImports } from "../accounts/system_imports.ts";
 import { exportView, importView, mappingsView, tokenView } from "./account_view.ts";
 import { BadParameter, booleanParameter, timeText } from "./page_texts.ts";
 import type { ShownServer } from "./shown_server.ts";

@@ -1,5 +1,5 @@
 /** The recently closed connections, for monitoring. The oldest are evicted first. */
-import type { ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import type { ConnectionView, SubscriptionFacts } from "./connection_view.ts";
 
 /** Connections are evicted early if their texts are longer than this on average, as with many subscriptions. */

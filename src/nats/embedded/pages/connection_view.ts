@@ -1,7 +1,7 @@
 /** A connection as plain values for monitoring. */
-import type { ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import type { Client } from "../clients/mod.ts";
-import type { InProcessBus } from "../in_process_bus.ts";
+import type { InProcessBus } from "../bus/in_process_bus.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
 import type { NatsSubscription } from "../subjects/mod.ts";
 

@@ -1,7 +1,7 @@
 /** `/connz`: the open or closed connections, in the requested order and detail. */
-import { LazyList, uptimeText } from "../../../protocol/json_page.ts";
+import { LazyList, uptimeText } from "../../../protocol/json/json_page.ts";
 import { StepBudget, type Steps } from "../../../protocol/steps.ts";
-import { overlap } from "../../../protocol/subjects.ts";
+import { overlap } from "../../../protocol/subjects/subjects.ts";
 import {
   BadParameter,
   booleanParameter,

@@ -1,5 +1,5 @@
 /** `/leafz`: the connections with hubs and leaf nodes. */
-import { LazyList } from "../../../protocol/json_page.ts";
+import { LazyList } from "../../../protocol/json/json_page.ts";
 import type { LeafView } from "../leaves/mod.ts";
 import { booleanParameter, readable, spanText, timeText } from "./page_texts.ts";
 import type { ShownServer } from "./shown_server.ts";

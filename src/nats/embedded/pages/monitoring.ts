@@ -1,6 +1,6 @@
 /** The monitoring pages of the NATS server, as functions of its state. */
 import { accountz, accstatz } from "./accountz.ts";
-import { jsonPage, jsonPieces, type Page } from "../../../protocol/json_page.ts";
+import { jsonPage, jsonPieces, type Page } from "../../../protocol/json/json_page.ts";
 import { runAtOnce, type Steps } from "../../../protocol/steps.ts";
 import { BadParameter, badRequest, booleanParameter, pageParameters, timeText } from "./page_texts.ts";
 import { connz } from "./connz.ts";

@@ -1,6 +1,6 @@
 /** Parses the parameters of the NATS pages, and formats their values. */
-import type { ByteText } from "../../../protocol/byte_text.ts";
-import type { Page } from "../../../protocol/json_page.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
+import type { Page } from "../../../protocol/json/json_page.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
 
 /** An invalid parameter. The message is the body of a response with status 400. */

@@ -1,6 +1,6 @@
-import { byteTextOf } from "../../../protocol/byte_text.ts";
+import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import assert from "node:assert/strict";
-import { jsonPage } from "../../../protocol/json_page.ts";
+import { jsonPage } from "../../../protocol/json/json_page.ts";
 import { booleanParameter, pageParameters, readable, spanText, timeText } from "./page_texts.ts";
 
 Deno.test("durations and times are formatted as in Go", () => {

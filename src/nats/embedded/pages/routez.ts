@@ -1,5 +1,5 @@
 /** `/routez`: the connections to other servers. */
-import { LazyList, uptimeText } from "../../../protocol/json_page.ts";
+import { LazyList, uptimeText } from "../../../protocol/json/json_page.ts";
 import { readable, spanText, subsParameter, timeText } from "./page_texts.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import type { ShownServer } from "./shown_server.ts";

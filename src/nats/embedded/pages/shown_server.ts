@@ -6,7 +6,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { ClosedClients } from "./closed_clients.ts";
 import type { ClusterView } from "../cluster_view.ts";
 import type { EmbeddedNatsOptions, Limits } from "../embedded_nats_options.ts";
-import type { InProcessBus } from "../in_process_bus.ts";
+import type { InProcessBus } from "../bus/in_process_bus.ts";
 import type { LeafTable } from "../leaves/mod.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import type { RouteTable } from "../routes/mod.ts";

@@ -1,6 +1,6 @@
 /** `/subsz`: the subject trees and what is in them. */
 import { StepBudget, type Steps } from "../../../protocol/steps.ts";
-import { hasWildcard } from "../../../protocol/subjects.ts";
+import { hasWildcard } from "../../../protocol/subjects/subjects.ts";
 import type { Account } from "../delivery/mod.ts";
 import { BadParameter, booleanParameter, pageParameters, readable, timeText } from "./page_texts.ts";
 import { type Interest, NatsSubscription, validLiteral } from "../subjects/mod.ts";

@@ -3,7 +3,7 @@ import { clientInfo } from "../clients/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { demandsCertificates, type LeafRemoteOptions } from "../embedded_nats_options.ts";
 import type { ShownServer } from "./shown_server.ts";
-import { uptimeText } from "../../../protocol/json_page.ts";
+import { uptimeText } from "../../../protocol/json/json_page.ts";
 import { timeText } from "./page_texts.ts";
 
 const nanosOf = (time: Millis) => Math.round(time * 1e6);

@@ -1,7 +1,7 @@
 /** Reads the handshake lines of a connection between servers, one by one, before its session takes over. */
 import { Buffer } from "node:buffer";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
-import { latin1 } from "../../../protocol/bytes.ts";
+import { latin1 } from "../../../protocol/bytes/bytes.ts";
 
 const LINE_FEED = 10;
 const LONGEST = 1 << 20;

@@ -1,5 +1,5 @@
 /** Reads the JSON in a peer's INFO and CONNECT. A missing or mistyped field counts as empty. */
-import { parseClientJson } from "../../../protocol/client_json.ts";
+import { parseClientJson } from "../../../protocol/json/client_json.ts";
 
 const decoder = new TextDecoder();
 

@@ -1,7 +1,7 @@
 /** Writes a message to another server. */
-import { copyBytes } from "../../../protocol/bytes.ts";
-import type { Message } from "../message.ts";
-import { writeSizeAndPayload } from "../message_output.ts";
+import { copyBytes } from "../../../protocol/bytes/bytes.ts";
+import type { Message } from "../messages/message.ts";
+import { writeSizeAndPayload } from "../messages/message_output.ts";
 import type { Outbox } from "../output/mod.ts";
 
 const SPACE = 32;

@@ -1,5 +1,5 @@
 /** The interest that another server has announced. */
-import type { ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Account, ServerLink } from "../delivery/mod.ts";
 import { RemoteInterest } from "../subjects/mod.ts";

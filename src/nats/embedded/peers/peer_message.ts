@@ -1,7 +1,7 @@
 /** Reads messages that other servers send: `[account] subject [reply | + reply queues… | | queues…] [header-size] size`. */
 import { textOf } from "../../wire/frames.ts";
 import type { FrameParser } from "../../wire/parser.ts";
-import { Message } from "../message.ts";
+import { Message } from "../messages/message.ts";
 
 const PLUS = 43;
 const BAR = 124;

@@ -3,7 +3,7 @@
  * this project a name therefore stays in Latin-1 if it has such a form that cannot be taken for UTF-8.
  */
 import { isUtf8 } from "node:buffer";
-import { bytesOf, type ByteText } from "../../../protocol/byte_text.ts";
+import { bytesOf, type ByteText } from "../../../protocol/bytes/byte_text.ts";
 import { readable, utf8 } from "../../wire/frames.ts";
 
 const ASCII = /^[ -~]*$/;

@@ -1,18 +1,18 @@
 /** A route to another server: its identity, its interest, and the delivery of messages to it. */
 import { accountOnRoute } from "./account_names.ts";
-import { type ByteText, byteText, NO_BYTES } from "../../../protocol/byte_text.ts";
+import { type ByteText, byteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import { routeVerbs } from "../../wire/verbs.ts";
 import type { Account, OwnInterest, ServerLink } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, writePeerMessage } from "../peers/mod.ts";
 import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
 import type { Interest } from "../subjects/mod.ts";
-import { untraced } from "../trace_headers.ts";
+import { untraced } from "../messages/trace_headers.ts";
 import type { RouteHost } from "./route_host.ts";
 import { type PeerConnect, type PeerInfo, receivedLine, UNKNOWN_ROUTE } from "./route_info.ts";
 import { announceAll, interestLine } from "./route_interest.ts";

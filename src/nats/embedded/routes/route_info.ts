@@ -3,7 +3,7 @@
  * `route_pool_size` and `compression`, so this server's INFO must never have them.
  */
 import { type JsonFields, readFields, text, texts } from "../peers/mod.ts";
-import { TRACING_PROTOCOL } from "../trace_headers.ts";
+import { TRACING_PROTOCOL } from "../messages/trace_headers.ts";
 
 /** A server's INFO on a route, about itself or as gossip about another. */
 export interface PeerInfo {

@@ -1,6 +1,6 @@
 /** The interest that this server announces on a route. */
 import { accountOnRoute } from "./account_names.ts";
-import { type ByteText, byteText, joinBytes, NO_BYTES } from "../../../protocol/byte_text.ts";
+import { type ByteText, byteText, joinBytes, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import { type Account, leafClustersAt, type OwnInterest } from "../delivery/mod.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { RoutePermissions } from "./route_permissions.ts";

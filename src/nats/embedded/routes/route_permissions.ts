@@ -1,8 +1,8 @@
 /** Route permissions: which interest a server announces and accepts, and which messages cross. */
-import type { ByteText } from "../../../protocol/byte_text.ts";
-import { matches } from "../../../protocol/subjects.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
+import { matches } from "../../../protocol/subjects/subjects.ts";
 import type { ClusterOptions } from "../embedded_nats_options.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { DenyList } from "../security/mod.ts";
 import { covers, wireEntries } from "../subjects/mod.ts";
 

@@ -5,7 +5,7 @@
 import type { Cancel } from "../../../ports/clock.ts";
 import { dialInsistently } from "../../../ports/insistent_dial.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
-import { latin1 } from "../../../protocol/bytes.ts";
+import { latin1 } from "../../../protocol/bytes/bytes.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { FirstLines } from "../peers/mod.ts";
 import type { Route } from "./route.ts";

@@ -1,17 +1,17 @@
 /** Handles the lines that arrive on a route. */
 import { accountFromRoute } from "./account_names.ts";
-import { NO_BYTES } from "../../../protocol/byte_text.ts";
+import { NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import { type Account, MEMBER } from "../delivery/mod.ts";
 import { PeerMessage } from "../peers/mod.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
 import { Failure, type FrameParser, token } from "../../wire/parser.ts";
-import { sameBytes } from "../../../protocol/bytes.ts";
+import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import { isLater } from "../../../protocol/units.ts";
 import { OK, PONG, quoted, textOf, utf8 } from "../../wire/frames.ts";
 import { readPeerConnect, readPeerInfo } from "./route_info.ts";
 import { Route } from "./route.ts";
 import { validSubject } from "../subjects/mod.ts";
-import { hasTraceHeaders } from "../trace_headers.ts";
+import { hasTraceHeaders } from "../messages/trace_headers.ts";
 import type { Tracer } from "../trace_loader.ts";
 import { Verb } from "../../wire/verbs.ts";
 

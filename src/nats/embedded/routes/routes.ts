@@ -36,7 +36,7 @@ import { securedRoute } from "./route_tls.ts";
 import type { Route, RouteMesh } from "./route.ts";
 import { RouteSession } from "./route_session.ts";
 import { newNonce } from "../identity.ts";
-import { acceptConnections } from "../accepted_connections.ts";
+import { acceptConnections } from "../listeners/accepted_connections.ts";
 
 const DEFAULT_AUTH_TIMEOUT: Millis = 2_000;
 /** Two connections that register within this time may be simultaneous dials. It is below the delay of a redial. */

@@ -1,5 +1,5 @@
 /** The bytes that were sent to a peer and are not confirmed yet. Positions count from the start of the stream. */
-import { copyBytes } from "../../../protocol/bytes.ts";
+import { copyBytes } from "../../../protocol/bytes/bytes.ts";
 import type { Slabs } from "../output/mod.ts";
 
 /** This exceeds the socket buffers of one connection. */

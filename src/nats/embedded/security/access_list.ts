@@ -1,7 +1,7 @@
 /** An ordered list of rules, of which the first that matches a subject decides. A subject without one is denied. */
-import { type ByteText, byteTextOf } from "../../../protocol/byte_text.ts";
-import { covers } from "../../../protocol/subjects.ts";
-import type { SubjectAccess } from "../../../protocol/topic_rules.ts";
+import { type ByteText, byteTextOf } from "../../../protocol/bytes/byte_text.ts";
+import { covers } from "../../../protocol/subjects/subjects.ts";
+import type { SubjectAccess } from "../../../protocol/subjects/topic_rules.ts";
 
 export class AccessList {
   readonly #rules: readonly { readonly access: SubjectAccess["access"]; readonly pattern: ByteText }[];

@@ -2,8 +2,8 @@
 import type { Account } from "../delivery/mod.ts";
 import type { PeerCertificate, TlsInfo } from "../../../ports/network.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
-import type { Claims } from "../../../protocol/nats_jwt.ts";
-import type { Fields } from "../../../protocol/unchecked_fields.ts";
+import type { Claims } from "../../../protocol/accounts/nats_jwt.ts";
+import type { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
 import type { Permissions } from "./permissions.ts";
 

@@ -1,5 +1,5 @@
 /** Authenticates the users in the configuration, and determines their account and rights. */
-import { byteTextOf } from "../../../protocol/byte_text.ts";
+import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import type { Account } from "../delivery/mod.ts";
 import {
   type Admission,
@@ -14,13 +14,13 @@ import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { PasswordHasher } from "../../../ports/password_hasher.ts";
 import type { PeerCertificate } from "../../../ports/network.ts";
-import { isHash } from "../../../protocol/password_hashes.ts";
+import { isHash } from "../../../protocol/accounts/password_hashes.ts";
 import { samePassword } from "./passwords.ts";
 import { tlsFault } from "./tls_rules.ts";
 import { Permissions } from "./permissions.ts";
 import { bestName, commonNameOf } from "./distinguished_names.ts";
 import { signed } from "./nkeys.ts";
-import { overlap } from "../../../protocol/subjects.ts";
+import { overlap } from "../../../protocol/subjects/subjects.ts";
 import { covers } from "../subjects/mod.ts";
 
 const NO_USERS = 'this port has no users, and "mqtt" forbids anonymous logins: add "users" to "authorization"';

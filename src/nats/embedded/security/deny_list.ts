@@ -1,7 +1,7 @@
 /** A deny list, and the only code that applies one. */
-import type { ByteText, PlainText } from "../../../protocol/byte_text.ts";
-import { matches } from "../../../protocol/subjects.ts";
-import type { Message } from "../message.ts";
+import type { ByteText, PlainText } from "../../../protocol/bytes/byte_text.ts";
+import { matches } from "../../../protocol/subjects/subjects.ts";
+import type { Message } from "../messages/message.ts";
 import { covers, splitEntry, wireEntries } from "../subjects/mod.ts";
 
 export class DenyList {

@@ -18,7 +18,7 @@ export { Authorization, hasNoCredentials, withoutReserved } from "./authorizatio
 export { cookieCredentials } from "./cookies.ts";
 export { DenyList } from "./deny_list.ts";
 export { bestName } from "./distinguished_names.ts";
-export { isHash } from "../../../protocol/password_hashes.ts";
+export { isHash } from "../../../protocol/accounts/password_hashes.ts";
 export { samePassword } from "./passwords.ts";
 export { originFault } from "./origins.ts";
 export { tlsFault } from "./tls_rules.ts";

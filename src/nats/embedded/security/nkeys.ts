@@ -1,6 +1,6 @@
 /** Verifies Ed25519 signatures by nkeys. */
 import { Buffer } from "node:buffer";
-import { decodePublicKey, isPublicKey } from "../../../protocol/nkeys.ts";
+import { decodePublicKey, isPublicKey } from "../../../protocol/accounts/nkeys.ts";
 
 const encoder = new TextEncoder();
 

@@ -1,6 +1,6 @@
 /** Compares passwords and tokens with what is configured, plain or hashed. */
 import type { Awaitable } from "../../../protocol/units.ts";
-import { isHash } from "../../../protocol/password_hashes.ts";
+import { isHash } from "../../../protocol/accounts/password_hashes.ts";
 import type { PasswordHasher } from "../../../ports/password_hasher.ts";
 
 /** Whether `given` matches the configured secret. A hash is compared asynchronously, and never matches its own text. */

@@ -1,15 +1,15 @@
 /** What one user may publish and subscribe to. */
-import { type ByteText, NO_BYTES, sliceBytes } from "../../../protocol/byte_text.ts";
+import { type ByteText, NO_BYTES, sliceBytes } from "../../../protocol/bytes/byte_text.ts";
 import { MQTT_PUBLISH_PREFIX } from "../../../protocol/mqtt_names.ts";
-import { matches } from "../../../protocol/subjects.ts";
+import { matches } from "../../../protocol/subjects/subjects.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { covers, type NatsSubscription, splitEntry, wireEntries, withoutDomain } from "../subjects/mod.ts";
 import { AccessList } from "./access_list.ts";
 import { DenyList } from "./deny_list.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
-import { sameBytes } from "../../../protocol/bytes.ts";
+import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 
 /** The number of cached publish results. */
 const MAX_REMEMBERED = 128;

@@ -1,7 +1,7 @@
 /** The key with which a server signs auth callout requests. Services require it to be the server's id. */
 import { Buffer } from "node:buffer";
 import type { Random } from "../../../ports/random.ts";
-import { encodePublicKey } from "../../../protocol/nkeys.ts";
+import { encodePublicKey } from "../../../protocol/accounts/nkeys.ts";
 
 export interface ServerKey {
   readonly id: string;

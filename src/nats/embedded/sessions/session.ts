@@ -1,7 +1,7 @@
 /** The NATS protocol on a connection of any kind: its parser, pings, login timeout and errors. */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Connection } from "../../../ports/network.ts";
-import type { ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
 import { errorFrame, PING, readable } from "../../wire/frames.ts";
 import { parseFault } from "../../wire/parse_fault.ts";

@@ -1,5 +1,5 @@
 /** The entries of the subject tree: local and remote interest. */
-import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
+import { type ByteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import type { Place } from "./subject_tree.ts";
 
 /** Interest in the messages of a subject. */

@@ -6,7 +6,7 @@
 export { type Interest, RemoteInterest } from "./interest.ts";
 export { isSingleField, publishable } from "./publishable.ts";
 export { SubjectCache } from "./subject_cache.ts";
-export { covers } from "../../../protocol/subjects.ts";
+export { covers } from "../../../protocol/subjects/subjects.ts";
 export {
   ACKS,
   acksInDomain,

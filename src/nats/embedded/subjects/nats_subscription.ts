@@ -1,9 +1,9 @@
 /** A subscription of this server: a client's, or one of a bus inside the process. */
-import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
-import { hasWildcard } from "../../../protocol/subjects.ts";
+import { type ByteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
+import { hasWildcard } from "../../../protocol/subjects/subjects.ts";
 import { Interest } from "./interest.ts";
 import { latin1Bytes, messagePrefix } from "../../wire/frames.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 
 /** The recipient of a subscription's messages. */
 export interface Target {

@@ -6,8 +6,8 @@
  * last token, one entry covers all subjects that differ only there. Its key ends in a dot, which no subject does.
  * Ack subjects differ in several tokens after a prefix that decides their match. The latest such prefix is cached too.
  */
-import { NO_BYTES } from "../../../protocol/byte_text.ts";
-import { sameBytes } from "../../../protocol/bytes.ts";
+import { NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
+import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import type { Interest, RemoteInterest } from "./interest.ts";
 import { hashOf, textOf } from "../../wire/frames.ts";
 import type { Match, SubjectTree } from "./subject_tree.ts";

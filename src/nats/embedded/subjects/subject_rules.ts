@@ -1,5 +1,5 @@
 /** Permission entries and well-known subjects. */
-import { type ByteText, byteText, NO_BYTES, sliceBytes, splitBytes } from "../../../protocol/byte_text.ts";
+import { type ByteText, byteText, NO_BYTES, sliceBytes, splitBytes } from "../../../protocol/bytes/byte_text.ts";
 import { utf8 } from "../../wire/frames.ts";
 
 /** The subject on which a client asks for its user, account and permissions. */

@@ -1,5 +1,5 @@
 import { utf8 } from "../../wire/frames.ts";
-import { matches } from "../../../protocol/subjects.ts";
+import { matches } from "../../../protocol/subjects/subjects.ts";
 import assert from "node:assert/strict";
 import { covers, splitEntry } from "./mod.ts";
 import fc from "fast-check";

@@ -3,8 +3,8 @@
  * wildcards on its path, not on other subscriptions. A result is a flat copy, so it is unaffected by later changes; the
  * caller checks that each subscription is still active.
  */
-import type { ByteText } from "../../../protocol/byte_text.ts";
-import { tokenCount } from "../../../protocol/subjects.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
+import { tokenCount } from "../../../protocol/subjects/subjects.ts";
 import type { Interest, RemoteInterest } from "./interest.ts";
 
 /** The shared empty list. It is never written to. */

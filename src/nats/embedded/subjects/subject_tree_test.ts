@@ -1,5 +1,5 @@
 import { readable, utf8 } from "../../wire/frames.ts";
-import { hasWildcard, matches } from "../../../protocol/subjects.ts";
+import { hasWildcard, matches } from "../../../protocol/subjects/subjects.ts";
 import assert from "node:assert/strict";
 import process from "node:process";
 import fc from "fast-check";

@@ -2,7 +2,7 @@
  * The servers of a cluster exchange their connection counts, so that an account's limits apply to the whole cluster.
  */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
-import type { Fields } from "../../../protocol/unchecked_fields.ts";
+import type { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Account } from "../delivery/mod.ts";
 

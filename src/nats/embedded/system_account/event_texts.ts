@@ -1,5 +1,5 @@
 /** Servers and clients, as system events and replies describe them. */
-import { claimsIn } from "../../../protocol/nats_jwt.ts";
+import { claimsIn } from "../../../protocol/accounts/nats_jwt.ts";
 import { nanosFromMillis } from "../../../protocol/units.ts";
 import type { Client } from "../clients/mod.ts";
 import type { LeafView } from "../leaves/mod.ts";

@@ -1,6 +1,6 @@
 /** Converts a long monitoring page to a system reply in slices. Parsing or encoding all of it at once would stall. */
 import type { Clock } from "../../../ports/clock.ts";
-import { joined } from "../../../protocol/bytes.ts";
+import { joined } from "../../../protocol/bytes/bytes.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
 
 /** In an indented page, this ends an element of a top-level list. */

@@ -1,5 +1,5 @@
 /** Converts the JSON options of system requests to the parameters of monitoring pages. */
-import type { Fields } from "../../../protocol/unchecked_fields.ts";
+import type { Fields } from "../../../protocol/json/unchecked_fields.ts";
 
 /** The pages by the last token of the subject. */
 export const PAGES: ReadonlyMap<string, string> = new Map([

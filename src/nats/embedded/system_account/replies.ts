@@ -1,7 +1,7 @@
 /** Sends the replies to a request in the system account. */
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { textOf } from "../../wire/frames.ts";
-import type { InProcessBus } from "../in_process_bus.ts";
+import type { InProcessBus } from "../bus/in_process_bus.ts";
 
 /** One message: JSON, which is encoded already if it is long. */
 export type Reply = string | Uint8Array;
@@ -32,7 +32,7 @@ function bytesOf(reply: Reply): Uint8Array {
 }
 
 async function sendCompressed(bus: InProcessBus, to: Uint8Array, reply: Uint8Array, accepted: string): Promise<void> {
-  const { encoded } = await import("../content_encoding.ts");
+  const { encoded } = await import("../messages/content_encoding.ts");
   const [encoding, body] = encoded(reply, accepted);
   const headers = encoder.encode(`NATS/1.0\r\nContent-Encoding: ${encoding}\r\n\r\n`);
   const message = new Uint8Array(headers.length + body.length);

@@ -1,5 +1,5 @@
 /** The requests by which a system account user controls one server. Each returns an error text, or `undefined` if done. */
-import type { Fields } from "../../../protocol/unchecked_fields.ts";
+import type { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
 import type { ShownServer } from "../pages/mod.ts";
 

@@ -1,5 +1,5 @@
 /** The `statsz` object of STATSZ messages, from which nats-surveyor and `nats server list` take their figures. */
-import type { Page } from "../../../protocol/json_page.ts";
+import type { Page } from "../../../protocol/json/json_page.ts";
 import { type ShownServer, timeText } from "../pages/mod.ts";
 
 /** The members of `/jsz` that make up `jetstream.stats`. */

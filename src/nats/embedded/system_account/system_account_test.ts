@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { gunzipSync } from "node:zlib";
 import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
 import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
-import { jsonPage } from "../../../protocol/json_page.ts";
+import { jsonPage } from "../../../protocol/json/json_page.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "../mod.ts";
 
 const WITH_SYSTEM_USER: Partial<EmbeddedNatsOptions> = {

@@ -1,13 +1,13 @@
 /** One server's report on one message, in nats-server's format. Strings have one character per byte. */
-import { encoded } from "../content_encoding.ts";
-import { type ByteText, byteText } from "../../../protocol/byte_text.ts";
+import { encoded } from "../messages/content_encoding.ts";
+import { type ByteText, byteText } from "../../../protocol/bytes/byte_text.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
 import { setHeaders } from "../imports/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { timeText } from "../pages/mod.ts";
-import { textMessage } from "../text_message.ts";
+import { textMessage } from "../messages/text_message.ts";
 import type { TraceRequest } from "./trace_request.ts";
 
 /** Later events are left out. */

@@ -1,7 +1,7 @@
 /** What a message's headers ask of tracing. */
-import { type ByteText, NO_BYTES, sliceBytes } from "../../../protocol/byte_text.ts";
-import type { Message } from "../message.ts";
-import { headerLines, TRACE_DESTINATION, TRACE_DISABLED, TRACE_HOP } from "../trace_headers.ts";
+import { type ByteText, NO_BYTES, sliceBytes } from "../../../protocol/bytes/byte_text.ts";
+import type { Message } from "../messages/message.ts";
+import { headerLines, TRACE_DESTINATION, TRACE_DISABLED, TRACE_HOP } from "../messages/trace_headers.ts";
 
 export interface TraceRequest {
   /** The subject for the reports, which may be invalid. `undefined` for a sampled `traceparent`: the account decides. */

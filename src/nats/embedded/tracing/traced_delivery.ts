@@ -2,11 +2,11 @@
  * Delivers a traced message within one account, and records its recipients. Of another account, the report shows only the
  * import that leads there, unless that account allows more.
  */
-import type { ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import type { Random } from "../../../ports/random.ts";
 import { assert } from "../../../protocol/assert.ts";
 import { utf8 } from "../../wire/frames.ts";
-import { BusSubscription } from "../bus_subscription.ts";
+import { BusSubscription } from "../bus/bus_subscription.ts";
 import { Client } from "../clients/mod.ts";
 import {
   type Account,
@@ -19,10 +19,10 @@ import {
   type Trace,
 } from "../delivery/mod.ts";
 import { ServiceImport, StreamImporter } from "../imports/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { Session } from "../sessions/mod.ts";
 import type { NatsSubscription } from "../subjects/mod.ts";
-import { untraced, withTraceHeaders } from "../trace_headers.ts";
+import { untraced, withTraceHeaders } from "../messages/trace_headers.ts";
 import { Kind, type TracedEnd, type TraceReport } from "./trace_report.ts";
 
 /** The errors of egress events. Tools compare them with nats-server's. */

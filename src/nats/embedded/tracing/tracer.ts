@@ -1,13 +1,13 @@
 /** Decides whether an arriving message is traced, and publishes the report. */
-import { type ByteText, NO_BYTES } from "../../../protocol/byte_text.ts";
+import { type ByteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { LimitedLog } from "../../../ports/limited_log.ts";
-import { isReservedDestination } from "../../../protocol/reserved_subjects.ts";
+import { isReservedDestination } from "../../../protocol/subjects/reserved_subjects.ts";
 import { latin1Bytes, quoted, readable, utf8 } from "../../wire/frames.ts";
 import type { Account, Delivery, TracedArrival, TracedPublish } from "../delivery/mod.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../messages/message.ts";
 import { publishable } from "../subjects/mod.ts";
-import { untraced } from "../trace_headers.ts";
+import { untraced } from "../messages/trace_headers.ts";
 import type { TracedClient, Tracer } from "../trace_loader.ts";
 import { type TracedEnd, TraceReport } from "./trace_report.ts";
 import { type TraceRequest, traceRequestOf } from "./trace_request.ts";

@@ -1,4 +1,4 @@
-import type { ByteText } from "../../../protocol/byte_text.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import assert from "node:assert/strict";
 import { gunzipSync } from "node:zlib";
 import { optionsFrom } from "../../../../tests/support/configured_nats.ts";

@@ -11,8 +11,8 @@ import { LimitedLog } from "../../../ports/limited_log.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
 import { StoreFailed } from "../../../ports/store.ts";
-import { latin1 } from "../../../protocol/bytes.ts";
-import { JSON_LENGTH_MAX, jsonLimitProblem } from "../../../protocol/client_json.ts";
+import { latin1 } from "../../../protocol/bytes/bytes.ts";
+import { JSON_LENGTH_MAX, jsonLimitProblem } from "../../../protocol/json/client_json.ts";
 import {
   type ApiError,
   ApiErrors,
@@ -27,7 +27,7 @@ import {
 import { exceedsApiLevel } from "../../../protocol/jetstream_level.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import { refusalOfApiRequest } from "../../../protocol/refused_requests.ts";
-import { decodeText } from "../../../protocol/text.ts";
+import { decodeText } from "../../../protocol/bytes/text.ts";
 import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
 import type { StepDown } from "../../failover/mod.ts";
 import type { Outbound } from "../../replica/mod.ts";

@@ -2,8 +2,8 @@
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import { type ApiError, type ConsumerConfig, invalidConsumer, pauseLeft } from "../../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
-import type { Operation, Start } from "../../../protocol/operations.ts";
-import { isRefusal } from "../../../protocol/outcomes.ts";
+import type { Operation, Start } from "../../../protocol/operations/operations.ts";
+import { isRefusal } from "../../../protocol/operations/outcomes.ts";
 import type { Consumer, StreamChannel } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
 import { consumerInfo, type ConsumerUse } from "./consumer_info.ts";

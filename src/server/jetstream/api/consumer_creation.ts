@@ -1,5 +1,5 @@
 /** The requests that create or update a consumer. */
-import { readConsumerRequest, workQueueProblem } from "../../../protocol/jetstream/consumer_request.ts";
+import { readConsumerRequest, workQueueProblem } from "../../../protocol/jetstream/consumers/consumer_request.ts";
 import {
   type ApiError,
   ApiErrors,
@@ -18,7 +18,7 @@ import {
 } from "../../../protocol/jetstream/mod.ts";
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
 import { generatedConsumerName } from "../../../protocol/jetstream/unique_names.ts";
-import type { Operation, Start } from "../../../protocol/operations.ts";
+import type { Operation, Start } from "../../../protocol/operations/operations.ts";
 import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
 import {
   allConsumersOf,

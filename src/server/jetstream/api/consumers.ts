@@ -6,7 +6,7 @@ import {
   parseApiTime,
   pauseLeft,
 } from "../../../protocol/jetstream/mod.ts";
-import type { Operation } from "../../../protocol/operations.ts";
+import type { Operation } from "../../../protocol/operations/operations.ts";
 import type { Awaitable, Sequence } from "../../../protocol/units.ts";
 import { ackFloorOf, type Consumer, consumerInUse, type StreamChannel } from "../../../streaming/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, optionsOf } from "./api.ts";

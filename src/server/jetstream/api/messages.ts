@@ -1,7 +1,7 @@
 /** The requests of the JetStream API that get or delete single messages. */
 import { Buffer } from "node:buffer";
 import { ApiErrors, COUNTER_CHANGED, messageNotDeleted, sequenceNotFound } from "../../../protocol/jetstream/mod.ts";
-import { isRefusal } from "../../../protocol/outcomes.ts";
+import { isRefusal } from "../../../protocol/operations/outcomes.ts";
 import { commit } from "../../publish/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { contentsOf } from "../read/contents.ts";
@@ -11,7 +11,7 @@ import { apiTime, copyOf, type MessageStores, readStored, type StoredCopy } from
 import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
 import { findMessage, isContradictory, readGetRequest, selectsNothing } from "../read/wanted_message.ts";
 import { counterBefore, type StreamChannel } from "../../../streaming/mod.ts";
-import type { DeleteMessage } from "../../../protocol/operations.ts";
+import type { DeleteMessage } from "../../../protocol/operations/operations.ts";
 import { counterIn } from "../../recovery/counters.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 

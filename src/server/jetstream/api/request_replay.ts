@@ -3,8 +3,8 @@
  * When this server becomes leader, it executes the requests that may be unanswered and resumes the pull requests.
  */
 import type { Clock } from "../../../ports/clock.ts";
-import { latin1 } from "../../../protocol/bytes.ts";
-import { apiKey, type RequestKey } from "../../../protocol/request_keys.ts";
+import { latin1 } from "../../../protocol/bytes/bytes.ts";
+import { apiKey, type RequestKey } from "../../../protocol/operations/request_keys.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { qualifiedName, STREAMING_ACCOUNT } from "../../../protocol/jetstream/account_channels.ts";
 import type { ReplyLog } from "../../publish/mod.ts";

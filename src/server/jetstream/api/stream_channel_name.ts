@@ -1,6 +1,6 @@
 /** Chooses the channel that stores a new stream. Its name is also a folder's name, which has stricter rules than NATS. */
 import { channelOf, type StreamConfig } from "../../../protocol/jetstream/mod.ts";
-import { foldCase } from "../../../protocol/subjects.ts";
+import { foldCase } from "../../../protocol/subjects/subjects.ts";
 import { streamChannelPrefix, STREAMING_ACCOUNT } from "../../../protocol/jetstream/account_channels.ts";
 import type { State } from "../../../streaming/mod.ts";
 

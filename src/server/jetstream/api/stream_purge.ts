@@ -6,9 +6,9 @@ import {
   isSubject,
   streamNotPurged,
 } from "../../../protocol/jetstream/mod.ts";
-import type { Operation } from "../../../protocol/operations.ts";
-import { isRefusal } from "../../../protocol/outcomes.ts";
-import { matches } from "../../../protocol/subjects.ts";
+import type { Operation } from "../../../protocol/operations/operations.ts";
+import { isRefusal } from "../../../protocol/operations/outcomes.ts";
+import { matches } from "../../../protocol/subjects/subjects.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import { isIndexed, type Machine, type StreamChannel } from "../../../streaming/mod.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";

@@ -14,10 +14,10 @@ import {
   type StreamConfig,
   streamNotDeleted,
 } from "../../../protocol/jetstream/mod.ts";
-import type { Operation, SetStream } from "../../../protocol/operations.ts";
-import { isLoading } from "../../../protocol/load_operations.ts";
-import { isRefusal } from "../../../protocol/outcomes.ts";
-import { foldCase, overlap } from "../../../protocol/subjects.ts";
+import type { Operation, SetStream } from "../../../protocol/operations/operations.ts";
+import { isLoading } from "../../../protocol/operations/load_operations.ts";
+import { isRefusal } from "../../../protocol/operations/outcomes.ts";
+import { foldCase, overlap } from "../../../protocol/subjects/subjects.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import { UNLIMITED_ACCOUNT } from "../../../protocol/jetstream/account_limits.ts";
 import { type Machine, needsIndex, refusalToCapture, type StreamChannel } from "../../../streaming/mod.ts";

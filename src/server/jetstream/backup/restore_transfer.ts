@@ -13,7 +13,7 @@ import {
   restoreFailed,
   type StreamConfig,
 } from "../../../protocol/jetstream/mod.ts";
-import { isJetStreamCommand } from "../../../protocol/reserved_subjects.ts";
+import { isJetStreamCommand } from "../../../protocol/subjects/reserved_subjects.ts";
 import { replyTo } from "../../publish/mod.ts";
 import { refusalOfRestored } from "../limits/account_quota.ts";
 import type { ConsumerDependencies } from "../api/consumer_commits.ts";

@@ -4,11 +4,11 @@
  * The store may drop one of them before it is read, for example the revision of a key that was overwritten. The backup would
  * then lack that key, so it continues with the messages that have arrived in the meantime.
  */
-import { isErased } from "../../../protocol/erased_message.ts";
+import { isErased } from "../../../protocol/messages/erased_message.ts";
 import type { LoadedMessage, SourcesState } from "../../../protocol/jetstream/mod.ts";
-import { MessageParts } from "../../../protocol/message_headers.ts";
+import { MessageParts } from "../../../protocol/messages/message_headers.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
-import { VarintReader } from "../../../protocol/varint.ts";
+import { VarintReader } from "../../../protocol/bytes/varint.ts";
 import type { StreamChannel } from "../../../streaming/mod.ts";
 import { natsSourceHeaders, natsSourcesState } from "../mirror/source_positions.ts";
 import type { StreamDependencies } from "../api/streams.ts";

@@ -6,7 +6,7 @@ import {
   isLiteralSubject,
   restoreFailed,
 } from "../../../protocol/jetstream/mod.ts";
-import { isReservedDestination } from "../../../protocol/reserved_subjects.ts";
+import { isReservedDestination } from "../../../protocol/subjects/reserved_subjects.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "../api/api.ts";
 import type { ConsumerDependencies } from "../api/consumer_commits.ts";
 import { apiTime } from "../read/stored_copy.ts";

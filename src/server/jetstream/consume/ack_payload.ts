@@ -1,7 +1,7 @@
 /** The payloads with which JetStream clients reply to a delivery. */
-import { parseGoJson } from "../../../protocol/go_json.ts";
+import { parseGoJson } from "../../../protocol/json/go_json.ts";
 import { MILLISECOND } from "../../../protocol/jetstream/mod.ts";
-import { Fields } from "../../../protocol/unchecked_fields.ts";
+import { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { Millis } from "../../../protocol/units.ts";
 
 export type Ack =

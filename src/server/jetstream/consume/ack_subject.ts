@@ -10,8 +10,8 @@
  *
  *     $JS.ACK.<domain>._.<stream>.<consumer>.<deliveries>.<sequence>.<number>.<timestamp>.<pending>.<token>
  */
-import { latin1, writeDecimal, writeDigits } from "../../../protocol/bytes.ts";
-import { encodeText } from "../../../protocol/text.ts";
+import { latin1, writeDecimal, writeDigits } from "../../../protocol/bytes/bytes.ts";
+import { encodeText } from "../../../protocol/bytes/text.ts";
 import type { Nanos, Offset, Sequence } from "../../../protocol/units.ts";
 
 const PREFIX = "$JS.ACK.";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { writeDecimal } from "../../../protocol/bytes.ts";
+import { writeDecimal } from "../../../protocol/bytes/bytes.ts";
 import { ackPrefix, AckSubjectReader, AckSubjectWriter } from "./ack_subject.ts";
 import { readAck } from "./ack_payload.ts";
 

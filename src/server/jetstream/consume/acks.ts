@@ -2,7 +2,7 @@
 import { AtTurnEnd } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
-import { sameBytes } from "../../../protocol/bytes.ts";
+import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import { findInSteps, runAtOnce, type Steps } from "../../../protocol/steps.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Channel, Consumer } from "../../../streaming/mod.ts";

@@ -1,10 +1,10 @@
 /** A stored message as a JetStream client receives it: under its own subject, with an ack subject to reply to. */
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import type { MessageLog } from "../../../ports/store.ts";
-import { copyBytes } from "../../../protocol/bytes.ts";
-import { MessageParts } from "../../../protocol/message_headers.ts";
+import { copyBytes } from "../../../protocol/bytes/bytes.ts";
+import { MessageParts } from "../../../protocol/messages/message_headers.ts";
 import type { Nanos, Offset, Sequence } from "../../../protocol/units.ts";
-import { VarintReader } from "../../../protocol/varint.ts";
+import { VarintReader } from "../../../protocol/bytes/varint.ts";
 import type { Consumer } from "../../../streaming/mod.ts";
 import { ackPrefix, AckSubjectWriter } from "./ack_subject.ts";
 import { pendingAfter } from "../read/contents.ts";

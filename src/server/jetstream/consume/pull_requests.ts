@@ -1,5 +1,5 @@
 /** The pull requests of one consumer. They are served round-robin, one message at a time. */
-import { parseGoJson } from "../../../protocol/go_json.ts";
+import { parseGoJson } from "../../../protocol/json/go_json.ts";
 import {
   type ConsumerConfig,
   JsonFields,

@@ -3,7 +3,7 @@
  * several tries, so a request can take a hundred times its size. Restores and existing streams are never refused.
  */
 import { type ApiError, ApiErrors } from "../../../protocol/jetstream/mod.ts";
-import { tokenCount } from "../../../protocol/subjects.ts";
+import { tokenCount } from "../../../protocol/subjects/subjects.ts";
 import { filtersOf, type Machine } from "../../../streaming/mod.ts";
 import type { ApiOperation, ApiOperations, ApiReply, ApiRequest } from "../api/api.ts";
 

@@ -1,8 +1,8 @@
 /** Finds the messages that a loading stream must lose before it becomes visible. */
 import type { MessageLog } from "../../../ports/store.ts";
 import type { StreamConfig } from "../../../protocol/jetstream/mod.ts";
-import type { Operation } from "../../../protocol/operations.ts";
-import { runsOf } from "../../../protocol/sequence_runs.ts";
+import type { Operation } from "../../../protocol/operations/operations.ts";
+import { runsOf } from "../../../protocol/operations/sequence_runs.ts";
 import { millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import type { StreamChannel } from "../../../streaming/mod.ts";
 import { hasDormantTtls, NEVER } from "../../../streaming/mod.ts";

@@ -1,7 +1,7 @@
 /** One load of a stream: batches its messages into log entries, and then makes the stream visible. */
 import type { Log } from "../../../ports/log.ts";
 import { assert } from "../../../protocol/assert.ts";
-import { sameBytes } from "../../../protocol/bytes.ts";
+import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import {
   type ApiError,
   channelOf,
@@ -24,9 +24,9 @@ import {
   loadingName,
   LoadRecordWriter,
   SKIPPED_GAP_MIN,
-} from "../../../protocol/load_operations.ts";
-import type { Operation } from "../../../protocol/operations.ts";
-import { isRefusal } from "../../../protocol/outcomes.ts";
+} from "../../../protocol/operations/load_operations.ts";
+import type { Operation } from "../../../protocol/operations/operations.ts";
+import { isRefusal } from "../../../protocol/operations/outcomes.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { setUntimedPosition, type StreamChannel } from "../../../streaming/mod.ts";
 import { withPresumedAcks } from "../../../streaming/inspection.ts";

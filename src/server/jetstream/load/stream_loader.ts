@@ -14,7 +14,7 @@ import {
   restoreFailed,
   type StreamConfig,
 } from "../../../protocol/jetstream/mod.ts";
-import { isLoading, loadingName } from "../../../protocol/load_operations.ts";
+import { isLoading, loadingName } from "../../../protocol/operations/load_operations.ts";
 import { runAtOnce } from "../../../protocol/steps.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import { type Channel, refusalToCapture } from "../../../streaming/mod.ts";

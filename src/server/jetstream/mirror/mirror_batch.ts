@@ -1,5 +1,5 @@
 /** Turns messages of an origin stream into the publish operations of a mirror or source. */
-import { joined } from "../../../protocol/bytes.ts";
+import { joined } from "../../../protocol/bytes/bytes.ts";
 import {
   type CounterSource,
   editHeaders,
@@ -8,13 +8,13 @@ import {
   type StreamConfig,
   type StreamSource,
 } from "../../../protocol/jetstream/mod.ts";
-import { MessagePacker } from "../../../protocol/message_packer.ts";
-import type { Publish } from "../../../protocol/operations.ts";
+import { MessagePacker } from "../../../protocol/operations/message_packer.ts";
+import type { Publish } from "../../../protocol/operations/operations.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { type Copied, copyMark, microsFromNanos } from "../../../streaming/mod.ts";
 import type { OriginMessage } from "./mirror_reader.ts";
 import { SubjectRewriting } from "../publish/republishing.ts";
-import { natsHash } from "../../../protocol/account_hashes.ts";
+import { natsHash } from "../../../protocol/accounts/account_hashes.ts";
 
 /** Limits of one commit. */
 const BYTES_MAX = 256 * 1024;

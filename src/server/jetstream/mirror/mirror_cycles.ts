@@ -1,6 +1,6 @@
 /** Detects mirrors and sources that would carry a message back into a stream that it came from. */
 import type { StreamConfig, StreamSource, SubjectRule } from "../../../protocol/jetstream/mod.ts";
-import { covers, overlap } from "../../../protocol/subjects.ts";
+import { covers, overlap } from "../../../protocol/subjects/subjects.ts";
 import { originFilters } from "./mirror_protocol.ts";
 
 /** After this many steps the search ignores subjects, so that no configuration makes it slow. */

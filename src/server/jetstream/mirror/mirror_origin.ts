@@ -1,7 +1,7 @@
 /** The JetStream API of the origin of a mirror or source. The origin may be local, remote, or a nats-server. */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { BusReply } from "../../../ports/message_bus.ts";
-import { parseClientJson } from "../../../protocol/client_json.ts";
+import { parseClientJson } from "../../../protocol/json/client_json.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";

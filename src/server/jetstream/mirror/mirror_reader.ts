@@ -10,7 +10,7 @@
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
-import { externalProblem } from "../../../protocol/jetstream/sources.ts";
+import { externalProblem } from "../../../protocol/jetstream/streams/sources.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { type Micros, microsFromNanos } from "../../../streaming/mod.ts";

@@ -17,9 +17,9 @@ import {
   type StreamSource,
 } from "../../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
-import type { Publish } from "../../../protocol/operations.ts";
-import type { Outcome } from "../../../protocol/outcomes.ts";
-import { PublishOutcomes } from "../../../protocol/publish_outcomes.ts";
+import type { Publish } from "../../../protocol/operations/operations.ts";
+import type { Outcome } from "../../../protocol/operations/outcomes.ts";
+import { PublishOutcomes } from "../../../protocol/operations/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import {
   asStream,
@@ -38,7 +38,7 @@ import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } f
 import { resumedOrigin } from "./source_positions.ts";
 import { allSupport, Feature, supports } from "../../../protocol/features.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
-import { fnv1a } from "../../../protocol/text.ts";
+import { fnv1a } from "../../../protocol/bytes/text.ts";
 
 const MESSAGES_PER_COMMIT = 1_000;
 /** Backoff while the stream is full or the journal is busy. */

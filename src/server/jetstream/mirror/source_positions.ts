@@ -1,5 +1,5 @@
 /** The source headers of messages say how far each source has been copied. This server's differ from nats-server's. */
-import { natsHash } from "../../../protocol/account_hashes.ts";
+import { natsHash } from "../../../protocol/accounts/account_hashes.ts";
 import {
   type InheritedOrigin,
   parseApiTime,

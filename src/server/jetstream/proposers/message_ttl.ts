@@ -5,9 +5,9 @@
 import { NotCommitted } from "../../../ports/journal.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { isKeyPurge } from "../../../protocol/jetstream/kv.ts";
-import { MessagePacker } from "../../../protocol/message_packer.ts";
-import type { Operation, Publish } from "../../../protocol/operations.ts";
-import { runsOf } from "../../../protocol/sequence_runs.ts";
+import { MessagePacker } from "../../../protocol/operations/message_packer.ts";
+import type { Operation, Publish } from "../../../protocol/operations/operations.ts";
+import { runsOf } from "../../../protocol/operations/sequence_runs.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import { hasDormantTtls, indexOf, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
@@ -15,7 +15,7 @@ import type { Timers } from "../../replica/mod.ts";
 import { readStored } from "../read/stored_copy.ts";
 import { TtlDeadlines } from "./ttl_deadlines.ts";
 import type { StreamDependencies } from "../api/streams.ts";
-import { isLoading } from "../../../protocol/load_operations.ts";
+import { isLoading } from "../../../protocol/operations/load_operations.ts";
 import { appliesTo, Feature, isBehind } from "../../../protocol/features.ts";
 
 /** The longest time between two rounds. */

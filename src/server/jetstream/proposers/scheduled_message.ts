@@ -1,6 +1,6 @@
 /** Builds the message that a due schedule produces. */
 import type { ClusterClock } from "../../../ports/clock.ts";
-import { joined } from "../../../protocol/bytes.ts";
+import { joined } from "../../../protocol/bytes/bytes.ts";
 import {
   formatInZone,
   nextDueTime,

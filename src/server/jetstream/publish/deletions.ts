@@ -1,7 +1,7 @@
 /** Clients delete keys and objects by publishing. A full disk must admit these publishes, or nobody could free it. */
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { readPublishConditions } from "../../../protocol/jetstream/mod.ts";
-import { decodeText } from "../../../protocol/text.ts";
+import { decodeText } from "../../../protocol/bytes/text.ts";
 import type { Stream } from "../../../streaming/mod.ts";
 
 const KEY_DELETION = /\r\nKV-Operation: *(?:DEL|PURGE)\r\n/;

@@ -5,7 +5,7 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { type ApiError, BATCH_TIMEOUT, PublishErrors, readFastBatchStep } from "../../../protocol/jetstream/mod.ts";
-import { decodeText } from "../../../protocol/text.ts";
+import { decodeText } from "../../../protocol/bytes/text.ts";
 import { millisFromNanos } from "../../../protocol/units.ts";
 import type { Stream } from "../../../streaming/mod.ts";
 import type { QuotaDependencies } from "../limits/account_quota.ts";

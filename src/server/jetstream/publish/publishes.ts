@@ -1,6 +1,6 @@
 /** Receives JetStream publishes on the subjects of all streams, hands them to the publisher, and replies to them. */
 import type { Inbound } from "../../../ports/message_bus.ts";
-import { joined, sameBytes, writeDecimal } from "../../../protocol/bytes.ts";
+import { joined, sameBytes, writeDecimal } from "../../../protocol/bytes/bytes.ts";
 import { exceedsApiLevel } from "../../../protocol/jetstream_level.ts";
 import {
   type ApiError,
@@ -12,15 +12,15 @@ import {
   readPublishConditions,
   refusalHeaders,
 } from "../../../protocol/jetstream/mod.ts";
-import { MARKS, messageKind, type PackedMessages } from "../../../protocol/operations.ts";
-import type { AckDetails, Outcome } from "../../../protocol/outcomes.ts";
-import { PublishOutcomes, type Stored } from "../../../protocol/publish_outcomes.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../../protocol/operations/operations.ts";
+import type { AckDetails, Outcome } from "../../../protocol/operations/outcomes.ts";
+import { PublishOutcomes, type Stored } from "../../../protocol/operations/publish_outcomes.ts";
 import {
   packedStreamPublishKey,
   type RequestKey,
   streamPublishKey,
   streamSeed,
-} from "../../../protocol/request_keys.ts";
+} from "../../../protocol/operations/request_keys.ts";
 import { accountOfChannel } from "../../../protocol/jetstream/account_channels.ts";
 import { runAtOnce, StepBudget, type Steps } from "../../../protocol/steps.ts";
 import { type Awaitable, millisFromNanos } from "../../../protocol/units.ts";

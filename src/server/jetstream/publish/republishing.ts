@@ -1,19 +1,19 @@
 /** Applies a stream's subject transform, and republishes its stored messages to core NATS subscribers. */
 import type { MessageBus } from "../../../ports/message_bus.ts";
-import { bytesOf, type ByteText, byteTextIn, byteTextOf } from "../../../protocol/byte_text.ts";
+import { bytesOf, type ByteText, byteTextIn, byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import {
   isSubject,
   type RepublishRule,
   type SubjectRule,
   timesRepublishedBy,
 } from "../../../protocol/jetstream/mod.ts";
-import { MessageParts } from "../../../protocol/message_headers.ts";
-import { MARKS, type PackedMessages, type Publish } from "../../../protocol/operations.ts";
-import type { Outcome } from "../../../protocol/outcomes.ts";
-import { PublishOutcomes, type Stored } from "../../../protocol/publish_outcomes.ts";
-import { subjectFilter } from "../../../protocol/subject_filter.ts";
-import { fnv1a } from "../../../protocol/text.ts";
-import { BadTransform, type Draw, SubjectTransform } from "../../../protocol/subject_transform.ts";
+import { MessageParts } from "../../../protocol/messages/message_headers.ts";
+import { MARKS, type PackedMessages, type Publish } from "../../../protocol/operations/operations.ts";
+import type { Outcome } from "../../../protocol/operations/outcomes.ts";
+import { PublishOutcomes, type Stored } from "../../../protocol/operations/publish_outcomes.ts";
+import { subjectFilter } from "../../../protocol/subjects/subject_filter.ts";
+import { fnv1a } from "../../../protocol/bytes/text.ts";
+import { BadTransform, type Draw, SubjectTransform } from "../../../protocol/subjects/subject_transform.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import { type Channel, isOfInterest, type Machine } from "../../../streaming/mod.ts";
 import { sendWithAddedHeaders } from "../read/added_headers.ts";

@@ -1,6 +1,6 @@
 /** A service import describes the requester in a header. A stream does not store it: it is not the publisher's data. */
 import type { Inbound } from "../../../ports/message_bus.ts";
-import { joined } from "../../../protocol/bytes.ts";
+import { joined } from "../../../protocol/bytes/bytes.ts";
 import { editHeaders } from "../../../protocol/jetstream/mod.ts";
 import { copyOf } from "../../publish/mod.ts";
 

@@ -5,7 +5,7 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { BusSubscription, Handler, Inbound, MessageBus, StoringStream } from "../../../ports/message_bus.ts";
 import { findInSteps, type Steps } from "../../../protocol/steps.ts";
-import { matches } from "../../../protocol/subjects.ts";
+import { matches } from "../../../protocol/subjects/subjects.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
 import { doInSlices } from "../../../ports/time_slices.ts";
 

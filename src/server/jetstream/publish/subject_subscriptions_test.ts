@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { matches } from "../../../protocol/subjects.ts";
+import { matches } from "../../../protocol/subjects/subjects.ts";
 import { SubjectSubscriptions } from "./subject_subscriptions.ts";
 
 /** Every step uses up a time slice, and the test runs the turns. */

@@ -5,7 +5,7 @@
 import { type Clock, sleep } from "../../../ports/clock.ts";
 import type { Journal } from "../../../ports/journal.ts";
 import type { Inbound, MessageBus } from "../../../ports/message_bus.ts";
-import { decodeText } from "../../../protocol/text.ts";
+import { decodeText } from "../../../protocol/bytes/text.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { TakeLate } from "../../failover/mod.ts";
 import { sendNoResponders } from "../statuses.ts";

@@ -1,7 +1,7 @@
 /** Sends a stored message with further header lines, for direct gets and republishing. */
 import type { MessageBus } from "../../../ports/message_bus.ts";
-import { copyBytes } from "../../../protocol/bytes.ts";
-import { encodeText } from "../../../protocol/text.ts";
+import { copyBytes } from "../../../protocol/bytes/bytes.ts";
+import { encodeText } from "../../../protocol/bytes/text.ts";
 import type { Offset } from "../../../protocol/units.ts";
 
 const NONE = new Uint8Array(0);

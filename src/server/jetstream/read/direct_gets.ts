@@ -1,6 +1,6 @@
 /** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
 import { JsonFields, SUBJECTS_MAX } from "../../../protocol/jetstream/mod.ts";
-import { tokenCount } from "../../../protocol/subjects.ts";
+import { tokenCount } from "../../../protocol/subjects/subjects.ts";
 import { andThen, type Awaitable, type Sequence } from "../../../protocol/units.ts";
 import { type Machine, type StreamChannel, SubjectPatterns } from "../../../streaming/mod.ts";
 import { replyingWithMessage } from "./get_reply.ts";

@@ -1,9 +1,9 @@
 /** The reply to a direct get: a stored message, with headers that say where it comes from. */
 import type { MessageBus } from "../../../ports/message_bus.ts";
-import { copyBytes, writeDecimal } from "../../../protocol/bytes.ts";
-import { MessageParts } from "../../../protocol/message_headers.ts";
-import { encodeText } from "../../../protocol/text.ts";
-import { VarintReader } from "../../../protocol/varint.ts";
+import { copyBytes, writeDecimal } from "../../../protocol/bytes/bytes.ts";
+import { MessageParts } from "../../../protocol/messages/message_headers.ts";
+import { encodeText } from "../../../protocol/bytes/text.ts";
+import { VarintReader } from "../../../protocol/bytes/varint.ts";
 import { beginHeaders, payloadBuffer } from "./added_headers.ts";
 import { API_TIME_BYTES, type StoredUse, writeApiTime } from "./stored_copy.ts";
 

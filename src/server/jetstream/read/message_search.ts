@@ -1,6 +1,6 @@
 /** Searches by subject that can be slow in a large stream, and therefore run in steps. */
 import type { Clock } from "../../../ports/clock.ts";
-import { latin1 } from "../../../protocol/bytes.ts";
+import { latin1 } from "../../../protocol/bytes/bytes.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import { type StreamChannel, type SubjectMessages, SubjectPatterns } from "../../../streaming/mod.ts";
 import { Pauses } from "../../../ports/time_slices.ts";

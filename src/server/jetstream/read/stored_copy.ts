@@ -1,9 +1,9 @@
 /** Reads single messages from the store. */
-import { latin1, writeDigits } from "../../../protocol/bytes.ts";
-import { MessageParts } from "../../../protocol/message_headers.ts";
-import { decodeText, encodeText } from "../../../protocol/text.ts";
+import { latin1, writeDigits } from "../../../protocol/bytes/bytes.ts";
+import { MessageParts } from "../../../protocol/messages/message_headers.ts";
+import { decodeText, encodeText } from "../../../protocol/bytes/text.ts";
 import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../../protocol/units.ts";
-import { VarintReader } from "../../../protocol/varint.ts";
+import { VarintReader } from "../../../protocol/bytes/varint.ts";
 import type { Channel } from "../../../streaming/mod.ts";
 import type { MessageReader, Recorder } from "../../replica/mod.ts";
 

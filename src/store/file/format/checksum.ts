@@ -1,6 +1,6 @@
 /** CRC-32 with a configurable polynomial, used by the files of the store. */
 import { crc32 } from "node:zlib";
-import { crcByTables, crcTables } from "../../../protocol/crc_tables.ts";
+import { crcByTables, crcTables } from "../../../protocol/bytes/crc_tables.ts";
 import type { Offset } from "../../../protocol/units.ts";
 
 /** The IEEE polynomial in reversed form: the default of the option `file_crc_poly`. */

@@ -10,7 +10,7 @@
 import type { OpenFile } from "../../../ports/files.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import type { Checksum } from "./checksum.ts";
-import { readU32, writeU32 } from "../../../protocol/bytes.ts";
+import { readU32, writeU32 } from "../../../protocol/bytes/bytes.ts";
 
 /** Bytes of the version that every file begins with. */
 export const VERSION_SIZE = 4;

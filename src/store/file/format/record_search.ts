@@ -3,7 +3,7 @@ import type { OpenFile } from "../../../ports/files.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import type { Checksum } from "./checksum.ts";
 import { HEADER_SIZE, MAX_PAYLOAD, MAX_TYPED_PAYLOAD, type RecordScanner } from "./record.ts";
-import { readU32 } from "../../../protocol/bytes.ts";
+import { readU32 } from "../../../protocol/bytes/bytes.ts";
 
 /** The size of the search window. Windows overlap by half, so a record of up to half this size fits entirely in one. */
 const WINDOW = 4 * 1024 * 1024;

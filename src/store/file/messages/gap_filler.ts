@@ -1,5 +1,5 @@
 /** The content of a placeholder message that fills a sequence gap: only MsgProto field 2, the channel name. */
-import { writeVarint } from "../../../protocol/varint.ts";
+import { writeVarint } from "../../../protocol/bytes/varint.ts";
 
 const SUBJECT_TAG = 0x12;
 

@@ -1,5 +1,5 @@
 /** Parses the fields of a stored message that its index entry contains. */
-import { Malformed, VarintReader } from "../../../protocol/varint.ts";
+import { Malformed, VarintReader } from "../../../protocol/bytes/varint.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
 import { placeEntry, TIME_HIGH, TIME_LOW } from "../format/mod.ts";
 

@@ -1,9 +1,9 @@
 /** Overwrites a message in place, to repair it or to erase its content. */
 import { FileFailed } from "../../../ports/files.ts";
 import { StoreFailed } from "../../../ports/store.ts";
-import { eraseContent } from "../../../protocol/erased_message.ts";
+import { eraseContent } from "../../../protocol/messages/erased_message.ts";
 import type { Nanos, Offset, Sequence } from "../../../protocol/units.ts";
-import { Malformed } from "../../../protocol/varint.ts";
+import { Malformed } from "../../../protocol/bytes/varint.ts";
 import { MessageBlock, MsgStamp, storedSize } from "../../memory/mod.ts";
 import { HEADER_SIZE, SIZE, writeHeader } from "../format/mod.ts";
 import type { EntryFinder } from "./entry_finder.ts";

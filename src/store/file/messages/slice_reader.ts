@@ -13,7 +13,7 @@ import {
   MAX_PAYLOAD,
   SIZE,
 } from "../format/mod.ts";
-import { readU32 } from "../../../protocol/bytes.ts";
+import { readU32 } from "../../../protocol/bytes/bytes.ts";
 import type { Entries } from "./index_reader.ts";
 import { MessageHead } from "./message_head.ts";
 import { type Slice, SliceBlock } from "./slice.ts";

@@ -1,7 +1,7 @@
 /** The registered clients in `clients.dat`: additions and removals, appended at once. */
 import { StoreFailed } from "../../../ports/store.ts";
 import type { Millis, Offset } from "../../../protocol/units.ts";
-import { ClientDelete, ClientInfo } from "../../../protocol/stored_records.ts";
+import { ClientDelete, ClientInfo } from "../../../protocol/messages/stored_records.ts";
 import { compactClients } from "./compaction.ts";
 import { type FileContext, join } from "../context.ts";
 import type { FileHandle } from "../disk/mod.ts";

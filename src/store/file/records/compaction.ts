@@ -1,6 +1,6 @@
 /** Compacts record files by rewriting them with only their live records. */
 import type { Offset } from "../../../protocol/units.ts";
-import { ClientInfo, SubscriptionState } from "../../../protocol/stored_records.ts";
+import { ClientInfo, SubscriptionState } from "../../../protocol/messages/stored_records.ts";
 import { type FileContext, join } from "../context.ts";
 import type { FileHandle } from "../disk/mod.ts";
 import { RecordScanner, VERSION_SIZE, versionBytes } from "../format/mod.ts";

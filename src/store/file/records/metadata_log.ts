@@ -1,6 +1,6 @@
 /** A channel's key-value metadata records, in `.notes`. The file is created with the first record. */
 import { type MetadataLog, StoreFailed } from "../../../ports/store.ts";
-import { type Message, message, string } from "../../../protocol/schema.ts";
+import { type Message, message, string } from "../../../protocol/bytes/schema.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import type { FileContext } from "../context.ts";
 import type { WriteSteps } from "../disk/mod.ts";

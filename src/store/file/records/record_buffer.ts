@@ -1,6 +1,6 @@
 /** A write buffer of typed records. */
 import type { Offset } from "../../../protocol/units.ts";
-import { varintLength, writeVarint } from "../../../protocol/varint.ts";
+import { varintLength, writeVarint } from "../../../protocol/bytes/varint.ts";
 import { type Checksum, HEADER_SIZE, writeHeader } from "../format/mod.ts";
 
 const FIRST_SIZE = 256;

@@ -1,8 +1,8 @@
 /** The records of `subs.dat`, and their replay. */
 import type { RecoveredSubscription } from "../../../ports/store.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
-import { SubscriptionDelete, SubscriptionState } from "../../../protocol/stored_records.ts";
-import { VarintReader } from "../../../protocol/varint.ts";
+import { SubscriptionDelete, SubscriptionState } from "../../../protocol/messages/stored_records.ts";
+import { VarintReader } from "../../../protocol/bytes/varint.ts";
 
 /** The types of records. */
 export const NEW = 1, UPDATE = 2, DELETE = 3, ACK = 4, PENDING = 5;

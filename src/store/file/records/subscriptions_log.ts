@@ -1,7 +1,7 @@
 /** A channel's subscriptions in `subs.dat`: an append-only file of records, rewritten when much of it is dead. */
 import { StoreFailed, type SubscriptionLog } from "../../../ports/store.ts";
 import type { Awaitable, Millis, Offset, Sequence } from "../../../protocol/units.ts";
-import { SubscriptionState } from "../../../protocol/stored_records.ts";
+import { SubscriptionState } from "../../../protocol/messages/stored_records.ts";
 import { compactSubscriptions, rewriteSubscriptions } from "./compaction.ts";
 import type { FileContext } from "../context.ts";
 import { MAX_TYPED_PAYLOAD, VERSION_SIZE } from "../format/mod.ts";

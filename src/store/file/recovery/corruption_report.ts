@@ -2,7 +2,7 @@
 import type { Log } from "../../../ports/log.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import { HEADER_SIZE, hex32, MAX_PAYLOAD, type RecordScanner } from "../format/mod.ts";
-import { writeU32 } from "../../../protocol/bytes.ts";
+import { writeU32 } from "../../../protocol/bytes/bytes.ts";
 
 const BYTES_PER_LINE = 20;
 /** Only the beginning of a large record is shown. */

@@ -2,7 +2,7 @@
 import type { OpenFile } from "../../../ports/files.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
 import { type Checksum, ENTRY_WORDS, entrySequence, HEADER_SIZE, placeEntry, sealEntry } from "../format/mod.ts";
-import { readU32 } from "../../../protocol/bytes.ts";
+import { readU32 } from "../../../protocol/bytes/bytes.ts";
 import type { FileContext } from "../context.ts";
 import { MessageHead, type Slice } from "../messages/mod.ts";
 import { replayRecords, Unreadable } from "./record_recovery.ts";

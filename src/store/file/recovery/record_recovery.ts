@@ -1,6 +1,6 @@
 /** Replays a record file at startup, and decides whether a bad record is truncated, skipped or fatal. */
 import type { OpenFile } from "../../../ports/files.ts";
-import { Malformed } from "../../../protocol/varint.ts";
+import { Malformed } from "../../../protocol/bytes/varint.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import {
   crcProblem,

@@ -1,8 +1,8 @@
 /** Recovery of corrupt directories. */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../../ports/store.ts";
-import { ServerInfo } from "../../../protocol/stored_records.ts";
-import { MsgProto } from "../../../protocol/client_messages.ts";
+import { ServerInfo } from "../../../protocol/messages/stored_records.ts";
+import { MsgProto } from "../../../protocol/messages/client_messages.ts";
 import type { MemoryFiles } from "../../../../tests/support/memory_files.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";

@@ -1,6 +1,6 @@
 /** Recovers one slice. Its index is trusted if it is valid and matches the last message, and is rebuilt otherwise. */
 import type { OpenFile } from "../../../ports/files.ts";
-import { Malformed } from "../../../protocol/varint.ts";
+import { Malformed } from "../../../protocol/bytes/varint.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
 import { entryTime } from "../../memory/mod.ts";
 import {
@@ -21,7 +21,7 @@ import {
   TIME_LOW,
   VERSION_SIZE,
 } from "../format/mod.ts";
-import { readU32 } from "../../../protocol/bytes.ts";
+import { readU32 } from "../../../protocol/bytes/bytes.ts";
 import type { FileContext } from "../context.ts";
 import { MessageHead, OVERHEAD, type Slice } from "../messages/mod.ts";
 import { type CorruptMessage, findMessages } from "./message_search.ts";

@@ -10,7 +10,7 @@
 import type { OpenFile } from "../../../ports/files.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import { Checksum } from "../format/mod.ts";
-import { readU32 } from "../../../protocol/bytes.ts";
+import { readU32 } from "../../../protocol/bytes/bytes.ts";
 
 export const FRAME_HEADER_SIZE = 20;
 const ENTRY_HEADER_SIZE = 20;

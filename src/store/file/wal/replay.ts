@@ -8,7 +8,7 @@ import type { Files, OpenFile } from "../../../ports/files.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import { type Checksum, HEADER_SIZE, MAX_TYPED_PAYLOAD, RecordScanner } from "../format/mod.ts";
-import { readU32 } from "../../../protocol/bytes.ts";
+import { readU32 } from "../../../protocol/bytes/bytes.ts";
 import { anchorAt, type AppendEntry, readSegment, type SegmentContents } from "./frame.ts";
 import { openIfThere, syncPaths } from "./path_sync.ts";
 import { SEGMENT_NAMES } from "./segment.ts";

@@ -1,0 +1,39 @@
+/** Warnings about certificates that are not yet valid or about to expire. */
+import assert from "node:assert/strict";
+import { certificatePath } from "../../../../tests/support/certificates.ts";
+import type { NatsOptions, StreamingOptions } from "../../../config/mod.ts";
+import { nanosFromMillis } from "../../../protocol/units.ts";
+import type { System } from "../../registry.ts";
+import { systemFiles, systemNetwork } from "../../../system/mod.ts";
+import { certificateWarnings, ownCertificateWarnings } from "./certificate_warnings.ts";
+
+/** Valid in 2020. */
+const path = certificatePath("expired.pem");
+
+function at(day: string): System {
+  const clock = { wall: () => nanosFromMillis(Date.parse(day)) };
+  return { clock, files: systemFiles(), network: systemNetwork() } as unknown as System;
+}
+
+Deno.test("a certificate is warned of before its first day, from two weeks before its last one, and after it", () => {
+  const nats = {
+    tls: { certFile: path, caFile: "" },
+    cluster: {},
+    webSocket: {},
+    leafNodes: {},
+  } as unknown as NatsOptions;
+  const warnings = (day: string) => certificateWarnings(nats, at(day));
+  const rest = "clients that check it do not connect";
+  assert.deepEqual(warnings("2019-12-31"), [`CN=odd in "${path}" is not valid before 2020-01-01: until then ${rest}`]);
+  assert.deepEqual(warnings("2020-12-17"), []);
+  assert.deepEqual(warnings("2020-12-19"), [`CN=odd in "${path}" expires on 2021-01-01: from then on ${rest}`]);
+  assert.deepEqual(warnings("2021-01-02"), [`CN=odd in "${path}" has expired on 2021-01-01: ${rest}`]);
+});
+
+Deno.test("the client certificate and the CA for an external NATS server are checked too", () => {
+  const streaming = { tls: { clientCert: path, clientCa: path } } as unknown as StreamingOptions;
+  assert.deepEqual(ownCertificateWarnings(streaming, at("2021-01-02")), [
+    `CN=odd in "${path}" has expired on 2021-01-01: NATS servers that check it refuse this one`,
+    `CN=odd in "${path}" has expired on 2021-01-01: NATS servers with a certificate of it are not trusted`,
+  ]);
+});

@@ -1,0 +1,63 @@
+/**
+ * The pending requests of a bus. One wildcard subscription receives all replies; the last token identifies the request.
+ */
+import type { Clock } from "../../../ports/clock.ts";
+import type { BusReply, BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
+import type { Millis } from "../../../protocol/units.ts";
+
+const encoder = new TextEncoder();
+
+interface RequestingBus extends Pick<MessageBus, "connected" | "subscribe"> {
+  sendRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array): boolean;
+}
+
+export class BusRequests {
+  readonly #bus: RequestingBus;
+  readonly #clock: Clock;
+  readonly #inbox: string;
+  readonly #inboxSize: number;
+  readonly #waiting = new Map<string, (response: BusReply) => void>();
+  #subscription: BusSubscription | undefined;
+  #lastToken = 0;
+
+  /** `inbox` begins the reply subjects, and is unique. */
+  constructor(bus: RequestingBus, clock: Clock, inbox: string) {
+    this.#bus = bus;
+    this.#clock = clock;
+    this.#inbox = `${inbox}.`;
+    this.#inboxSize = encoder.encode(this.#inbox).length;
+  }
+
+  /** As {@link MessageBus.request}. */
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
+    if (!this.#bus.connected) return Promise.resolve({ kind: "disconnected" });
+    this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#replied(message));
+    const token = (++this.#lastToken).toString(36);
+    return new Promise((resolve) => {
+      const cancel = this.#clock.wakeAt(this.#clock.now() + timeout, () => settle({ kind: "timeout" }));
+      const settle = (response: BusReply) => {
+        this.#waiting.delete(token);
+        cancel();
+        resolve(response);
+      };
+      this.#waiting.set(token, settle);
+      const reply = encoder.encode(this.#inbox + token);
+      if (!this.#bus.sendRequest(encoder.encode(subject), reply, payload)) settle({ kind: "no responders" });
+    });
+  }
+
+  /** Ends all pending requests, because the bus has closed. */
+  abandon(): void {
+    for (const settle of [...this.#waiting.values()]) settle({ kind: "disconnected" });
+  }
+
+  #replied(message: Inbound): void {
+    const from = message.subjectStart + this.#inboxSize;
+    let token = "";
+    for (let i = from; i < message.subjectEnd; i++) token += String.fromCharCode(message.buffer[i]!);
+    const settle = this.#waiting.get(token);
+    if (settle === undefined) return;
+    if (message.noResponders) settle({ kind: "no responders" });
+    else settle({ kind: "reply", payload: message.buffer.slice(message.payloadStart, message.payloadEnd) });
+  }
+}

@@ -1,0 +1,75 @@
+/** Reads a certificate's subject from its DER form, because the runtime omits some attributes and repetitions. */
+import { hexOf, latin1 } from "../../protocol/bytes/bytes.ts";
+import type { SubjectAttribute } from "./certificate_names.ts";
+
+const VERSION_TAG = 0xa0;
+/** The serial number, the signature algorithm, the issuer and the validity precede the subject. */
+const SUBJECT_INDEX = 4;
+const Tag = { teletex: 0x14, universal: 0x1c, bmp: 0x1e } as const;
+
+/** By the hexadecimal encoding of the object identifier. */
+const NAMES: ReadonlyMap<string, string> = new Map([
+  ["550403", "CN"],
+  ["550405", "SERIALNUMBER"],
+  ["550406", "C"],
+  ["550407", "L"],
+  ["550408", "ST"],
+  ["550409", "STREET"],
+  ["55040a", "O"],
+  ["55040b", "OU"],
+  ["550411", "POSTALCODE"],
+  ["0992268993f22c640101", "UID"],
+  ["0992268993f22c640119", "DC"],
+  ["2a864886f70d010901", "emailAddress"],
+]);
+
+interface Element {
+  readonly tag: number;
+  readonly content: Uint8Array;
+}
+
+/** Returns the attributes in the certificate's order. An attribute without a usual name has its dotted identifier. */
+export function subjectAttributes(der: Uint8Array): SubjectAttribute[] {
+  const [certificate] = elementsIn(der);
+  const [signed] = childrenOf(certificate);
+  const fields = childrenOf(signed);
+  const subject = fields[SUBJECT_INDEX + (fields[0]?.tag === VERSION_TAG ? 1 : 0)];
+  return childrenOf(subject).flatMap(childrenOf).map(childrenOf).flatMap(([type, value]): SubjectAttribute[] =>
+    type === undefined || value === undefined
+      ? []
+      : [[NAMES.get(hexOf(type.content)) ?? dotted(type.content), textOf(value)]]
+  );
+}
+
+function childrenOf(parent: Element | undefined): Element[] {
+  return parent === undefined ? [] : elementsIn(parent.content);
+}
+
+function elementsIn(bytes: Uint8Array): Element[] {
+  const elements: Element[] = [];
+  for (let at = 0; at < bytes.length;) {
+    const [tag = 0, first = 0] = bytes.subarray(at, at + 2);
+    const start = at + 2 + (first < 0x80 ? 0 : first & 0x7f);
+    at = start + (first < 0x80 ? first : bytes.subarray(at + 2, start).reduce((sum, byte) => sum * 256 + byte, 0));
+    elements.push({ tag, content: bytes.subarray(start, at) });
+  }
+  return elements;
+}
+
+function dotted(identifier: Uint8Array): string {
+  const arcs: bigint[] = [];
+  let arc = 0n;
+  for (const byte of identifier) {
+    arc = arc << 7n | BigInt(byte & 0x7f);
+    if (byte >= 0x80) continue;
+    arcs.push(...arcs.length > 0 ? [arc] : arc < 80n ? [arc / 40n, arc % 40n] : [2n, arc - 80n]);
+    arc = 0n;
+  }
+  return arcs.join(".");
+}
+
+function textOf({ tag, content }: Element): string {
+  if (tag === Tag.teletex) return latin1(content);
+  if (tag === Tag.universal) return `#${hexOf(content)}`;
+  return new TextDecoder(tag === Tag.bmp ? "utf-16be" : "utf-8", { ignoreBOM: true }).decode(content);
+}
