@@ -28,7 +28,7 @@ const planted: readonly [importer: string, specifier: string, remedy: RegExp][] 
   ["src/compose/serve.ts", "../store/mod.ts", /through a plugin/],
   ["cli.ts", "./src/compose/built_ins.ts", /offer it in mod\.ts/],
   ["mod.ts", "./src/store/mod.ts", /offer it through src\/library\/ or a plugin/],
-  ["src/server/a.ts", "../../tests/support/virtual_clock.ts", /must not import tests/],
+  ["src/server/a.ts", "../../tests/support/virtual/virtual_clock.ts", /must not import tests/],
   ["src/elsewhere/a.ts", "./b.ts", /is in no layer/],
   ["src/store/file/a.ts", "node:fs", /only src\/system\/ touches the machine/],
   ["src/protocol/a.ts", "node:zlib", /a pure file imports no package/],

@@ -19,9 +19,9 @@ const SYSTEM_TESTS = ["conformance", "files/files", "files/file_lock", "files/fi
   .map((name) => `src/system/${name}_test.ts`);
 const REAL_FILE_TESTS = ["tests/platforms/store_test.ts", "tests/platforms/raft_log_test.ts"];
 const STORED_DATA_TESTS = [
-  "tests/scenarios/released_stores_test.ts",
-  "tests/scenarios/released_streams_test.ts",
-  "tests/scenarios/go_cluster_test.ts",
+  "tests/scenarios/upgrades/released_stores_test.ts",
+  "tests/scenarios/upgrades/released_streams_test.ts",
+  "tests/scenarios/upgrades/go_cluster_test.ts",
 ];
 /** The modules that the server loads by a computed name. An emulated runtime may be unable to download packages. */
 const DRIVERS = [

@@ -1,10 +1,10 @@
 /** Commands that read existing directories: their output, their exit codes, and that they change nothing. */
 import assert from "node:assert/strict";
-import { goClusterInMemory } from "../../tests/support/go_cluster_fixtures.ts";
-import { MemoryFiles } from "../../tests/support/memory_files.ts";
+import { goClusterInMemory } from "../../tests/support/store/go_cluster_fixtures.ts";
+import { MemoryFiles } from "../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
-import { contents, writeFile } from "../../tests/support/store_fixtures.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { contents, writeFile } from "../../tests/support/store/store_fixtures.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { parseCommandLine } from "../config/with_files.ts";
 import type { Files } from "../ports/files.ts";
 import { silentLog } from "../ports/log.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { findProgram } from "../../tests/support/programs.ts";
+import { findProgram } from "../../tests/support/processes/programs.ts";
 import type { Command, CommandIo } from "./command.ts";
 import { completionOf } from "./completion.ts";
 

@@ -1,9 +1,9 @@
 /** The states of a server and its monitoring pages during start-up, in virtual time. */
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../tests/support/memory_bus.ts";
+import { MemoryNet } from "../../tests/support/virtual/memory_bus.ts";
 import { RecordingLog } from "../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { defaultOptions, effectiveOptions, type Options } from "../config/mod.ts";
 import { builtIns } from "./built_ins.ts";
 import { type RecoveredState, type Store, StoreFailed } from "../ports/store.ts";
@@ -11,7 +11,7 @@ import { serverInfo } from "../protocol/subjects/subjects.ts";
 import type { Nats, System } from "./registry.ts";
 import { type RunningServer, serve } from "./serve.ts";
 import { openMemoryStore } from "../store/mod.ts";
-import "../../tests/support/preloaded.ts";
+import "../../tests/support/virtual/preloaded.ts";
 
 const none = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
 

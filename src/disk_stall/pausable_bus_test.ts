@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { messageBusConformance } from "../../tests/conformance/message_bus.ts";
-import { type MemoryBus, MemoryNet } from "../../tests/support/memory_bus.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { type MemoryBus, MemoryNet } from "../../tests/support/virtual/memory_bus.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { systemClock } from "../system/mod.ts";
 import { PausableBus } from "./pausable_bus.ts";
 import { DiskStall } from "./disk_stall.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../tests/support/virtual/memory_files.ts";
 import { RecordingLog } from "../../tests/support/recording_log.ts";
-import { SocketNet } from "../../tests/support/socket_net.ts";
-import { ProcessClock, VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { SocketNet } from "../../tests/support/virtual/socket_net.ts";
+import { ProcessClock, VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { PausablePart } from "./pausable_part.ts";
 
 class Fixture {

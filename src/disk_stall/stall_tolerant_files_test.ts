@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { filesConformance } from "../../tests/conformance/files.ts";
-import { MemoryFiles } from "../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { systemFiles } from "../system/mod.ts";
 import type { Files, OpenFile } from "../ports/files.ts";
 import { StallTolerantFiles } from "./stall_tolerant_files.ts";

@@ -7,7 +7,7 @@ import { testInOwnProcess } from "../../tests/support/own_process.ts";
 import { freePorts, isFree } from "../../tests/support/ports.ts";
 import { RecordingLog } from "../../tests/support/recording_log.ts";
 import { rounds } from "../../tests/support/series.ts";
-import { StanClient } from "../../tests/support/stan_client.ts";
+import { StanClient } from "../../tests/support/stan/stan_client.ts";
 
 const here = { addr: "127.0.0.1", port: 0 } as const;
 

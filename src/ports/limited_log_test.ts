@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../tests/support/recording_log.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { LimitedLog } from "./limited_log.ts";
 
 function fixture() {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TurnClock } from "../../tests/support/turn_clock.ts";
+import { TurnClock } from "../../tests/support/virtual/turn_clock.ts";
 import { TurnQueue } from "./time_slices.ts";
 
 /** Starts tasks that each take `cost`, and returns the tasks that ran in each turn. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { PageSessions } from "./page_sessions.ts";
 import type { UserCommands } from "./user_commands.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { pageOfPieces } from "../compose/jetstream_pages.ts";
 import { sleep } from "../ports/clock.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { SharedPages } from "./shared_pages.ts";
 
 class Fixture {

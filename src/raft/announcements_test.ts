@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../tests/support/raft_cluster.ts";
+import { TestCluster } from "../../tests/support/raft/raft_cluster.ts";
 import { Announcements } from "./announcements.ts";
 import { discoverySubject, joinSubject } from "./wire/mod.ts";
 import { OPERATIONS_VERSION } from "../protocol/features.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { ReportedSubscription } from "../ports/journal.ts";
 import type { DeliveryFact } from "../protocol/operations/operations.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { DeliveryReports } from "./delivery_reports.ts";
 
 /** A subscription, or a member of a queue group, as the leader has it. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../tests/support/raft_cluster.ts";
+import { TestCluster } from "../../tests/support/raft/raft_cluster.ts";
 
 Deno.test("an operation that no Raft message can carry is refused, and later ones are committed", async () => {
   const cluster = new TestCluster();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster, type TestNode } from "../../tests/support/raft_cluster.ts";
+import { TestCluster, type TestNode } from "../../tests/support/raft/raft_cluster.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { readMember } from "./members/mod.ts";
 import { decodeMessage, encodeMessage } from "./wire/wire_format.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../tests/support/raft_cluster.ts";
+import { TestCluster } from "../../tests/support/raft/raft_cluster.ts";
 import { mayYetCommit } from "../ports/journal.ts";
 
 Deno.test("three nodes with the same list of peers elect one leader within a second and agree", async () => {

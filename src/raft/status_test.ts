@@ -1,6 +1,6 @@
 /** What monitoring shows of a cluster. */
 import assert from "node:assert/strict";
-import { TestCluster } from "../../tests/support/raft_cluster.ts";
+import { TestCluster } from "../../tests/support/raft/raft_cluster.ts";
 
 Deno.test("monitoring shows the members, their disks and their problems", async () => {
   const cluster = new TestCluster(64);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../tests/support/machine_driver.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { MachineDriver } from "../../tests/support/machine/machine_driver.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { StartPosition } from "../protocol/messages/client_messages.ts";
 import { RefusedPublishes } from "./publish/refused_publishes.ts";
 import { type HealthDependencies, HealthMonitor } from "./health_monitor.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TurnClock } from "../../tests/support/turn_clock.ts";
+import { TurnClock } from "../../tests/support/virtual/turn_clock.ts";
 import { NotCommitted, type Replica } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import type { Operation } from "../protocol/operations/operations.ts";

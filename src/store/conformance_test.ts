@@ -3,9 +3,9 @@ import { silentLog } from "../ports/log.ts";
 import type { Store } from "../ports/store.ts";
 import { storeConformance } from "../../tests/conformance/store.ts";
 import type { StorePlace } from "../../tests/conformance/store_scenario.ts";
-import { MemoryFiles } from "../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { encrypted, messagesOnly, openFileStore, type OpenFileStoreOptions, openMemoryStore } from "./mod.ts";
 
 type Wrap = (store: Store) => Store;

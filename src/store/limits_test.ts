@@ -1,6 +1,6 @@
 /** Validation and inheritance of limits. */
 import assert from "node:assert/strict";
-import { limitsWith } from "../../tests/support/store_messages.ts";
+import { limitsWith } from "../../tests/support/store/store_messages.ts";
 import { resolveLimits, type StoreLimits } from "./limits.ts";
 
 const SECOND = 1_000_000_000n;

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { rounds } from "../../tests/support/series.ts";
-import { messagesOf } from "../../tests/support/stream_messages.ts";
+import { messagesOf } from "../../tests/support/jetstream/stream_messages.ts";
 import { readStreamConfig } from "../protocol/jetstream/mod.ts";
 import { decodeOperations, encodeOperations } from "../protocol/operations/operation_codec.ts";
 import type { Operation } from "../protocol/operations/operations.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../tests/support/machine/machine_driver.ts";
 import { SECOND } from "../protocol/jetstream/mod.ts";
 import { DispatchState } from "./core/mod.ts";
 import { initialLeaderState, resetLeaderState } from "./core/subscription_state.ts";

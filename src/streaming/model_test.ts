@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
-import { MachineDriver, type SubscribeOptions } from "../../tests/support/machine_driver.ts";
-import { checkConditions, checkNextAttempts } from "../../tests/support/condition_check.ts";
-import { type Expectation, Ledger, startAfter } from "../../tests/support/machine_ledger.ts";
+import { MachineDriver, type SubscribeOptions } from "../../tests/support/machine/machine_driver.ts";
+import { checkConditions, checkNextAttempts } from "../../tests/support/stan/condition_check.ts";
+import { type Expectation, Ledger, startAfter } from "../../tests/support/machine/machine_ledger.ts";
 import { rounds } from "../../tests/support/series.ts";
-import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { StartPosition } from "../protocol/messages/client_messages.ts";
 import type { DeliveryFact, Operation } from "../protocol/operations/operations.ts";
 import { DeliveryReports } from "../raft/delivery_reports.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../tests/support/machine/machine_driver.ts";
 import { readConsumerConfig, readStreamConfig } from "../protocol/jetstream/mod.ts";
 import type { Operation } from "../protocol/operations/operations.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../tests/support/machine/machine_driver.ts";
 import { areEqual } from "../protocol/bytes/bytes.ts";
 import type { DeliveryFact } from "../protocol/operations/operations.ts";
 import { Machine } from "./machine.ts";

@@ -1,9 +1,9 @@
 /** The server topologies that benchmarks measure, and the resource usage of all their processes, including NATS. */
 import { eventually } from "../support/deadline.ts";
-import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
+import { natsServerPath, startNatsServer } from "../support/processes/nats_server.ts";
 import { freePorts } from "../support/ports.ts";
 import type { Scenario } from "../support/scenario.ts";
-import type { LaunchOptions, ServerProcess } from "../support/server_process.ts";
+import type { LaunchOptions, ServerProcess } from "../support/processes/server_process.ts";
 
 /**
  * `beside`: one server and a NATS server; `cluster`: three nodes and one; `hosts`: three nodes with NATS inside, joined

@@ -8,10 +8,10 @@
 import assert from "node:assert/strict";
 import { crc32 } from "node:zlib";
 import { type BackupRecord, readBackup } from "../../src/commands/operator/backup/backup_file.ts";
-import { Cluster } from "../support/cluster.ts";
+import { Cluster } from "../support/processes/cluster.ts";
 import { freePort } from "../support/ports.ts";
 import { Scenario } from "../support/scenario.ts";
-import { serverCommand } from "../support/server_process.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
 import { client } from "./load_client.ts";
 
 const [messages = 1_000_000, seconds = 40, nodes = 1] = Deno.args.slice(0, 3).map(Number);

@@ -6,7 +6,7 @@
  */
 import { fileURLToPath } from "node:url";
 import { ENGINE_FLAGS } from "../../scripts/engine_flags.ts";
-import { findProgram } from "../support/programs.ts";
+import { findProgram } from "../support/processes/programs.ts";
 
 const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 const [rows = "one at a time;kv get", nodes = "3", listed = "0", cli = pathOf("../../cli.ts")] = Deno.args;

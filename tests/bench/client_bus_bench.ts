@@ -10,7 +10,7 @@ import { connectBus } from "../../src/nats/client/mod.ts";
 import { silentLog } from "../../src/ports/log.ts";
 import type { MessageBus } from "../../src/ports/message_bus.ts";
 import { systemClock, systemNetwork, systemRandom } from "../../src/system/mod.ts";
-import { startNatsServer } from "../support/nats_server.ts";
+import { startNatsServer } from "../support/processes/nats_server.ts";
 
 const count = Number(Deno.args[0] ?? 1_000_000);
 const rounds = 5;

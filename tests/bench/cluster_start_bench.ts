@@ -4,9 +4,9 @@
  * and each node's timed log lines, because wall time means little on a busy machine. Usage:
  * `deno task bench cluster_start`.
  */
-import { Cluster, type ClusterNode } from "../support/cluster.ts";
+import { Cluster, type ClusterNode } from "../support/processes/cluster.ts";
 import { eventually } from "../support/deadline.ts";
-import { natsServerPath } from "../support/nats_server.ts";
+import { natsServerPath } from "../support/processes/nats_server.ts";
 import { Scenario } from "../support/scenario.ts";
 
 const MESSAGES = 100_000;

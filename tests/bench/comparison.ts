@@ -1,8 +1,8 @@
 /** Compares this server with the Go server: the candidates, and the presentation of results over several rounds. */
-import { natsServerPath } from "../support/nats_server.ts";
-import type { Carrier } from "../support/cluster.ts";
-import { findGoStreamingServer } from "../support/programs.ts";
-import { serverCommand } from "../support/server_process.ts";
+import { natsServerPath } from "../support/processes/nats_server.ts";
+import type { Carrier } from "../support/processes/cluster.ts";
+import { findGoStreamingServer } from "../support/processes/programs.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
 
 export interface Candidate {
   readonly name: string;

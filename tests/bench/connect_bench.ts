@@ -4,8 +4,8 @@
  *
  *     deno run -A tests/bench/connect_bench.ts [clients] [rounds]
  */
-import { Cluster } from "../support/cluster.ts";
-import { RawStan } from "../support/raw_stan_client.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { RawStan } from "../support/stan/raw_stan_client.ts";
 import { Scenario } from "../support/scenario.ts";
 import { type Candidate, carrier, inTurns } from "./comparison.ts";
 

@@ -3,8 +3,8 @@
  * `tls`; `hub`, which prints the port for leaf nodes as well; or that port, to be a leaf node there.
  */
 import { serverIdentity } from "../support/certificates.ts";
-import { startEmbedded } from "../support/embedded_nats.ts";
-import { hubOptions, leafOptions } from "../support/leaves.ts";
+import { startEmbedded } from "../support/nats/embedded_nats.ts";
+import { hubOptions, leafOptions } from "../support/nats/leaves.ts";
 
 const [kind = ""] = Deno.args;
 const options = kind === "tls" ? { tls: serverIdentity } : kind === "hub" ? hubOptions() : leafOptions(Number(kind));

@@ -5,8 +5,8 @@
  *
  *     deno run -A tests/bench/failover_bench.ts [rounds]
  */
-import { Cluster } from "../support/cluster.ts";
-import { PublishingLoad } from "../support/publishing_load.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { PublishingLoad } from "../support/processes/publishing_load.ts";
 import { Scenario } from "../support/scenario.ts";
 import { type Candidate, candidates, carrier, spread } from "./comparison.ts";
 

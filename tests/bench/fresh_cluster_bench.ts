@@ -5,7 +5,7 @@
  *
  *     deno run -A tests/bench/fresh_cluster_bench.ts [clusters]
  */
-import { serverCommand } from "../support/server_process.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
 import { Scenario } from "../support/scenario.ts";
 import { arrange, NATS_LOG } from "./arrangements.ts";
 import { median } from "./comparison.ts";

@@ -4,9 +4,9 @@
  * stores. Usage: `deno task bench greeting`.
  */
 import { fileURLToPath } from "node:url";
-import { findGoStreamingServer } from "../support/programs.ts";
+import { findGoStreamingServer } from "../support/processes/programs.ts";
 import { freePort } from "../support/ports.ts";
-import { serverCommand } from "../support/server_process.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
 
 const RUNS = 9;
 /** How long a start may take. */

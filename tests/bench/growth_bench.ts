@@ -6,7 +6,7 @@
  *
  *     deno run -A tests/bench/growth_bench.ts [--own] [workload ...]
  */
-import { jetStreamServers } from "../support/jetstream_server.ts";
+import { jetStreamServers } from "../support/processes/jetstream_server.ts";
 import { Scenario } from "../support/scenario.ts";
 import { ASSET_WORKLOADS } from "./growth/asset_workloads.ts";
 import { Deployment, type Product, THIS_SERVER } from "./growth/deployment.ts";

@@ -6,8 +6,8 @@
  *     deno run -A tests/bench/jetstream_bench.ts [parts of rows' names, separated by ;] [rounds] [nodes]
  */
 import { fileURLToPath } from "node:url";
-import { findProgram } from "../support/programs.ts";
-import { serverCommand } from "../support/server_process.ts";
+import { findProgram } from "../support/processes/programs.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
 
 const [rows = "", rounds = "3", nodes] = Deno.args;
 const go = findProgram("go", { remedy: "install Go to build the client" });

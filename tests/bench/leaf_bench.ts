@@ -5,7 +5,7 @@
  *     deno run -A tests/bench/leaf_bench.ts [rounds] [messages] [size]
  */
 import { fileURLToPath } from "node:url";
-import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
+import { natsServerPath, startNatsServer } from "../support/processes/nats_server.ts";
 import { freePort } from "../support/ports.ts";
 
 const [rounds = 3, count = 1_000_000, size = 128] = Deno.args.map(Number);

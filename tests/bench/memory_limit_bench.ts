@@ -5,9 +5,9 @@
  *
  *     deno run -A tests/bench/memory_limit_bench.ts [MB ...]
  */
-import { limited, removeGroupOf } from "../support/control_group.ts";
+import { limited, removeGroupOf } from "../support/processes/control_group.ts";
 import { Scenario } from "../support/scenario.ts";
-import { serverCommand } from "../support/server_process.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
 import { arrange, type Arrangement } from "./arrangements.ts";
 import { client } from "./load_client.ts";
 

@@ -4,9 +4,9 @@
  *
  *     deno run -A tests/bench/migration_bench.ts [messages]
  */
-import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
+import { JetStreamServer, jetStreamServers } from "../support/processes/jetstream_server.ts";
 import { Scenario } from "../support/scenario.ts";
-import type { StanClient } from "../support/stan_client.ts";
+import type { StanClient } from "../support/stan/stan_client.ts";
 import { client } from "./load_client.ts";
 
 const messages = Number(Deno.args[0] ?? 600_000);

@@ -7,13 +7,13 @@
  */
 import { fileURLToPath } from "node:url";
 import { eventually } from "../support/deadline.ts";
-import { connectDevice, startMosquitto } from "../support/mqtt_clients.ts";
+import { connectDevice, startMosquitto } from "../support/mqtt/mqtt_clients.ts";
 import { freePorts } from "../support/ports.ts";
-import { findProgram } from "../support/programs.ts";
+import { findProgram } from "../support/processes/programs.ts";
 import { Scenario } from "../support/scenario.ts";
 import { median } from "./comparison.ts";
-import { canLimitMemory, limited, removeGroupOf } from "../support/control_group.ts";
-import { serverCommand } from "../support/server_process.ts";
+import { canLimitMemory, limited, removeGroupOf } from "../support/processes/control_group.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
 
 const [part = "", rounds = "3"] = Deno.args;
 const go = findProgram("go", { remedy: "install Go to build the client" });

@@ -9,7 +9,7 @@
  */
 import { fileURLToPath } from "node:url";
 import { certificatePath } from "../support/certificates.ts";
-import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
+import { natsServerPath, startNatsServer } from "../support/processes/nats_server.ts";
 
 const rounds = Number(Deno.args[0] ?? 3);
 const idleCount = Number(Deno.args[1] ?? 10_000);

@@ -8,8 +8,8 @@
 import { fileURLToPath } from "node:url";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
-import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
-import { newerNatsServers } from "../support/nats_server.ts";
+import { JetStreamServer, jetStreamServers } from "../support/processes/jetstream_server.ts";
+import { newerNatsServers } from "../support/processes/nats_server.ts";
 import { Scenario } from "../support/scenario.ts";
 import { arrange, type Arranged, cpuOf } from "./arrangements.ts";
 import { median } from "./comparison.ts";

@@ -8,8 +8,8 @@ import { openRaftJournal, type RaftJournal } from "../../src/raft/mod.ts";
 import { systemClock } from "../../src/system/clock.ts";
 import { systemFiles } from "../../src/system/files/files.ts";
 import { systemRandom } from "../../src/system/random.ts";
-import { InertReplica } from "../support/inert_replica.ts";
-import { MemoryNet } from "../support/memory_bus.ts";
+import { InertReplica } from "../support/raft/inert_replica.ts";
+import { MemoryNet } from "../support/virtual/memory_bus.ts";
 
 const SIZE = 256;
 

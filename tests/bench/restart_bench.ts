@@ -6,7 +6,7 @@
  */
 import { fileURLToPath } from "node:url";
 import { Scenario } from "../support/scenario.ts";
-import type { LaunchOptions } from "../support/server_process.ts";
+import type { LaunchOptions } from "../support/processes/server_process.ts";
 import { inTurns } from "./comparison.ts";
 
 const [messages = 10_000_000, rounds = 5] = Deno.args.map(Number);

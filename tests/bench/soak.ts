@@ -7,7 +7,7 @@
  *
  *     deno task soak [minutes] [puts per second]
  */
-import { canLimitMemory } from "../support/control_group.ts";
+import { canLimitMemory } from "../support/processes/control_group.ts";
 import { Scenario } from "../support/scenario.ts";
 import { Deployment, THIS_SERVER } from "./growth/deployment.ts";
 import { SoakLoad } from "./growth/soak_load.ts";

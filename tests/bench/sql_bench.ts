@@ -7,11 +7,16 @@
  *
  *     deno run -A tests/bench/sql_bench.ts [messages] [rounds] [postgres|mysql]
  */
-import { createDatabase, type DatabaseServer, hasDatabase, startDatabase } from "../support/database_servers.ts";
-import { findGoStreamingServer } from "../support/programs.ts";
+import {
+  createDatabase,
+  type DatabaseServer,
+  hasDatabase,
+  startDatabase,
+} from "../support/processes/database_servers.ts";
+import { findGoStreamingServer } from "../support/processes/programs.ts";
 import { Scenario } from "../support/scenario.ts";
-import { serverCommand } from "../support/server_process.ts";
-import { connect, dialects, makeTables } from "../support/sql_place.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
+import { connect, dialects, makeTables } from "../support/store/sql_place.ts";
 import { client } from "./load_client.ts";
 
 const [messages = 100_000, rounds = 3] = Deno.args.slice(0, 2).map(Number);

@@ -6,9 +6,9 @@
  *     deno run -A tests/bench/stream_restart_bench.ts [messages] [subjects] [rounds] [part of a server's name]
  */
 import { fileURLToPath } from "node:url";
-import { jetStreamServers } from "../support/jetstream_server.ts";
+import { jetStreamServers } from "../support/processes/jetstream_server.ts";
 import { deadline } from "../support/deadline.ts";
-import { startNatsServer } from "../support/nats_server.ts";
+import { startNatsServer } from "../support/processes/nats_server.ts";
 import { freePort } from "../support/ports.ts";
 import { Scenario } from "../support/scenario.ts";
 import { spread } from "./comparison.ts";

@@ -1,8 +1,8 @@
 /** Checks that a file store keeps channels of any name apart, whatever its file system makes of names. */
 import assert from "node:assert/strict";
 import type { Store } from "../../src/ports/store.ts";
-import { AWKWARD_NAMES } from "../support/awkward_names.ts";
-import { messagesOf, put, start, textOf } from "../support/store_messages.ts";
+import { AWKWARD_NAMES } from "../support/store/awkward_names.ts";
+import { messagesOf, put, start, textOf } from "../support/store/store_messages.ts";
 
 /** The server admits only one of two names that differ in case, but a store must not depend on that. */
 export const STORED_NAMES: readonly string[] = [...AWKWARD_NAMES, "Plant", "padded", "padded ", "\ufeffplant"];

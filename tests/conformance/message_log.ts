@@ -14,7 +14,7 @@ import {
   START,
   start,
   textOf,
-} from "../support/store_messages.ts";
+} from "../support/store/store_messages.ts";
 
 export function messageLogConformance(scenario: Scenario): void {
   appending(scenario);

@@ -15,7 +15,7 @@ import {
   startWhole as start,
   subscriptionOf,
   textOf,
-} from "../support/store_messages.ts";
+} from "../support/store/store_messages.ts";
 
 /** `place` returns a new, empty location for stores. */
 export function storeConformance(name: string, place: () => StorePlace): void {

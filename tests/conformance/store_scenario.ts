@@ -1,7 +1,7 @@
 /** The fixture types of the store conformance suites. */
 import type { Store } from "../../src/ports/store.ts";
 import type { StoreLimits } from "../../src/store/mod.ts";
-import { limitsWith } from "../support/store_messages.ts";
+import { limitsWith } from "../support/store/store_messages.ts";
 
 /** A location for stores, and the guarantees that they give beyond the port. */
 export interface StorePlace {

@@ -10,7 +10,7 @@
  */
 import { freePort } from "../support/ports.ts";
 import type { Scenario } from "../support/scenario.ts";
-import type { LaunchOptions } from "../support/server_process.ts";
+import type { LaunchOptions } from "../support/processes/server_process.ts";
 import type { Step } from "./history.ts";
 
 /** Where a client connects, and as which account's user. */

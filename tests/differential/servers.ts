@@ -1,12 +1,12 @@
 /** Starts the servers under comparison. They serve all histories of a run and end with the scenario. */
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { configuration } from "../../scripts/cluster.ts";
-import { STEADY } from "../support/cluster.ts";
+import { STEADY } from "../support/processes/cluster.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePort } from "../support/ports.ts";
-import { findProgram } from "../support/programs.ts";
+import { findProgram } from "../support/processes/programs.ts";
 import type { Scenario } from "../support/scenario.ts";
-import type { LaunchOptions } from "../support/server_process.ts";
+import type { LaunchOptions } from "../support/processes/server_process.ts";
 import { startLeafTopology } from "./leaf_topology.ts";
 
 export const ORACLE_VERSION = "2.14.3";

@@ -5,9 +5,9 @@
  */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
-import { networkScenario } from "../support/hosts.ts";
-import { CHANNEL, checkAll, readAll } from "../support/publishing_load.ts";
-import { RawNatsClient } from "../support/raw_nats_client.ts";
+import { networkScenario } from "../support/processes/hosts.ts";
+import { CHANNEL, checkAll, readAll } from "../support/processes/publishing_load.ts";
+import { RawNatsClient } from "../support/nats/raw_nats_client.ts";
 import type { Scenario } from "../support/scenario.ts";
 import { canSetClocks } from "./host_clock.ts";
 import { canHangDisks } from "./host_disk.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { statfsSync } from "node:fs";
 import { connect, headers, type MsgHdrs, type NatsConnection } from "@nats-io/transport-node";
-import { networkScenario } from "../support/hosts.ts";
+import { networkScenario } from "../support/processes/hosts.ts";
 import { pause, Site } from "./site.ts";
 
 const DISK_SIZE = 200_000_000;

@@ -3,7 +3,7 @@
  * which can be frozen. The kernel then still accepts writes, but no fsync completes, as with an unresponsive disk.
  * Everything is in memory, so the load on the machine's own disk does not matter. Needs Linux, root and e2fsprogs.
  */
-import { findProgram } from "../support/programs.ts";
+import { findProgram } from "../support/processes/programs.ts";
 
 export const canHangDisks = ["mkfs.ext4", "fsfreeze"].every((each) => findProgram(each) !== undefined);
 

@@ -1,7 +1,7 @@
 /** Publishes unique messages at a fixed rate, and records the ack latency. */
 import assert from "node:assert/strict";
-import { CHANNEL } from "../support/publishing_load.ts";
-import type { StanClient } from "../support/stan_client.ts";
+import { CHANNEL } from "../support/processes/publishing_load.ts";
+import type { StanClient } from "../support/stan/stan_client.ts";
 import { pause, type Site } from "./site.ts";
 
 /** Milliseconds. */

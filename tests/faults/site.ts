@@ -1,10 +1,10 @@
 /** Three hosts with one server each, whose network, disks and clocks a test can break. */
-import { ClusterNode } from "../support/cluster.ts";
+import { ClusterNode } from "../support/processes/cluster.ts";
 import { eventually } from "../support/deadline.ts";
-import { Hosts } from "../support/hosts.ts";
+import { Hosts } from "../support/processes/hosts.ts";
 import type { Scenario } from "../support/scenario.ts";
-import { serverCommand } from "../support/server_process.ts";
-import type { StanClient } from "../support/stan_client.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
+import type { StanClient } from "../support/stan/stan_client.ts";
 import { HostClock } from "./host_clock.ts";
 import { HostDisk } from "./host_disk.ts";
 

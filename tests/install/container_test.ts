@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { cannotContain, Image, run } from "../support/container.ts";
+import { cannotContain, Image, run } from "../support/processes/container.ts";
 import { freePort } from "../support/ports.ts";
 import { scenario } from "../support/scenario.ts";
 

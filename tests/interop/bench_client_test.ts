@@ -2,9 +2,9 @@
  * The Go server's bench client against a cluster whose leader is killed meanwhile. Skipped where it is not installed.
  */
 import assert from "node:assert/strict";
-import { carriers, Cluster } from "../support/cluster.ts";
+import { carriers, Cluster } from "../support/processes/cluster.ts";
 import { eventually } from "../support/deadline.ts";
-import { findProgram } from "../support/programs.ts";
+import { findProgram } from "../support/processes/programs.ts";
 import { scenario } from "../support/scenario.ts";
 
 const bench = findProgram("stan-bench");

@@ -1,10 +1,10 @@
 /** A bucket moves from a real nats-server without downtime: this server mirrors it over a leaf connection, and promotes it. */
 import assert from "node:assert/strict";
 import { type KV, Kvm } from "@nats-io/kv";
-import { ApiClient } from "../support/backup_samples.ts";
+import { ApiClient } from "../support/jetstream/backup_samples.ts";
 import { eventually } from "../support/deadline.ts";
-import { jetStreamServers } from "../support/jetstream_server.ts";
-import { startNatsServer } from "../support/nats_server.ts";
+import { jetStreamServers } from "../support/processes/jetstream_server.ts";
+import { startNatsServer } from "../support/processes/nats_server.ts";
 import { freePort } from "../support/ports.ts";
 import { scenario } from "../support/scenario.ts";
 

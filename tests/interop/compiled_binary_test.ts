@@ -5,14 +5,14 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { client as loadClient } from "../bench/load_client.ts";
-import { canMount } from "../support/container.ts";
-import { canLimitMemory, limited, removeGroupOf } from "../support/control_group.ts";
-import { Cluster } from "../support/cluster.ts";
+import { canMount } from "../support/processes/container.ts";
+import { canLimitMemory, limited, removeGroupOf } from "../support/processes/control_group.ts";
+import { Cluster } from "../support/processes/cluster.ts";
 import { deadline, eventually } from "../support/deadline.ts";
 import { freePort } from "../support/ports.ts";
 import { scenario } from "../support/scenario.ts";
-import { serverCommand } from "../support/server_process.ts";
-import { sqlScenarios } from "../support/sql_scenario.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
+import { sqlScenarios } from "../support/store/sql_scenario.ts";
 import { reportSkip } from "../support/skips.ts";
 
 const built = fileURLToPath(new URL("../../dist/nats-streaming-server", import.meta.url));

@@ -6,8 +6,8 @@
  */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
-import { networkScenario } from "../support/hosts.ts";
-import { NAMES, Site } from "../support/site.ts";
+import { networkScenario } from "../support/processes/hosts.ts";
+import { NAMES, Site } from "../support/processes/site.ts";
 
 const CUT = 7_000;
 /** TCP backoff alone could take as long again as the outage. This also leaves a margin for a busy machine. */

@@ -9,12 +9,12 @@
  */
 import assert from "node:assert/strict";
 import { configuration } from "../../scripts/cluster.ts";
-import { carriers, Cluster, type ClusterNode } from "../support/cluster.ts";
+import { carriers, Cluster, type ClusterNode } from "../support/processes/cluster.ts";
 import { eventually } from "../support/deadline.ts";
-import { CHANNEL, checkAll, medianAndMaximum, PublishingLoad, readAll } from "../support/publishing_load.ts";
+import { CHANNEL, checkAll, medianAndMaximum, PublishingLoad, readAll } from "../support/processes/publishing_load.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import { isOwnServer } from "../support/server_process.ts";
-import type { StanClient } from "../support/stan_client.ts";
+import { isOwnServer } from "../support/processes/server_process.ts";
+import type { StanClient } from "../support/stan/stan_client.ts";
 import { freePorts } from "../support/ports.ts";
 
 const whole = Deno.env.get("FAILOVER_SERIES") === "whole";

@@ -2,9 +2,9 @@
  * A fault tolerant group of this server and the Go server, on one store. Skipped where the Go server is not installed.
  */
 import assert from "node:assert/strict";
-import { findGoStreamingServer } from "../support/programs.ts";
+import { findGoStreamingServer } from "../support/processes/programs.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import type { ServerProcess } from "../support/server_process.ts";
+import type { ServerProcess } from "../support/processes/server_process.ts";
 
 const reference = findGoStreamingServer();
 const ignore = reference === undefined;

@@ -3,12 +3,12 @@
  */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
-import { copyGoClusterTo, readGoCluster } from "../support/go_cluster_fixtures.ts";
-import { startNatsServer } from "../support/nats_server.ts";
+import { copyGoClusterTo, readGoCluster } from "../support/store/go_cluster_fixtures.ts";
+import { startNatsServer } from "../support/processes/nats_server.ts";
 import { freePort } from "../support/ports.ts";
-import { findGoStreamingServer } from "../support/programs.ts";
+import { findGoStreamingServer } from "../support/processes/programs.ts";
 import { scenario } from "../support/scenario.ts";
-import { serverCommand } from "../support/server_process.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
 
 const reference = findGoStreamingServer();
 

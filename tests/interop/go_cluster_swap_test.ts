@@ -1,10 +1,10 @@
 /** A Go cluster is swapped for this server while clients stay connected and work, and back again. */
 import assert from "node:assert/strict";
-import { startNatsServer } from "../support/nats_server.ts";
-import { findGoStreamingServer } from "../support/programs.ts";
+import { startNatsServer } from "../support/processes/nats_server.ts";
+import { findGoStreamingServer } from "../support/processes/programs.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import { serverCommand, type ServerProcess } from "../support/server_process.ts";
-import type { StanClient, StanSubscription } from "../support/stan_client.ts";
+import { serverCommand, type ServerProcess } from "../support/processes/server_process.ts";
+import type { StanClient, StanSubscription } from "../support/stan/stan_client.ts";
 
 const reference = findGoStreamingServer();
 const names = ["a", "b", "c"];

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { jetstream, jetstreamManager, type StreamConfig } from "@nats-io/jetstream";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../support/deadline.ts";
-import { versions } from "../support/go_mesh.ts";
-import { startNatsServer } from "../support/nats_server.ts";
+import { versions } from "../support/processes/go_mesh.ts";
+import { startNatsServer } from "../support/processes/nats_server.ts";
 import { freePort } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 

@@ -1,9 +1,9 @@
 /** Requests that this server handles in steps or in bulk leave the same messages as on a real nats-server. */
 import assert from "node:assert/strict";
-import { ApiClient } from "../support/backup_samples.ts";
+import { ApiClient } from "../support/jetstream/backup_samples.ts";
 import { eventually } from "../support/deadline.ts";
-import { JetStreamServer } from "../support/jetstream_server.ts";
-import { newerNatsServers } from "../support/nats_server.ts";
+import { JetStreamServer } from "../support/processes/jetstream_server.ts";
+import { newerNatsServers } from "../support/processes/nats_server.ts";
 import { scenario } from "../support/scenario.ts";
 
 const COUNT = 6_000;

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
 import { eventually } from "../support/deadline.ts";
-import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
+import { JetStreamServer, jetStreamServers } from "../support/processes/jetstream_server.ts";
 import { order } from "../support/admin_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import type { StanClient } from "../support/stan_client.ts";
+import type { StanClient } from "../support/stan/stan_client.ts";
 
 async function publish(client: StanClient, channel: string, from: number, to: number): Promise<void> {
   for (let i = from; i <= to; i++) await client.publish(channel, `message ${i}`);

@@ -3,10 +3,10 @@
  * sets the number of messages, 20,000 by default.
  */
 import assert from "node:assert/strict";
-import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
+import { JetStreamServer, jetStreamServers } from "../support/processes/jetstream_server.ts";
 import { order } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
-import type { StanClient } from "../support/stan_client.ts";
+import type { StanClient } from "../support/stan/stan_client.ts";
 
 const MESSAGES = Number(Deno.env.get("JETSTREAM_MESSAGES") ?? 20_000);
 const CHANNELS = Array.from({ length: 20 }, (_, i) => `orders.${i}`);

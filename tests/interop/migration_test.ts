@@ -1,14 +1,14 @@
 /** Channels migrate to real NATS servers with JetStream while clients are active and processes are killed. */
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
-import { Cluster } from "../support/cluster.ts";
-import { spoil } from "../support/corruption.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { spoil } from "../support/store/corruption.ts";
 import { eventually } from "../support/deadline.ts";
-import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
+import { JetStreamServer, jetStreamServers } from "../support/processes/jetstream_server.ts";
 import { order } from "../support/admin_client.ts";
 import { freePort } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import type { StanClient } from "../support/stan_client.ts";
+import type { StanClient } from "../support/stan/stan_client.ts";
 
 /** Returns the channel's messages as a subscriber receives them. */
 async function channelOf(client: StanClient, channel: string, last: number): Promise<[number, string][]> {

@@ -1,8 +1,8 @@
 /** Gives this server and Mosquitto the same password file and random access files, and compares what random clients get. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { connectDevice, type Device, startMosquitto } from "../support/mqtt_clients.ts";
-import { findProgram } from "../support/programs.ts";
+import { connectDevice, type Device, startMosquitto } from "../support/mqtt/mqtt_clients.ts";
+import { findProgram } from "../support/processes/programs.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { rounds } from "../support/series.ts";

@@ -1,8 +1,8 @@
 /** A start on the directory of a nats-server that had MQTT clients. */
 import assert from "node:assert/strict";
-import { versions } from "../support/go_mesh.ts";
-import { connectDevice, mqttUrlOf } from "../support/mqtt_clients.ts";
-import { startNatsServer } from "../support/nats_server.ts";
+import { versions } from "../support/processes/go_mesh.ts";
+import { connectDevice, mqttUrlOf } from "../support/mqtt/mqtt_clients.ts";
+import { startNatsServer } from "../support/processes/nats_server.ts";
 import { freePort } from "../support/ports.ts";
 import { scenario } from "../support/scenario.ts";
 

@@ -1,11 +1,11 @@
 /** The MQTT clients of a nats-server and the NATS clients of this server reach each other over a leaf connection. */
 import assert from "node:assert/strict";
-import { versions } from "../support/go_mesh.ts";
-import { withEmbedded } from "../support/embedded_nats.ts";
-import { hubOptions, leafed, leafPort } from "../support/leaves.ts";
-import { startNatsServer } from "../support/nats_server.ts";
+import { versions } from "../support/processes/go_mesh.ts";
+import { withEmbedded } from "../support/nats/embedded_nats.ts";
+import { hubOptions, leafed, leafPort } from "../support/nats/leaves.ts";
+import { startNatsServer } from "../support/processes/nats_server.ts";
 import { freePort } from "../support/ports.ts";
-import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
+import { quietConnect, RawNatsClient } from "../support/nats/raw_nats_client.ts";
 
 /** Builds an MQTT 3.1.1 packet. Strings are length-prefixed. */
 function packet(kind: number, ...parts: readonly (string | readonly number[])[]): Uint8Array {

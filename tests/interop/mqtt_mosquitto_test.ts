@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import type { IClientOptions, IClientPublishOptions, IClientSubscribeOptions } from "mqtt";
 import { eventually } from "../support/deadline.ts";
-import { connectDevice, type Device, startMosquitto } from "../support/mqtt_clients.ts";
-import { findProgram } from "../support/programs.ts";
+import { connectDevice, type Device, startMosquitto } from "../support/mqtt/mqtt_clients.ts";
+import { findProgram } from "../support/processes/programs.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { rounds } from "../support/series.ts";

@@ -1,7 +1,7 @@
 /** MQTT on an SQL store. */
-import { mqttUrlOf } from "../support/mqtt_clients.ts";
-import { checkHandover } from "../support/mqtt_handover.ts";
-import { sqlScenarios } from "../support/sql_scenario.ts";
+import { mqttUrlOf } from "../support/mqtt/mqtt_clients.ts";
+import { checkHandover } from "../support/mqtt/mqtt_handover.ts";
+import { sqlScenarios } from "../support/store/sql_scenario.ts";
 
 for (const kind of ["postgres", "mysql"] as const) {
   sqlScenarios(kind)("MQTT sessions, queues and retained messages survive a kill", async (fixture, store) => {

@@ -12,11 +12,11 @@ import { createHash, randomFillSync } from "node:crypto";
 import { parseArgs } from "node:util";
 import { Objm } from "@nats-io/obj";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
-import { canLimitMemory, limited, removeGroupOf } from "../support/control_group.ts";
+import { canLimitMemory, limited, removeGroupOf } from "../support/processes/control_group.ts";
 import { eventually } from "../support/deadline.ts";
-import { api } from "../support/jetstream_dump.ts";
+import { api } from "../support/jetstream/jetstream_dump.ts";
 import { freePort } from "../support/ports.ts";
-import { serverCommand, ServerProcess } from "../support/server_process.ts";
+import { serverCommand, ServerProcess } from "../support/processes/server_process.ts";
 
 const MB = 1024 * 1024;
 const OBJECT_BYTES = 100 * MB;

@@ -7,12 +7,12 @@
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { recordingOf, requestsIn } from "../support/client_recordings.ts";
+import { recordingOf, requestsIn } from "../support/jetstream/client_recordings.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePort } from "../support/ports.ts";
-import { findProgram } from "../support/programs.ts";
+import { findProgram } from "../support/processes/programs.ts";
 import { scenario } from "../support/scenario.ts";
-import { Tap } from "../support/tap.ts";
+import { Tap } from "../support/processes/tap.ts";
 
 /** The commands that build and run each program in a copy of its folder. */
 const CLIENTS = [

@@ -12,12 +12,12 @@ import { silentLog } from "../../src/ports/log.ts";
 import { openFileStore } from "../../src/store/mod.ts";
 import { systemClock, systemFiles, systemRandom } from "../../src/system/mod.ts";
 import { eventually } from "../support/deadline.ts";
-import { type Hosts, networkScenario } from "../support/hosts.ts";
-import { natsServerPath } from "../support/nats_server.ts";
-import { CHANNEL, checkAll, type Failed, PublishingLoad, readAll } from "../support/publishing_load.ts";
+import { type Hosts, networkScenario } from "../support/processes/hosts.ts";
+import { natsServerPath } from "../support/processes/nats_server.ts";
+import { CHANNEL, checkAll, type Failed, PublishingLoad, readAll } from "../support/processes/publishing_load.ts";
 import type { Scenario } from "../support/scenario.ts";
-import { NAMES, Site } from "../support/site.ts";
-import { limitsWith, messagesOf, start, textOf } from "../support/store_messages.ts";
+import { NAMES, Site } from "../support/processes/site.ts";
+import { limitsWith, messagesOf, start, textOf } from "../support/store/store_messages.ts";
 
 const ROUNDS = Number(Deno.env.get("PARTITION_ROUNDS") ?? "1");
 /** How long each fault lasts, milliseconds: several elections. */

@@ -3,9 +3,9 @@
  */
 import assert from "node:assert/strict";
 import { order } from "../support/admin_client.ts";
-import { findGoStreamingServer } from "../support/programs.ts";
+import { findGoStreamingServer } from "../support/processes/programs.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import type { ServerProcess } from "../support/server_process.ts";
+import type { ServerProcess } from "../support/processes/server_process.ts";
 
 const reference = findGoStreamingServer();
 const ignore = reference === undefined;

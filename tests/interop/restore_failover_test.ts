@@ -1,10 +1,10 @@
 /** `restore` of streams into three nodes, of which the leader is killed. */
 import assert from "node:assert/strict";
 import { adminClientOf } from "../support/admin_client.ts";
-import { ApiClient } from "../support/backup_samples.ts";
+import { ApiClient } from "../support/jetstream/backup_samples.ts";
 import { eventually } from "../support/deadline.ts";
-import { JetStreamHosts } from "../support/jetstream_hosts.ts";
-import { infosOf, largeBackup, LOAD_BEGUN } from "../support/large_backup.ts";
+import { JetStreamHosts } from "../support/processes/jetstream_hosts.ts";
+import { infosOf, largeBackup, LOAD_BEGUN } from "../support/jetstream/large_backup.ts";
 import { scenario } from "../support/scenario.ts";
 
 scenario(

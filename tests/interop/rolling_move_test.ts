@@ -4,9 +4,9 @@
  */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
-import { type JetStreamHost, JetStreamHosts } from "../support/jetstream_hosts.ts";
+import { type JetStreamHost, JetStreamHosts } from "../support/processes/jetstream_hosts.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import { isOwnServer } from "../support/server_process.ts";
+import { isOwnServer } from "../support/processes/server_process.ts";
 
 const CHANNEL = "tasks";
 const GROUP = "workers";

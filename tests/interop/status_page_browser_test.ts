@@ -4,7 +4,7 @@ import { AckPolicy, jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { Objm } from "@nats-io/obj";
 import { connect, nanos, type NatsConnection } from "@nats-io/transport-node";
-import { BrowserPage, hasBrowser } from "../support/browser.ts";
+import { BrowserPage, hasBrowser } from "../support/processes/browser.ts";
 import { eventually, TEST_TIMEOUT } from "../support/deadline.ts";
 import { scenario } from "../support/scenario.ts";
 

@@ -7,8 +7,8 @@ import { silentLog } from "../../src/ports/log.ts";
 import type { RecoveredState, Store } from "../../src/ports/store.ts";
 import { openFileStore, type OpenFileStoreOptions } from "../../src/store/mod.ts";
 import { systemClock, systemFiles, systemRandom } from "../../src/system/mod.ts";
-import { findGoStreamingServer } from "../support/programs.ts";
-import { contents, copyFixtureTo } from "../support/store_fixtures.ts";
+import { findGoStreamingServer } from "../support/processes/programs.ts";
+import { contents, copyFixtureTo } from "../support/store/store_fixtures.ts";
 import {
   clientOf,
   limitsWith,
@@ -17,8 +17,8 @@ import {
   sequencesOf,
   start,
   subscriptionOf,
-} from "../support/store_messages.ts";
-import { Place } from "../support/store_place.ts";
+} from "../support/store/store_messages.ts";
+import { Place } from "../support/store/store_place.ts";
 import { freePort } from "../support/ports.ts";
 
 const binary = findGoStreamingServer();

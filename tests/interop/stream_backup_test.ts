@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { order } from "../support/admin_client.ts";
-import { ApiClient, continueSamples, describeStreams, fillSamples } from "../support/backup_samples.ts";
-import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
-import { findProgram } from "../support/programs.ts";
+import { ApiClient, continueSamples, describeStreams, fillSamples } from "../support/jetstream/backup_samples.ts";
+import { JetStreamServer, jetStreamServers } from "../support/processes/jetstream_server.ts";
+import { findProgram } from "../support/processes/programs.ts";
 import { scenario } from "../support/scenario.ts";
 
 const tool = findProgram("nats", { variable: "NATS_CLI" });

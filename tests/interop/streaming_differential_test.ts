@@ -3,13 +3,13 @@
  * `UPDATE_GOLDEN=1` records the results.
  */
 import assert from "node:assert/strict";
-import { expectedLogPlays, logGolden, logPlayOptions, stageLogPlays } from "../support/log_plays.ts";
-import { expectedOptionPlays, optionGolden, playOptions, stageOptionPlays } from "../support/option_plays.ts";
-import { expectedRestartPlays, restartGolden, stageRestartPlays } from "../support/restart_plays.ts";
-import { findGoStreamingServer } from "../support/programs.ts";
-import { RawStan } from "../support/raw_stan_client.ts";
+import { expectedLogPlays, logGolden, logPlayOptions, stageLogPlays } from "../support/stan/log_plays.ts";
+import { expectedOptionPlays, optionGolden, playOptions, stageOptionPlays } from "../support/stan/option_plays.ts";
+import { expectedRestartPlays, restartGolden, stageRestartPlays } from "../support/stan/restart_plays.ts";
+import { findGoStreamingServer } from "../support/processes/programs.ts";
+import { RawStan } from "../support/stan/raw_stan_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import { expectedPlays, goldenPath, stagePlays } from "../support/streaming_plays.ts";
+import { expectedPlays, goldenPath, stagePlays } from "../support/stan/streaming_plays.ts";
 import { freePorts } from "../support/ports.ts";
 
 const reference = findGoStreamingServer();

@@ -2,9 +2,9 @@
 import { utf8 } from "../../src/nats/wire/frames.ts";
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
-import { closeAll, routePort, startMember } from "../support/mesh.ts";
-import { findGoStreamingServer } from "../support/programs.ts";
-import { StanClient } from "../support/stan_client.ts";
+import { closeAll, routePort, startMember } from "../support/nats/mesh.ts";
+import { findGoStreamingServer } from "../support/processes/programs.ts";
+import { StanClient } from "../support/stan/stan_client.ts";
 import { freePort } from "../support/ports.ts";
 
 const path = findGoStreamingServer();

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { messageCount, open } from "../smoke/clients.ts";
-import { AWKWARD_NAMES } from "../support/awkward_names.ts";
+import { AWKWARD_NAMES } from "../support/store/awkward_names.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePorts } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import type { ServerProcess } from "../support/server_process.ts";
+import type { ServerProcess } from "../support/processes/server_process.ts";
 import { reportSkip } from "../support/skips.ts";
 
 const other = Deno.env.get("OTHER_PLATFORM_SERVER");

@@ -7,7 +7,7 @@ import { namesSurvive } from "../conformance/channel_names.ts";
 import { storeConformance } from "../conformance/store.ts";
 import type { StorePlace } from "../conformance/store_scenario.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
-import { TestClock } from "../support/store_place.ts";
+import { TestClock } from "../support/store/store_place.ts";
 
 const root = Deno.makeTempDirSync({ prefix: "store-" });
 let folders = 0;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { freePort } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import { isOwnServer } from "../support/server_process.ts";
+import { isOwnServer } from "../support/processes/server_process.ts";
 
 interface Outcome {
   readonly code: number | string;

@@ -1,6 +1,6 @@
 /** Flipped bits and lost files: what a standalone server still delivers, and how it reports the rest. */
 import assert from "node:assert/strict";
-import { spoil } from "../support/corruption.ts";
+import { spoil } from "../support/store/corruption.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePorts } from "../support/ports.ts";
 import { order } from "../support/admin_client.ts";

@@ -1,7 +1,7 @@
 /** Poison messages and dead letters, with unmodified clients. */
 import assert from "node:assert/strict";
-import { Cluster } from "../support/cluster.ts";
-import { buryAll, killWhileBurying, LIMITS, readLetters as read, untilBurying } from "../support/dead_letters.ts";
+import { Cluster } from "../support/processes/cluster.ts";
+import { buryAll, killWhileBurying, LIMITS, readLetters as read, untilBurying } from "../support/stan/dead_letters.ts";
 import { eventually } from "../support/deadline.ts";
 import { adminClientOf, order } from "../support/admin_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { parseCommandLine } from "../../src/config/with_files.ts";
 import { FINDING_CODES } from "../../src/protocol/monitoring/diagnosis.ts";
 import { scenario } from "../support/scenario.ts";
-import { isOwnServer } from "../support/server_process.ts";
+import { isOwnServer } from "../support/processes/server_process.ts";
 import { anchorOf, blocksOf, commandsOf, pagePaths, readPage } from "./docs/page.ts";
 import { ProgramMissing, Reader, UP } from "./docs/reader.ts";
 import { patternOf, sourceLiterals } from "./docs/source_texts.ts";
@@ -70,7 +70,7 @@ Deno.test("configuration blocks that no command uses parse without warnings", ()
 });
 
 for (const { text, place, section } of unused) {
-  // This needs a database; tests/interop/sql_server_test.ts covers it.
+  // This needs a database; tests/interop/sql/sql_server_test.ts covers it.
   if (text.includes("store: sql")) continue;
   scenario(`a server starts with the configuration in "${section}", ${place}`, async (fixture) => {
     const reader = new Reader(fixture);

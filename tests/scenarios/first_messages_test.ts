@@ -1,11 +1,11 @@
 /** Checks on an in-memory network which frames share one write, so that a client has them together with its reply. */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../support/memory_files.ts";
-import { MemoryNetwork } from "../support/memory_network.ts";
-import { bytesOf, quietConnect } from "../support/raw_nats_client.ts";
+import { MemoryFiles } from "../support/virtual/memory_files.ts";
+import { MemoryNetwork } from "../support/virtual/memory_network.ts";
+import { bytesOf, quietConnect } from "../support/nats/raw_nats_client.ts";
 import { RecordingLog } from "../support/recording_log.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
-import { VirtualClock } from "../support/virtual_clock.ts";
+import { VirtualClock } from "../support/virtual/virtual_clock.ts";
 import { effectiveOptions } from "../../src/config/mod.ts";
 import { parseCommandLine } from "../../src/config/with_files.ts";
 import { textOf } from "../../src/nats/wire/frames.ts";
@@ -20,7 +20,7 @@ import {
 } from "../../src/protocol/messages/client_messages.ts";
 import type { System } from "../../src/compose/registry.ts";
 import { serve } from "../../src/compose/serve.ts";
-import "../support/preloaded.ts";
+import "../support/virtual/preloaded.ts";
 
 const HOST = "10.0.0.1";
 

@@ -1,7 +1,7 @@
 /** A standalone server with each store type, used by the official client. */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
-import { isOwnServer } from "../support/server_process.ts";
+import { isOwnServer } from "../support/processes/server_process.ts";
 import { scenario, sharedServer } from "../support/scenario.ts";
 
 const stores: readonly [name: string, args: readonly string[]][] = [

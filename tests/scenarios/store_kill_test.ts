@@ -4,12 +4,12 @@ import { fileURLToPath } from "node:url";
 import { silentLog } from "../../src/ports/log.ts";
 import { openFileStore } from "../../src/store/mod.ts";
 import { systemClock, systemFiles, systemRandom } from "../../src/system/mod.ts";
-import { messagesOf, start, textOf } from "../support/store_messages.ts";
+import { messagesOf, start, textOf } from "../support/store/store_messages.ts";
 import { rounds } from "../support/series.ts";
-import { payloadOf } from "../support/store_writer.ts";
+import { payloadOf } from "../support/store/store_writer.ts";
 
 const kills = rounds(4, 30);
-const writer = new URL("../support/store_writer.ts", import.meta.url);
+const writer = new URL("../support/store/store_writer.ts", import.meta.url);
 
 /** Kills the writer after it has reported `lines` flushes, and returns the last sequence that it reported. */
 async function writeAndKill(directory: string, sync: string, lines: number): Promise<number> {

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { scenario } from "../support/scenario.ts";
-import { serverCommand } from "../support/server_process.ts";
+import { serverCommand } from "../support/processes/server_process.ts";
 
 const root = new URL("../../", import.meta.url);
 

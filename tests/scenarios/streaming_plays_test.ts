@@ -3,14 +3,14 @@
  * virtual time, so the machine's speed does not matter.
  */
 import assert from "node:assert/strict";
-import { expectedLogPlays, logPlayOptions, stageLogPlays } from "../support/log_plays.ts";
-import { expectedOptionPlays, playOptions, stageOptionPlays } from "../support/option_plays.ts";
-import { RawStan } from "../support/raw_stan_client.ts";
-import { expectedRestartPlays, stageRestartPlays } from "../support/restart_plays.ts";
-import { virtualCarrier } from "../support/stan_carrier.ts";
+import { expectedLogPlays, logPlayOptions, stageLogPlays } from "../support/stan/log_plays.ts";
+import { expectedOptionPlays, playOptions, stageOptionPlays } from "../support/stan/option_plays.ts";
+import { RawStan } from "../support/stan/raw_stan_client.ts";
+import { expectedRestartPlays, stageRestartPlays } from "../support/stan/restart_plays.ts";
+import { virtualCarrier } from "../support/stan/stan_carrier.ts";
 import { scenario } from "../support/scenario.ts";
-import { expectedPlays, playsOfOrder, stagePlays } from "../support/streaming_plays.ts";
-import { VirtualServers } from "../support/virtual_servers.ts";
+import { expectedPlays, playsOfOrder, stagePlays } from "../support/stan/streaming_plays.ts";
+import { VirtualServers } from "../support/virtual/virtual_servers.ts";
 
 /** Returns a raw STAN client for these servers. */
 function player(servers: VirtualServers): RawStan {

@@ -3,9 +3,9 @@
  * slower until the process exits. V8 traces each change of a field's representation.
  */
 import assert from "node:assert/strict";
-import { Cluster } from "../support/cluster.ts";
+import { Cluster } from "../support/processes/cluster.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import { isOwnServer, serverCommand, type ServerProcess } from "../support/server_process.ts";
+import { isOwnServer, serverCommand, type ServerProcess } from "../support/processes/server_process.ts";
 
 const TRACING = serverCommand().map((arg) => arg.startsWith("--v8-flags=") ? `${arg},--trace-generalization` : arg);
 

@@ -1,6 +1,6 @@
 /** The behaviour of consumers that depends on time or on the order of requests, on one whole server in virtual time. */
 import assert from "node:assert/strict";
-import { VirtualServers } from "../support/virtual_servers.ts";
+import { VirtualServers } from "../support/virtual/virtual_servers.ts";
 import { Client, type Message, NANOS_PER_MILLI as MILLI, parseAckSubject } from "./streams/client.ts";
 import type { Environment } from "./streams/workload.ts";
 

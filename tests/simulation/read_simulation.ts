@@ -3,7 +3,7 @@
  * without knowing it, members leave and return, and NATS and the direct links fail separately.
  */
 import { NotCommitted } from "../../src/ports/journal.ts";
-import { TestCluster, type TestNode } from "../support/raft_cluster.ts";
+import { TestCluster, type TestNode } from "../support/raft/raft_cluster.ts";
 import { type Simulation, type SimulationResult, Violation } from "./simulation.ts";
 
 const FAULTS = 8;

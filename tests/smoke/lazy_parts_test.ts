@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { hashSync } from "bcryptjs";
 import { authority } from "../support/certificates.ts";
-import { createDatabase, hasDatabase, startDatabase } from "../support/database_servers.ts";
-import { connectDevice, mqttUrlOf } from "../support/mqtt_clients.ts";
-import { assertServes, OldDirectory } from "../support/nats_import.ts";
-import { STORE_KEY } from "../support/nats_server_stores.ts";
+import { createDatabase, hasDatabase, startDatabase } from "../support/processes/database_servers.ts";
+import { connectDevice, mqttUrlOf } from "../support/mqtt/mqtt_clients.ts";
+import { assertServes, OldDirectory } from "../support/jetstream/nats_import.ts";
+import { STORE_KEY } from "../support/jetstream/nats_server_stores.ts";
 import { freePort } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { consume, copyCertificates, createStream, open, publish } from "./clients.ts";

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { wsconnect } from "@nats-io/transport-node";
-import { AWKWARD_NAMES } from "../support/awkward_names.ts";
+import { AWKWARD_NAMES } from "../support/store/awkward_names.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePorts } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";

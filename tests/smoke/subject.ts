@@ -7,7 +7,7 @@
  */
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import type { LaunchOptions } from "../support/server_process.ts";
+import type { LaunchOptions } from "../support/processes/server_process.ts";
 
 const { values, positionals: [program, ...others] } = parseArgs({
   args: Deno.args,

@@ -1,7 +1,7 @@
 /** A test with real processes. It has its own folder, and everything that it starts is stopped when it ends. */
 import { deadline } from "./deadline.ts";
-import { type LaunchOptions, ServerProcess } from "./server_process.ts";
-import { type ClientOptions, StanClient } from "./stan_client.ts";
+import { type LaunchOptions, ServerProcess } from "./processes/server_process.ts";
+import { type ClientOptions, StanClient } from "./stan/stan_client.ts";
 
 export class Scenario {
   readonly folder: string = Deno.makeTempDirSync({ prefix: "scenario-" });

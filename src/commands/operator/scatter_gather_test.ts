@@ -1,7 +1,7 @@
 /** Admin commands to several servers, in virtual time. */
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { ScatterGather } from "./scatter_gather.ts";

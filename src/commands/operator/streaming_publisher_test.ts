@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { MemoryNetwork } from "../../../tests/support/memory_network.ts";
+import { MemoryNetwork } from "../../../tests/support/virtual/memory_network.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { parseCommandLine } from "../../config/with_files.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { System } from "../../compose/registry.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { readTextFile } from "./texts.ts";
 
 Deno.test("keys and credentials are read in the encodings that editors use", () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { PBKDF2_HASH, SHA512_HASH } from "../../../tests/support/mosquitto_hashes.ts";
+import { PBKDF2_HASH, SHA512_HASH } from "../../../tests/support/mqtt/mosquitto_hashes.ts";
 import { certificatePath } from "../../../tests/support/certificates.ts";
 import { reloadOptions } from "../reload.ts";
 import { checkStart } from "../start_checks.ts";

@@ -1,7 +1,7 @@
 /** Corrupt files of a Go node are reported with file and position, or skipped; wrong keys are refused. */
 import assert from "node:assert/strict";
-import { goClusterInMemory } from "../../../tests/support/go_cluster_fixtures.ts";
-import { readFile, writeFile } from "../../../tests/support/store_fixtures.ts";
+import { goClusterInMemory } from "../../../tests/support/store/go_cluster_fixtures.ts";
+import { readFile, writeFile } from "../../../tests/support/store/store_fixtures.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { goLogOpener } from "../../store/mod.ts";
 import { crc64 } from "./crc64.ts";

@@ -9,7 +9,7 @@ import {
   type GoSubscription,
   readGoCluster,
   subscriptionsAsTold,
-} from "../../../tests/support/go_cluster_fixtures.ts";
+} from "../../../tests/support/store/go_cluster_fixtures.ts";
 import { goLogOpener } from "../../store/mod.ts";
 import { type NodePast, readNodePast } from "./mod.ts";
 

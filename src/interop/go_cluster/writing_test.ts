@@ -9,8 +9,8 @@ import {
   goClusterNames,
   readGoCluster,
   subscriptionsAsTold,
-} from "../../../tests/support/go_cluster_fixtures.ts";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+} from "../../../tests/support/store/go_cluster_fixtures.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { BoltFile } from "./bolt_file.ts";
 import { boltDatabase } from "./bolt_writer.ts";
 import { goPredecessors, readNodePast, writeGoNode } from "./mod.ts";

@@ -1,6 +1,6 @@
 /** What a comparison reports as missing, waits for, or ignores. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { ChannelView } from "../../protocol/administration.ts";
 import { nanosFromMillis } from "../../protocol/units.ts";
 import { compare } from "./comparison.ts";

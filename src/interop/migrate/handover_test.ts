@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import { Handover } from "./handover.ts";
 import type { ConsumerInfo } from "./library.ts";

@@ -1,6 +1,6 @@
 /** A channel's history arrives complete and in order, without a pause that the server would time out on. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { sleep } from "../../ports/clock.ts";
 import type { ChannelView } from "../../protocol/administration.ts";
 import type { Millis } from "../../protocol/units.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { messageLine } from "../../../tests/support/jetstream_dump.ts";
-import { filesOf, goldenStore, STORE_KEY } from "../../../tests/support/nats_server_stores.ts";
+import { messageLine } from "../../../tests/support/jetstream/jetstream_dump.ts";
+import { filesOf, goldenStore, STORE_KEY } from "../../../tests/support/jetstream/nats_server_stores.ts";
 import { rounds } from "../../../tests/support/series.ts";
 import { base64Of, joined } from "../../protocol/bytes/bytes.ts";
 import { parseApiTime } from "../../protocol/jetstream/mod.ts";

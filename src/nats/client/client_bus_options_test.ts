@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { authority, clientIdentity, serverIdentity } from "../../../tests/support/certificates.ts";
-import { makeCredentials, makeUserKey } from "../../../tests/support/nats_credentials.ts";
+import { makeCredentials, makeUserKey } from "../../../tests/support/nats/nats_credentials.ts";
 import { NetworkFailed } from "../../ports/network.ts";
 import { connectFailure } from "./errors.ts";
 import { type ClientBusOptions, linkOf } from "./client_bus_options.ts";

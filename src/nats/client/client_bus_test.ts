@@ -1,5 +1,5 @@
 import { messageBusConformance } from "../../../tests/conformance/message_bus.ts";
-import { natsServerPath, startNatsServer } from "../../../tests/support/nats_server.ts";
+import { natsServerPath, startNatsServer } from "../../../tests/support/processes/nats_server.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { systemClock, systemNetwork, systemRandom } from "../../system/mod.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { fromPublic } from "@nats-io/nkeys";
 import { Arrivals } from "../../../tests/support/arrivals.ts";
-import { makeCredentials, makeUserKey } from "../../../tests/support/nats_credentials.ts";
-import { type Login, NATS_PORT, type NatsHost, NatsHosts } from "../../../tests/support/nats_hosts.ts";
+import { makeCredentials, makeUserKey } from "../../../tests/support/nats/nats_credentials.ts";
+import { type Login, NATS_PORT, type NatsHost, NatsHosts } from "../../../tests/support/nats/nats_hosts.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { systemClock, systemRandom } from "../../system/mod.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Connection } from "../../ports/network.ts";
 import { OutputBuffer } from "./output_buffer.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { withEmbedded } from "../../../tests/support/embedded_nats.ts";
+import { withEmbedded } from "../../../tests/support/nats/embedded_nats.ts";
 import { silentLog } from "../../ports/log.ts";
 import { type Network, NetworkFailed } from "../../ports/network.ts";
 import { systemClock, systemNetwork, systemRandom } from "../../system/mod.ts";

@@ -1,6 +1,6 @@
 /** A follower's reads, with a publisher on the NATS server that never waits. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { ReadPace } from "./read_pace.ts";
 
 /** The size of the receive buffer, in bytes. */

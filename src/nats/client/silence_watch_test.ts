@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { watchForSilence } from "./silence_watch.ts";
 
 /** Returns the events of one minute, in seconds since the start, with a peer that stops replying at `silentFrom`. */

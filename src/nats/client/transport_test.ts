@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { authority, serverIdentity } from "../../../tests/support/certificates.ts";
 import { TEST_TIMEOUT } from "../../../tests/support/deadline.ts";
-import { withEmbedded } from "../../../tests/support/embedded_nats.ts";
+import { withEmbedded } from "../../../tests/support/nats/embedded_nats.ts";
 import { freePort } from "../../../tests/support/ports.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
-import { ProcessClock } from "../../../tests/support/virtual_clock.ts";
+import { ProcessClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { type Log, silentLog } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { Connection, Network } from "../../ports/network.ts";

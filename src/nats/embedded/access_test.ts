@@ -1,11 +1,11 @@
 /** What a connection may claim, receive and do before and between its logins. */
 import assert from "node:assert/strict";
-import { optionsFrom, withConfigured } from "../../../tests/support/configured_nats.ts";
+import { optionsFrom, withConfigured } from "../../../tests/support/nats/configured_nats.ts";
 import { eventually } from "../../../tests/support/deadline.ts";
-import { startEmbedded, withEmbedded, withStillTime } from "../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafed, leafOptions, leafPort } from "../../../tests/support/leaves.ts";
-import { bytes, closeAll, meshed, routePort, startMember } from "../../../tests/support/mesh.ts";
-import { quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
+import { startEmbedded, withEmbedded, withStillTime } from "../../../tests/support/nats/embedded_nats.ts";
+import { hubOptions, leafed, leafOptions, leafPort } from "../../../tests/support/nats/leaves.ts";
+import { bytes, closeAll, meshed, routePort, startMember } from "../../../tests/support/nats/mesh.ts";
+import { quietConnect, RawNatsClient } from "../../../tests/support/nats/raw_nats_client.ts";
 import type { NatsServer } from "./mod.ts";
 
 const HERE = { host: "127.0.0.1", port: 0 };

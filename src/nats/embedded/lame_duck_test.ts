@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Client } from "./clients/mod.ts";
 import { closeOneByOne } from "./lame_duck.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 
 /** Returns when each client is closed, counted from the start, and when the last is gone. */
 async function closings(count: number, duration: Millis, grace: Millis): Promise<{ closed: Millis[]; end: Millis }> {

@@ -1,10 +1,10 @@
 /** Names outside ASCII that become part of a subject or of a protocol line. */
 import assert from "node:assert/strict";
-import { optionsFrom, withConfigured } from "../../../tests/support/configured_nats.ts";
-import { hubOptions, leafPort } from "../../../tests/support/leaves.ts";
-import { routePort, startMember } from "../../../tests/support/mesh.ts";
-import { quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
-import { joinMesh } from "../../../tests/support/raw_route_peer.ts";
+import { optionsFrom, withConfigured } from "../../../tests/support/nats/configured_nats.ts";
+import { hubOptions, leafPort } from "../../../tests/support/nats/leaves.ts";
+import { routePort, startMember } from "../../../tests/support/nats/mesh.ts";
+import { quietConnect, RawNatsClient } from "../../../tests/support/nats/raw_nats_client.ts";
+import { joinMesh } from "../../../tests/support/nats/raw_route_peer.ts";
 import { utf8 } from "../wire/frames.ts";
 import type { NatsServer } from "./mod.ts";
 

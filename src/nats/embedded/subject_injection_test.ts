@@ -1,8 +1,8 @@
 /** Text that a client controls never adds an argument or a line to what is sent to other servers. */
 import assert from "node:assert/strict";
-import { withEmbedded } from "../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafPort } from "../../../tests/support/leaves.ts";
-import { bytesOf, quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
+import { withEmbedded } from "../../../tests/support/nats/embedded_nats.ts";
+import { hubOptions, leafPort } from "../../../tests/support/nats/leaves.ts";
+import { bytesOf, quietConnect, RawNatsClient } from "../../../tests/support/nats/raw_nats_client.ts";
 import { mappingFault } from "../../protocol/subjects/subject_mappings.ts";
 import { utf8 } from "../wire/frames.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "./mod.ts";

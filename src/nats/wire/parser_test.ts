@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { clientVerbs, routeVerbs, Verb, type VerbRule } from "./verbs.ts";
 import { Failure, FrameParser } from "./parser.ts";
-import { framesIn, mixedScript, splitsOf } from "../../../tests/support/mixed_script.ts";
+import { framesIn, mixedScript, splitsOf } from "../../../tests/support/stan/mixed_script.ts";
 import { rounds } from "../../../tests/support/series.ts";
 
 const limits = { maxPayload: 1_048_576, maxControlLine: 4_096 };

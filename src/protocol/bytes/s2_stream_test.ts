@@ -1,4 +1,4 @@
-import { bytesOf } from "../../../tests/support/raw_nats_client.ts";
+import { bytesOf } from "../../../tests/support/nats/raw_nats_client.ts";
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { rounds } from "../../../tests/support/series.ts";

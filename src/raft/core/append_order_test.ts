@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { bytes, form, type Node, settle, TIMEOUTS } from "../../../tests/support/core_nodes.ts";
+import { bytes, form, type Node, settle, TIMEOUTS } from "../../../tests/support/raft/core_nodes.ts";
 
 const timeouts = { ...TIMEOUTS, heartbeatTimeout: 100, electionTimeout: 100, leaseTimeout: 50, heartbeatInterval: 10 };
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { bytes, form, limits, make, type Node, settle, summaryOf } from "../../../tests/support/core_nodes.ts";
+import { bytes, form, limits, make, type Node, settle, summaryOf } from "../../../tests/support/raft/core_nodes.ts";
 import type { Entry } from "./messages.ts";
 import { DEFAULT_LIMITS } from "./core_options.ts";
 

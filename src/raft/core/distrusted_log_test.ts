@@ -1,6 +1,6 @@
 /** A node whose log may lack what it acknowledged, and one that must not be elected. */
 import assert from "node:assert/strict";
-import { bytes, form, make, type Node, settle, summaryOf } from "../../../tests/support/core_nodes.ts";
+import { bytes, form, make, type Node, settle, summaryOf } from "../../../tests/support/raft/core_nodes.ts";
 import type { Entry } from "./messages.ts";
 
 Deno.test("a log that is not trusted neither votes nor campaigns until it holds the leader's commit", () => {

@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { bytes, form, idOf, make, type Node, settle, summaryOf, TIMEOUTS } from "../../../tests/support/core_nodes.ts";
+import {
+  bytes,
+  form,
+  idOf,
+  make,
+  type Node,
+  settle,
+  summaryOf,
+  TIMEOUTS,
+} from "../../../tests/support/raft/core_nodes.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import type { Message } from "./messages.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { bytes, form, type Node, settle, settleBut } from "../../../tests/support/core_nodes.ts";
+import { bytes, form, type Node, settle, settleBut } from "../../../tests/support/raft/core_nodes.ts";
 
 function indexFor({ raft }: Node, id: string, term = raft.term) {
   const { incarnation } = raft.status().membership.membership.members.find((member) => member.id === id)!;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { stateOf } from "../../../tests/support/core_nodes.ts";
+import { stateOf } from "../../../tests/support/raft/core_nodes.ts";
 import { Lease } from "./lease.ts";
 import type { NodeState } from "./node_state.ts";
 import { DEFAULT_LIMITS } from "./core_options.ts";

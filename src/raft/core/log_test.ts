@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { EMPTY_LOG } from "../../../tests/support/core_nodes.ts";
+import { EMPTY_LOG } from "../../../tests/support/raft/core_nodes.ts";
 import { RaftLog } from "./log.ts";
 import type { Entry, SnapshotMark } from "./messages.ts";
 import { foundersMembership } from "./core_options.ts";

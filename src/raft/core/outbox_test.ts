@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { EMPTY_LOG } from "../../../tests/support/core_nodes.ts";
+import { EMPTY_LOG } from "../../../tests/support/raft/core_nodes.ts";
 import { RaftLog } from "./log.ts";
 import type { Message } from "./messages.ts";
 import { Outbox } from "./outbox.ts";

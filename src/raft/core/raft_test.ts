@@ -8,7 +8,7 @@ import {
   settle,
   settleBut,
   summaryOf,
-} from "../../../tests/support/core_nodes.ts";
+} from "../../../tests/support/raft/core_nodes.ts";
 import { Bug } from "../../protocol/assert.ts";
 import type { Entry, Message } from "./messages.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { bytes, form, type Node, settle } from "../../../tests/support/core_nodes.ts";
+import { bytes, form, type Node, settle } from "../../../tests/support/raft/core_nodes.ts";
 
 /** Starts a read and its round. `reply` returns the reads that a follower's reply confirms. */
 function startRead({ raft }: Node, isLinked: (id: string) => boolean = () => true) {

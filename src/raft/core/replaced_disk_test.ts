@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { bytes, form, make, type Node, settle, summaryOf } from "../../../tests/support/core_nodes.ts";
+import { bytes, form, make, type Node, settle, summaryOf } from "../../../tests/support/raft/core_nodes.ts";
 import type { Message } from "./messages.ts";
 
 /** Returns node c restored from a backup, with entries up to `terms.length`, of which `commit` are committed. */

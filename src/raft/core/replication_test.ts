@@ -8,7 +8,7 @@ import {
   settle,
   settleBut,
   summaryOf,
-} from "../../../tests/support/core_nodes.ts";
+} from "../../../tests/support/raft/core_nodes.ts";
 
 Deno.test("the proposals of one turn make one write and one append per follower", () => {
   const [a, b, c] = form(["a", "b", "c"]) as [Node, Node, Node];

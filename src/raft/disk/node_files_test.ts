@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import type { Seal } from "../../ports/seal.ts";
 import type { CheckedOptions } from "../raft_options.ts";
 import type { Snapshot } from "../snapshots/mod.ts";

@@ -1,9 +1,9 @@
 /** What a node finds in its Raft directory, and what it refuses before it modifies anything. */
 import assert from "node:assert/strict";
 import { goPredecessors } from "../../interop/go_cluster/mod.ts";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { silentLog } from "../../ports/log.ts";
 import { openRaftJournal, type RaftOptions } from "../mod.ts";
 

@@ -1,7 +1,7 @@
 /** Each start logs one report: what was read, what was inconsistent, and what was done. */
 import assert from "node:assert/strict";
-import type { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
+import type { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
 
 const small = { snapshotEntries: 10, trailingLogs: 3 };
 

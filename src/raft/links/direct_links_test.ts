@@ -1,6 +1,6 @@
 /** Clusters with direct links: which traffic takes which path, and what links must not do. */
 import assert from "node:assert/strict";
-import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
+import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
 
 /** The subjects of the nodes' second lane, which carries entries and their acknowledgements. */
 const ENTRIES = /^_STAN\.raft\.test\.n\..*\.d$/;

@@ -1,6 +1,6 @@
 /** The sending end of a link whose receiver has stopped reading. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Connection } from "../../ports/network.ts";
 import { OutgoingLink } from "./outgoing_link.ts";
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { SocketNet } from "../../../tests/support/socket_net.ts";
-import { ProcessClock, VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { SocketNet } from "../../../tests/support/virtual/socket_net.ts";
+import { ProcessClock, VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Connection } from "../../ports/network.ts";
 import { DirectLinks, type DirectLinksDependencies, type Offering } from "./direct_links.ts";
 import { addressesOf, LinkOffer } from "./link_offer.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { FileFailed } from "../../ports/files.ts";
 import { HardStateFile } from "./hard_state.ts";

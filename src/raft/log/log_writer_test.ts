@@ -1,7 +1,7 @@
 /** What is fsynced, and when a write counts as durable. */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Entry } from "../core/mod.ts";
 import { HardStateFile } from "./hard_state.ts";
 import { LogWriter } from "./log_writer.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { TestCluster } from "../../../tests/support/raft_cluster.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 import { FileFailed } from "../../ports/files.ts";
 import { Reserve } from "./reserve.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import type { Unsynced } from "../../../tests/support/memory_disk.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import type { Unsynced } from "../../../tests/support/virtual/memory_disk.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { Wal, type WalEntry, type WalOptions } from "./wal.ts";
 import { FileFailed } from "../../ports/files.ts";

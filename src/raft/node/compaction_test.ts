@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { Wal } from "../log/mod.ts";
 import { Snapshots } from "../snapshots/mod.ts";
 import { rounds } from "../../../tests/support/series.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { testInOwnProcess } from "../../../tests/support/own_process.ts";
-import { ListReplica } from "../../../tests/support/raft_cluster.ts";
+import { ListReplica } from "../../../tests/support/raft/raft_cluster.ts";
 import { countRetained } from "../../../tests/support/retention.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { encodeOperations } from "../../protocol/operations/operation_codec.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";

@@ -1,6 +1,6 @@
 /** An idle cluster. */
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../tests/support/raft_cluster.ts";
+import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 
 Deno.test("idle nodes cache no entries, and a returning follower gets them from disk", async () => {
   const cluster = new TestCluster(71);

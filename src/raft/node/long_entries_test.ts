@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
+import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
 
 const PURGE: Operation = { kind: "purge", channel: "m", incarnation: 1, filter: ">", before: 0, keep: 0 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { ReadIndex, type ReadIndexDependencies } from "./read_index.ts";
 
 function setUp() {

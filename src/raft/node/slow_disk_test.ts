@@ -1,6 +1,6 @@
 /** A leader with a slow disk delays no commit, and transfers leadership to a node with a fast one. */
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../tests/support/raft_cluster.ts";
+import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 
 Deno.test("commits do not wait for a leader's slow disk, and three fsyncs above the lease cause a transfer", async () => {
   const cluster = new TestCluster(61);

@@ -1,7 +1,7 @@
 /** Snapshot installation: one at a time, and nothing is applied to an incomplete state. */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { silentLog } from "../../ports/log.ts";
 import { diskBudget } from "../../protocol/disk_budget.ts";
 import { Abandoned, type Snapshot } from "../snapshots/mod.ts";

@@ -1,6 +1,6 @@
 /** How often a node reads the clock. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { type Activity, Ticker } from "./ticker.ts";
 
 Deno.test("the ticker is fast without a leader and slow while idle", async () => {

@@ -1,6 +1,6 @@
 /** The number of turns that a commit takes. */
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../tests/support/raft_cluster.ts";
+import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 import { Leadership } from "../leadership.ts";
 
 Deno.test("a lone commit takes two turns on the leader and one on a follower, and none is deferred", async () => {

@@ -1,6 +1,6 @@
 /** Fetching messages from peers distinguishes expired messages from lost ones. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { Transport } from "../wire/mod.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { Transport } from "../wire/mod.ts";
 import { BulkClient } from "./bulk_client.ts";

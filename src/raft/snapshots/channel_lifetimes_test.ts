@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { encodeOperations } from "../../protocol/operations/operation_codec.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
 import { Wal } from "../log/mod.ts";

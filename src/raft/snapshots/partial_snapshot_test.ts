@@ -1,7 +1,7 @@
 /** An interrupted snapshot transfer resumes after a restart, and two states are never mixed. */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
 import { PartialSnapshot } from "./partial_snapshot.ts";
 import { rounds } from "../../../tests/support/series.ts";
 

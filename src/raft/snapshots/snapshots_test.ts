@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { logSeal } from "../../store/encryption/mod.ts";
 import { payloadChecksum } from "../wire/mod.ts";
-import { encodeSnapshot } from "../../../tests/support/raft_snapshots.ts";
+import { encodeSnapshot } from "../../../tests/support/raft/raft_snapshots.ts";
 import { STEP_BYTES } from "./snapshot_format.ts";
 import { Snapshots } from "./snapshots.ts";
 

@@ -1,7 +1,7 @@
 /** A misused `-cluster_bootstrap` never yields two leaders that both commit. */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
 import { rounds } from "../../../tests/support/series.ts";
 
 /** Proposes on every leader, and returns those that committed. */

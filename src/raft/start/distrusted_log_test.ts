@@ -1,6 +1,6 @@
 /** Logs that may lack acknowledged entries, after a power loss with `sync` off or a disk rollback. */
 import assert from "node:assert/strict";
-import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
+import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
 
 Deno.test("a rolled-back disk is detected, and its node catches up before it votes", async () => {
   const cluster = new TestCluster(82);

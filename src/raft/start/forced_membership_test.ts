@@ -1,7 +1,7 @@
 /** A cluster that has permanently lost its quorum is rebuilt from the remaining nodes. */
 import assert from "node:assert/strict";
-import { ListReplica, TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
-import type { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { ListReplica, TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
+import type { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { silentLog } from "../../ports/log.ts";
 import { forcedIdentity, openForcedMembership } from "./forced_membership.ts";

@@ -3,8 +3,8 @@
  * acknowledged entry may be lost.
  */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
 import { rounds } from "../../../tests/support/series.ts";
 
 const PEERS = ["a", "b", "c"];

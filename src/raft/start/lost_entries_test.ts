@@ -1,7 +1,7 @@
 /** A node whose log lost fsynced entries must not help a lagging node to a majority. */
 import assert from "node:assert/strict";
-import type { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { TestCluster } from "../../../tests/support/raft_cluster.ts";
+import type { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 import { Wal } from "../log/mod.ts";
 import { SyncWatermark } from "../log/sync_watermark.ts";
 

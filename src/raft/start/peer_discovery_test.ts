@@ -1,6 +1,6 @@
 /** Nodes that know the cluster size but not each other's names form one cluster, whenever each is started. */
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../tests/support/raft_cluster.ts";
+import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 import { rounds } from "../../../tests/support/series.ts";
 
 const NAMES = ["c", "a", "b"];

@@ -1,7 +1,7 @@
 /** A node whose log is lost or corrupt rejoins as a new incarnation, or is refused with a precise error. */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
 import type { RaftOptions } from "../mod.ts";
 import { rounds } from "../../../tests/support/series.ts";
 

@@ -1,6 +1,6 @@
 /** A store that lacks what its snapshot names, where no other node could help. */
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../tests/support/raft_cluster.ts";
+import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 
 for (
   const [what, trailingLogs, kept, done] of [

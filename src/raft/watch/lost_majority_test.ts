@@ -1,7 +1,7 @@
 /** What a cluster reports when a majority of its nodes return with empty disks. */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
 
 const PEERS = ["a", "b", "c"];
 

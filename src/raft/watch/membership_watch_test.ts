@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../tests/support/raft_cluster.ts";
+import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 
 Deno.test("the reserve grows while the disk is idle, or after half a minute", async () => {
   const size = 8 * 1024 * 1024;

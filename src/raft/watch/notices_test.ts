@@ -1,7 +1,7 @@
 /** What a node reports, and when it exits: foreign clusters, different peer lists, and a duplicate of its name. */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { TestCluster } from "../../../tests/support/raft_cluster.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 
 Deno.test("an even number of voters is warned of at each start, and shown", async () => {
   const cluster = new TestCluster(63);

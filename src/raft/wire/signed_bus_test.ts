@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
-import { TestCluster } from "../../../tests/support/raft_cluster.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
+import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { CODE_BYTES, SignedBus } from "./signed_bus.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { Administration, type AdministrationDependencies } from "./administration.ts";

@@ -1,7 +1,7 @@
 /** Which node of a cluster executes client requests, in virtual time. */
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { CloseRequest } from "../../protocol/messages/client_messages.ts";
 import { runAtOnce } from "../../protocol/steps.ts";

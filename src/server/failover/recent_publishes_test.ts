@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { recorderOf } from "../../../tests/support/recorder.ts";
+import { recorderOf } from "../../../tests/support/machine/recorder.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations/operations.ts";

@@ -1,6 +1,6 @@
 /** Acks repeated by a new leader, in virtual time. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations/operations.ts";
 import { repeatAcks } from "./repeated_acks.ts";
 

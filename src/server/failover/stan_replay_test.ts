@@ -1,7 +1,7 @@
 /** Requests that are buffered until this node leads, in virtual time. */
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { CloseRequest, ConnectRequest } from "../../protocol/messages/client_messages.ts";
 import { serverInfo } from "../../protocol/subjects/subjects.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { ClusterPage, Role } from "../../ports/journal.ts";
 import { metaStepDown } from "./step_down.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { ServerAdvisories, type ServerAdvisoryDependencies } from "./server_advisories.ts";
 
 function standalone() {

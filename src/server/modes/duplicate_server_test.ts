@@ -1,8 +1,8 @@
 /** Tests the detection of another server with the same cluster id, in virtual time. */
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
+import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { CloseRequest, ConnectRequest, ConnectResponse } from "../../protocol/messages/client_messages.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import { serverInfo } from "../../protocol/subjects/subjects.ts";

@@ -1,9 +1,9 @@
 /** Tests fault-tolerance mode in virtual time. */
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
+import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { CtrlMsg, CtrlType } from "../../protocol/messages/client_messages.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import { FaultTolerance } from "./fault_tolerance.ts";

@@ -1,9 +1,9 @@
 /** Partitioning in virtual time. */
 import fc from "fast-check";
 import assert from "node:assert/strict";
-import { type MemoryBus, MemoryNet } from "../../../tests/support/memory_bus.ts";
+import { type MemoryBus, MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { CtrlMsg, CtrlType } from "../../protocol/messages/client_messages.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import { overlap } from "../../protocol/subjects/subjects.ts";

@@ -1,8 +1,8 @@
 /** The findings about STAN subscriptions and about the server. `jetstream_api/diagnosis_test.ts` causes the others. */
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { monitoredServer } from "../../../tests/support/monitored_server.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
+import { monitoredServer } from "../../../tests/support/monitoring/monitored_server.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { diagnose } from "./diagnosis.ts";
 import type { Monitored } from "./pages.ts";

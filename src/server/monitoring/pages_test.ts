@@ -1,8 +1,8 @@
 /** The streaming pages as functions of the state. */
 import fc from "fast-check";
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { monitoredServer } from "../../../tests/support/monitored_server.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
+import { monitoredServer } from "../../../tests/support/monitoring/monitored_server.ts";
 import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { emptyState } from "../../streaming/mod.ts";
 import { errorPage, localTime, type Monitored, streamingPage } from "./pages.ts";

@@ -1,8 +1,8 @@
 /** The status page's data and files. */
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { monitoredServer as server } from "../../../tests/support/monitored_server.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
+import { monitoredServer as server } from "../../../tests/support/monitoring/monitored_server.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { emptyState } from "../../streaming/mod.ts";
 import { healthOf } from "./health.ts";

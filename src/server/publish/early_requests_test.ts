@@ -1,6 +1,6 @@
 /** Requests that overtake the connect they depend on. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { earlyRequestKey, EarlyRequests } from "./early_requests.ts";
 

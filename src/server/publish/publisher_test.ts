@@ -1,7 +1,7 @@
 /** Publish requests from their arrival to their acknowledgement, in virtual time. */
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import { silentLog } from "../../ports/log.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { rounds } from "../../../tests/support/series.ts";
-import { readFile, writeFile } from "../../../tests/support/store_fixtures.ts";
-import { start } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { readFile, writeFile } from "../../../tests/support/store/store_fixtures.ts";
+import { start } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import { type MessageLog, MessagesUnreadable, type Store } from "../../ports/store.ts";
 import { MsgProto } from "../../protocol/messages/client_messages.ts";
 import { compressFields, decompressMessage } from "../../protocol/messages/compressed_message.ts";

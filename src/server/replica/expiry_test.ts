@@ -1,7 +1,7 @@
 /** Expiry by age in virtual time. */
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";

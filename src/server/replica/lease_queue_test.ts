@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { LeaseQueue } from "./lease_queue.ts";
 
 function setUp(leading: boolean, holdsLease: boolean) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { FileFailed } from "../../ports/files.ts";
 import { type ChannelStore, MessagesUnreadable, StoreFailed } from "../../ports/store.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { emptyState } from "../../streaming/mod.ts";
 import { Losses } from "./losses.ts";
 import { MessageReader } from "./message_reader.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { put, START } from "../../../tests/support/store_messages.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
+import { put, START } from "../../../tests/support/store/store_messages.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { openMemoryStore } from "../../store/mod.ts";
 import { pendingTimes } from "./pending_times.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { put } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { put } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import { isPlaceholder, readWithPlaceholders } from "./placeholders.ts";
 import { splitStored } from "./stored_message.ts";
 

@@ -7,7 +7,7 @@ import { Machine } from "../../streaming/mod.ts";
 import type { Recorder } from "./recorder.ts";
 import { Replica } from "./replica.ts";
 import { packStored } from "./stored_message.ts";
-import { recorderOf } from "../../../tests/support/recorder.ts";
+import { recorderOf } from "../../../tests/support/machine/recorder.ts";
 
 const UNLIMITED = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
 const LIMITS: Operation = { kind: "set limits", maxChannels: 0, channels: [{ pattern: ">", ...UNLIMITED }] };

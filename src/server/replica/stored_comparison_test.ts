@@ -6,7 +6,7 @@ import { type MessageLog, MessagesUnreadable } from "../../ports/store.ts";
 import { openMemoryStore } from "../../store/mod.ts";
 import { firstDifference } from "./stored_comparison.ts";
 import { packStored } from "./stored_message.ts";
-import { recorderOf } from "../../../tests/support/recorder.ts";
+import { recorderOf } from "../../../tests/support/machine/recorder.ts";
 
 const UNLIMITED = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
 

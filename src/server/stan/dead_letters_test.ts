@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { MsgProto } from "../../protocol/messages/client_messages.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";

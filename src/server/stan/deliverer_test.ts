@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { silentLog } from "../../ports/log.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { LeaseQueue } from "../replica/lease_queue.ts";

@@ -1,6 +1,6 @@
 /** Deleting many idle channels: in small groups, one after the other. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { DeleteChannel } from "../../protocol/operations/operations.ts";

@@ -1,7 +1,7 @@
 /** Client registration, in virtual time. */
 import assert from "node:assert/strict";
-import { MemoryNet } from "../../../tests/support/memory_bus.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { ConnectRequest, ConnectResponse } from "../../protocol/messages/client_messages.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
 import { serverInfo } from "../../protocol/subjects/subjects.ts";

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { type MessageLog, MessagesUnreadable, StoreFailed } from "../../ports/store.ts";
 import { MsgProto } from "../../protocol/messages/client_messages.ts";
 import { MessageParts, writeHeadersAndData } from "../../protocol/messages/message_headers.ts";
-import { readFile } from "../../../tests/support/store_fixtures.ts";
+import { readFile } from "../../../tests/support/store/store_fixtures.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { limitsWith, lookup, messagesOf, put, start, textOf } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { limitsWith, lookup, messagesOf, put, start, textOf } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import { encrypted, openMemoryStore } from "../mod.ts";
 
 const random = new SeededRandom(5);

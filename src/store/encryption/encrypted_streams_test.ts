@@ -1,9 +1,9 @@
 /** Encryption of what only streams store: subjects, metadata records and summaries. */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { readFile } from "../../../tests/support/store_fixtures.ts";
-import { lookup, messagesOf, put, start, textOf } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { readFile } from "../../../tests/support/store/store_fixtures.ts";
+import { lookup, messagesOf, put, start, textOf } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import { MsgProto } from "../../protocol/messages/client_messages.ts";
 import { encrypted } from "./encrypted_store.ts";
 import { MessageCipher } from "./message_cipher.ts";

@@ -1,9 +1,9 @@
 /** A change of the key in place: what opens, what is refused, and what a crash in between leaves. */
 import assert from "node:assert/strict";
-import { type MemoryFiles, randomSurvival } from "../../../tests/support/memory_files.ts";
+import { type MemoryFiles, randomSurvival } from "../../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { messagesOf, put, start, textOf } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { messagesOf, put, start, textOf } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import type { ChannelStore } from "../../ports/store.ts";
 import { encrypted } from "./encrypted_store.ts";
 import { logSeal } from "./log_seal.ts";

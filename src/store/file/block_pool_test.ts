@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { messagesOf, put } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { messagesOf, put } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import { BlockPool } from "./block_pool.ts";
 
 Deno.test("a pool hands out a fitting buffer once, and keeps only the newest within its limit", () => {

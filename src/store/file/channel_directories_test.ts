@@ -1,13 +1,13 @@
 /** The directories of channels whose names a file system cannot hold. */
 import assert from "node:assert/strict";
 import { assertNames, namesSurvive, STORED_NAMES, storeNames } from "../../../tests/conformance/channel_names.ts";
-import { FILE_SYSTEMS, ForeignFiles } from "../../../tests/support/foreign_file_systems.ts";
-import { MemoryFiles, randomSurvival } from "../../../tests/support/memory_files.ts";
+import { FILE_SYSTEMS, ForeignFiles } from "../../../tests/support/virtual/foreign_file_systems.ts";
+import { MemoryFiles, randomSurvival } from "../../../tests/support/virtual/memory_files.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { contents, writeFile } from "../../../tests/support/store_fixtures.ts";
-import { start } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { contents, writeFile } from "../../../tests/support/store/store_fixtures.ts";
+import { start } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import type { OpenFileStoreOptions } from "./file_store.ts";
 import { escapedFolder } from "./folder_names.ts";
 

@@ -1,9 +1,9 @@
 /** A store in a directory that also contains foreign files. */
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
-import { contents, writeFile } from "../../../tests/support/store_fixtures.ts";
-import { limitsWith, putMany, start } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { contents, writeFile } from "../../../tests/support/store/store_fixtures.ts";
+import { limitsWith, putMany, start } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import { FileFailed } from "../../ports/files.ts";
 import { VERSION_SIZE, versionBytes } from "./format/mod.ts";
 

@@ -4,12 +4,16 @@
  */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../ports/store.ts";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { contents, copyOfFixture, writeFile } from "../../../tests/support/store_fixtures.ts";
-import { type messagesOf, put, start } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
-import { inspectClients, inspectMessages, inspectSubscriptions } from "../../../tests/support/store_inspection.ts";
+import { contents, copyOfFixture, writeFile } from "../../../tests/support/store/store_fixtures.ts";
+import { type messagesOf, put, start } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
+import {
+  inspectClients,
+  inspectMessages,
+  inspectSubscriptions,
+} from "../../../tests/support/store/store_inspection.ts";
 import { type Corruption, inspectServer, listChannels } from "./inspect.ts";
 import { HEADER_SIZE, MAX_TYPED_PAYLOAD, VERSION_SIZE } from "./format/record.ts";
 import { readU32 } from "../../protocol/bytes/bytes.ts";

@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { silentLog } from "../../ports/log.ts";
 import type { ChannelStore, RecoveredState, Store } from "../../ports/store.ts";
-import { MemoryFiles, randomSurvival } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles, randomSurvival } from "../../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { TestClock } from "../../../tests/support/store_place.ts";
+import { TestClock } from "../../../tests/support/store/store_place.ts";
 import {
   clientOf,
   limitsWith,
@@ -16,7 +16,7 @@ import {
   startWhole as start,
   subscriptionOf,
   textOf,
-} from "../../../tests/support/store_messages.ts";
+} from "../../../tests/support/store/store_messages.ts";
 import { openFileStore, type OpenFileStoreOptions } from "./file_store.ts";
 import { rounds } from "../../../tests/support/series.ts";
 

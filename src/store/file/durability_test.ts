@@ -14,8 +14,8 @@ import {
   startWhole as start,
   subscriptionOf,
   textOf,
-} from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+} from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 
 function failedWith(code: StoreFailed["code"]): (error: unknown) => boolean {
   return (error) => error instanceof StoreFailed && error.code === code;

@@ -1,8 +1,8 @@
 /** The file store as a whole: options, lock, compaction, caches, open files. */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
-import { readFile, writeFile } from "../../../tests/support/store_fixtures.ts";
+import { readFile, writeFile } from "../../../tests/support/store/store_fixtures.ts";
 import {
   clientOf,
   limitsWith,
@@ -13,8 +13,8 @@ import {
   start,
   subscriptionOf,
   textOf,
-} from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+} from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import { messagesOnly } from "../messages_only_store.ts";
 import type { OpenFileStoreOptions } from "./file_store.ts";
 

@@ -4,8 +4,8 @@ import { MsgProto } from "../../protocol/messages/client_messages.ts";
 import { type MessageLog, type RecoveredState, type Store, StoreFailed } from "../../ports/store.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import type { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
+import type { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import {
   contents,
   copyOfFixture,
@@ -19,7 +19,7 @@ import {
   readFixture,
   sha256,
   stateOf,
-} from "../../../tests/support/store_fixtures.ts";
+} from "../../../tests/support/store/store_fixtures.ts";
 import { openFileStore } from "./file_store.ts";
 import { encrypted } from "../encryption/encrypted_store.ts";
 

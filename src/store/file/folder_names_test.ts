@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { anyCharacter } from "../../../tests/support/any_character.ts";
-import { AWKWARD_NAMES } from "../../../tests/support/awkward_names.ts";
+import { AWKWARD_NAMES } from "../../../tests/support/store/awkward_names.ts";
 import { isChannelName } from "../../protocol/subjects/subjects.ts";
 import { isEntryName } from "../../system/files/files.ts";
 import { channelOfFolder, escapedFolder, isHashedFolder, mayStayUnescaped } from "./folder_names.ts";

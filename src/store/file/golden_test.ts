@@ -1,9 +1,9 @@
 /** For equal input the store writes the bytes that the Go server wrote. */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { contents, writeFile } from "../../../tests/support/store_fixtures.ts";
-import { fieldsOf, messagesOf, start, subscriptionOf, textOf } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { contents, writeFile } from "../../../tests/support/store/store_fixtures.ts";
+import { fieldsOf, messagesOf, start, subscriptionOf, textOf } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 
 const golden = new URL("../../../tests/golden/store_tiny/", import.meta.url);
 const names = ["clients.dat", "foo/msgs.1.dat", "foo/msgs.1.idx", "foo/subs.dat", "server.dat"];

@@ -1,10 +1,14 @@
 /** Offline inspection of store directories. */
 import assert from "node:assert/strict";
-import type { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { contents, readFile, writeFile } from "../../../tests/support/store_fixtures.ts";
-import { clientOf, identity, putMany, subscriptionOf, textOf } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
-import { inspectClients, inspectMessages, inspectSubscriptions } from "../../../tests/support/store_inspection.ts";
+import type { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { contents, readFile, writeFile } from "../../../tests/support/store/store_fixtures.ts";
+import { clientOf, identity, putMany, subscriptionOf, textOf } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
+import {
+  inspectClients,
+  inspectMessages,
+  inspectSubscriptions,
+} from "../../../tests/support/store/store_inspection.ts";
 import { type Corruption, type Inspection, inspectServer, listChannels } from "./inspect.ts";
 
 async function filled(): Promise<MemoryFiles> {

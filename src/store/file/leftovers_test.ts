@@ -1,10 +1,10 @@
 /** What a failed write or a crash leaves behind: parts of refused messages, an unrecorded purge, temporary files. */
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
-import { putMany, sequencesOf, start } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { putMany, sequencesOf, start } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import { versionBytes } from "./format/mod.ts";
-import { type MemoryFiles, randomSurvival } from "../../../tests/support/memory_files.ts";
+import { type MemoryFiles, randomSurvival } from "../../../tests/support/virtual/memory_files.ts";
 
 async function afterPowerLoss(place: Place): Promise<number[]> {
   return await sequencesOf((await new Place(place.files.afterCrash(() => 0)).again()).foo.messages);

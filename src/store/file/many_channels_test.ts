@@ -1,9 +1,9 @@
 /** Creating, first writing to and removing many channels at once must be durable and must not block the event loop. */
 import assert from "node:assert/strict";
 import type { Files, OpenFile } from "../../ports/files.ts";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { limitsWith, put, sequencesOf, start } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { limitsWith, put, sequencesOf, start } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 
 const NAMES = Array.from({ length: 200 }, (_, i) => `c${i}`);
 

@@ -1,9 +1,9 @@
 /** Channel metadata records: durability, behaviour on a full disk, and compaction. */
 import assert from "node:assert/strict";
 import type { MetadataLog } from "../../ports/store.ts";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { start } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { start } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 
 /** The records of `foo` that the next startup recovers. */
 async function found(place: Place): Promise<Record<string, string>> {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { readOwnerFile, writeOwnerFile } from "./owner_file.ts";
 
 Deno.test(".ft_owner is absent, written, and replaced whole", () => {

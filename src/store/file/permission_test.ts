@@ -9,8 +9,8 @@ import {
   putMany,
   sequencesOf,
   subscriptionOf,
-} from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+} from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 
 /** The error that a publisher gets, as with a full disk. */
 function isRefusal(error: unknown): boolean {

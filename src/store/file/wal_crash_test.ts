@@ -6,11 +6,11 @@
 import assert from "node:assert/strict";
 import { silentLog } from "../../ports/log.ts";
 import { type ChannelStore, type Store, StoreFailed } from "../../ports/store.ts";
-import { MemoryFiles, randomSurvival } from "../../../tests/support/memory_files.ts";
+import { MemoryFiles, randomSurvival } from "../../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { rounds } from "../../../tests/support/series.ts";
-import { messagesOf, put, startWhole, textOf } from "../../../tests/support/store_messages.ts";
-import { TestClock } from "../../../tests/support/store_place.ts";
+import { messagesOf, put, startWhole, textOf } from "../../../tests/support/store/store_messages.ts";
+import { TestClock } from "../../../tests/support/store/store_place.ts";
 import { openFileStore } from "./file_store.ts";
 
 const NAMES = ["a", "b", "c"];

@@ -1,8 +1,8 @@
 /** The write-ahead log when file descriptors are scarce. */
 import assert from "node:assert/strict";
 import { FileFailed } from "../../ports/files.ts";
-import { messagesOf, put, startWhole, textOf } from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+import { messagesOf, put, startWhole, textOf } from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 
 Deno.test("a flush is logged although opening the index has closed the data file", async () => {
   const options = { walSegmentSize: 1024 * 1024, fileDescriptorsLimit: 1 };

@@ -1,7 +1,7 @@
 /** The file store with a write-ahead log: its fsyncs, its failures, and other servers that use the directory after a crash. */
 import assert from "node:assert/strict";
 import { type ChannelStore, type Store, StoreFailed } from "../../ports/store.ts";
-import type { MemoryFiles } from "../../../tests/support/memory_files.ts";
+import type { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import {
   messagesOf,
@@ -11,8 +11,8 @@ import {
   startWhole,
   subscriptionOf,
   textOf,
-} from "../../../tests/support/store_messages.ts";
-import { Place } from "../../../tests/support/store_place.ts";
+} from "../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 
 const WAL = { walSegmentSize: 1024 * 1024 };
 const LOG = "/data/.wal.0";

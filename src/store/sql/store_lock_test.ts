@@ -1,6 +1,6 @@
 /** The lock in the database, in virtual time, on a table of one row. */
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Database, DatabaseRow, Query, Statement } from "../../ports/database.ts";
 import { silentLog } from "../../ports/log.ts";
 import { StoreFailed } from "../../ports/store.ts";

@@ -4,7 +4,7 @@ import type { Statement } from "../../ports/database.ts";
 import { mysqlDialect } from "./mysql_dialect.ts";
 import { SqlSubscriptionLog } from "./subscription_log.ts";
 import { SubscriptionWriter } from "./subscription_writer.ts";
-import { subscriptionOf } from "../../../tests/support/store_messages.ts";
+import { subscriptionOf } from "../../../tests/support/store/store_messages.ts";
 
 Deno.test("statements stay below a megabyte, which is all that some MySQL servers take", async () => {
   const applied: Statement[] = [];

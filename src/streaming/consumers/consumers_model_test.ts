@@ -3,9 +3,9 @@
  */
 import fc from "fast-check";
 import assert from "node:assert/strict";
-import { inboxOf, MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { inboxOf, MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import { rounds } from "../../../tests/support/series.ts";
-import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
 import type { DeliveryFact, Operation } from "../../protocol/operations/operations.ts";
 import { DeliveryReports } from "../../raft/delivery_reports.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
 import { ackFloorOf } from "../core/consumer_position.ts";
 import type { Consumer } from "../core/state.ts";

@@ -1,6 +1,6 @@
 /** Message timestamps when the clock changes. */
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import { isAhead, publishTime } from "./channel_time.ts";
 
 const NOW = BigInt(Date.UTC(2027, 0, 1)) * 1_000_000n;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import type { ClientInfo, SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import { recoverState, type StoredChannel } from "./recovery.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { messagesOf } from "../../../tests/support/stream_messages.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
+import { messagesOf } from "../../../tests/support/jetstream/stream_messages.ts";
 import { readStreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Publish } from "../../protocol/operations/operations.ts";
 import type { Consumer } from "../core/mod.ts";

@@ -1,6 +1,6 @@
 /** Admin commands use the same operations as client requests, and clients keep working. */
 import assert from "node:assert/strict";
-import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine/machine_driver.ts";
 import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
 import type { Operation, Start } from "../../protocol/operations/operations.ts";

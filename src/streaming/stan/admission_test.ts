@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import { StartPosition, type SubscriptionRequest } from "../../protocol/messages/client_messages.ts";
 import { DEFAULT_LIMITS } from "../../protocol/limits.ts";
 import { isRefusal } from "../../protocol/operations/outcomes.ts";

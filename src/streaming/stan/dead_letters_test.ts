@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { messagesOf } from "../../../tests/support/stream_messages.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
+import { messagesOf } from "../../../tests/support/jetstream/stream_messages.ts";
 import type { DeliveryLimits } from "../../protocol/limits.ts";
 import { StartPosition } from "../../protocol/messages/client_messages.ts";
 

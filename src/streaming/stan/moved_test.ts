@@ -3,7 +3,7 @@
  * moved back.
  */
 import assert from "node:assert/strict";
-import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine/machine_driver.ts";
 import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { isRefusal } from "../../protocol/operations/outcomes.ts";
 import { removalToJetStream, repositioning } from "./administration.ts";

@@ -1,6 +1,6 @@
 /** Subscription conditions. `model_test.ts` also checks them against random histories. */
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import type { Subscription } from "../core/state.ts";
 import { conditionOf, conditionPage, conditionText, isStalled, type Leader } from "./subscription_condition.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine/machine_driver.ts";
 import { StartPosition } from "../../protocol/messages/client_messages.ts";
 import { DEFAULT_LIMITS } from "../../protocol/limits.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import { MessagePacker } from "../../protocol/operations/message_packer.ts";
 import type { Publish } from "../../protocol/operations/operations.ts";
 import { copyMark } from "./mirror_positions.ts";

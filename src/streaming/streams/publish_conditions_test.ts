@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import { HEADERS_OVERHEAD, writeHeadersAndData } from "../../protocol/messages/message_headers.ts";
 import { MARKS, type PackedMessages, type Publish } from "../../protocol/operations/operations.ts";
 import type { Outcome } from "../../protocol/operations/outcomes.ts";

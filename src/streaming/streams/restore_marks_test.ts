@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import type { MarkRestore } from "../../protocol/operations/load_operations.ts";
 import { isLeftByRestore, recoverRestoreMark } from "./restore_marks.ts";
 

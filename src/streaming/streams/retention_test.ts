@@ -1,8 +1,8 @@
 /** Retention in indexed streams: on every replica, after a snapshot and after a restart. */
 import fc from "fast-check";
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine_driver.ts";
-import { messagesOf, type Published } from "../../../tests/support/stream_messages.ts";
+import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
+import { messagesOf, type Published } from "../../../tests/support/jetstream/stream_messages.ts";
 import { rounds } from "../../../tests/support/series.ts";
 import { MARKS, type Publish } from "../../protocol/operations/operations.ts";
 import type { Outcome } from "../../protocol/operations/outcomes.ts";

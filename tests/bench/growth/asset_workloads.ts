@@ -1,6 +1,6 @@
 /** Workloads that grow in streams, consumers, subjects or connections. */
 import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
-import { RawNatsClient } from "../../support/raw_nats_client.ts";
+import { RawNatsClient } from "../../support/nats/raw_nats_client.ts";
 import { repeat } from "./client.ts";
 import type { Run, Workload } from "./workload.ts";
 

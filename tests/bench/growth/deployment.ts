@@ -1,10 +1,10 @@
 /** One server or a cluster of three, of this project or of nats-server, and the measurement of their work. */
 import { configuration } from "../../../scripts/cluster.ts";
-import { limited, removeGroupOf } from "../../support/control_group.ts";
+import { limited, removeGroupOf } from "../../support/processes/control_group.ts";
 import { eventually } from "../../support/deadline.ts";
 import { freePorts } from "../../support/ports.ts";
 import type { Scenario } from "../../support/scenario.ts";
-import { serverCommand, type ServerProcess } from "../../support/server_process.ts";
+import { serverCommand, type ServerProcess } from "../../support/processes/server_process.ts";
 import { Client } from "./client.ts";
 import type { ProbeTarget } from "./stall_probe.ts";
 import { anonymousMemory, cpuTime, diskUsage, MB } from "./usage.ts";

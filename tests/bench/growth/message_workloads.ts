@@ -1,6 +1,6 @@
 /** Workloads that grow in messages or keys. */
 import { headers, type MsgHdrs } from "@nats-io/transport-node";
-import { canLimitMemory } from "../../support/control_group.ts";
+import { canLimitMemory } from "../../support/processes/control_group.ts";
 import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 import { repeat } from "./client.ts";
 import { MB, sleep } from "./usage.ts";

@@ -2,8 +2,8 @@
 import { createInbox } from "@nats-io/transport-node";
 import { type AdminCommand, adminSubject } from "../../../src/protocol/administration.ts";
 import { deadline, TEST_TIMEOUT } from "../../support/deadline.ts";
-import { RawNatsClient } from "../../support/raw_nats_client.ts";
-import { StanClient, type StanSubscription } from "../../support/stan_client.ts";
+import { RawNatsClient } from "../../support/nats/raw_nats_client.ts";
+import { StanClient, type StanSubscription } from "../../support/stan/stan_client.ts";
 import { type Client, Refused } from "../growth/client.ts";
 import type { Deployment, Node } from "../growth/deployment.ts";
 

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { createInbox } from "@nats-io/transport-node";
 import { adminClientOf } from "../../support/admin_client.ts";
-import { ApiClient } from "../../support/backup_samples.ts";
-import { createDatabase, startDatabase } from "../../support/database_servers.ts";
+import { ApiClient } from "../../support/jetstream/backup_samples.ts";
+import { createDatabase, startDatabase } from "../../support/processes/database_servers.ts";
 import type { Scenario } from "../../support/scenario.ts";
 import { startOracle, startOurs } from "../servers.ts";
 

@@ -13,9 +13,9 @@ import { Kvm } from "@nats-io/kv";
 import { Objm } from "@nats-io/obj";
 import { connect, headers, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../../support/deadline.ts";
-import { api, dumpDeliveries, dumpStreams } from "../../support/jetstream_dump.ts";
-import { newerNatsServers } from "../../support/nats_server.ts";
-import { STORE_KEY } from "../../support/nats_server_stores.ts";
+import { api, dumpDeliveries, dumpStreams } from "../../support/jetstream/jetstream_dump.ts";
+import { newerNatsServers } from "../../support/processes/nats_server.ts";
+import { STORE_KEY } from "../../support/jetstream/nats_server_stores.ts";
 import { freePorts } from "../../support/ports.ts";
 
 interface Recipe {

@@ -1,6 +1,6 @@
 /** Several accounts on one Raft log: isolation on every node, and fail-over. */
 import assert from "node:assert/strict";
-import { STEADY } from "../../support/cluster.ts";
+import { STEADY } from "../../support/processes/cluster.ts";
 import { eventually } from "../../support/deadline.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { OPERATIONS, outcomeOf, prepareOperations, unnoticedBy } from "../jetstream_api/operations.ts";

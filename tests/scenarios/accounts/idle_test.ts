@@ -8,10 +8,10 @@ import { parseCommandLine } from "../../../src/config/with_files.ts";
 import { UNLIMITED_ACCOUNT } from "../../../src/protocol/jetstream/account_limits.ts";
 // Virtual time does not wait for a module that the server loads on demand.
 import "../../../src/server/jetstream/mod.ts";
-import { MemoryNet } from "../../support/memory_bus.ts";
-import { MemoryFiles } from "../../support/memory_files.ts";
+import { MemoryNet } from "../../support/virtual/memory_bus.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
-import { VirtualServers } from "../../support/virtual_servers.ts";
+import { VirtualServers } from "../../support/virtual/virtual_servers.ts";
 
 const encoder = new TextEncoder();
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../../support/deadline.ts";
-import { HttpProxy } from "../../support/http_proxy.ts";
+import { HttpProxy } from "../../support/processes/http_proxy.ts";
 import { blocksOf } from "./page.ts";
 import { assertCannotManage, assertDenied } from "./permissions.ts";
 import type { Reader, ReaderOptions } from "./reader.ts";

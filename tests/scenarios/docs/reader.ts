@@ -6,12 +6,12 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { connect, type NatsConnection, type NodeConnectionOptions } from "@nats-io/transport-node";
 import { eventually } from "../../support/deadline.ts";
-import { natsServerPath } from "../../support/nats_server.ts";
+import { natsServerPath } from "../../support/processes/nats_server.ts";
 import { freeClusterPort, freePort } from "../../support/ports.ts";
-import { findProgram } from "../../support/programs.ts";
+import { findProgram } from "../../support/processes/programs.ts";
 import type { Scenario } from "../../support/scenario.ts";
-import { type LaunchOptions, serverCommand, type ServerProcess } from "../../support/server_process.ts";
-import type { ClientOptions, StanClient } from "../../support/stan_client.ts";
+import { type LaunchOptions, serverCommand, type ServerProcess } from "../../support/processes/server_process.ts";
+import type { ClientOptions, StanClient } from "../../support/stan/stan_client.ts";
 import { type Block, commandsOf, EACH, wordsOf } from "./page.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));

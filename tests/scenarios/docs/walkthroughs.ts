@@ -6,8 +6,8 @@ import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { systemFiles } from "../../../src/system/mod.ts";
 import { eventually } from "../../support/deadline.ts";
-import { copyGoClusterTo } from "../../support/go_cluster_fixtures.ts";
-import { filesOf, goldenStore, writeFiles } from "../../support/nats_server_stores.ts";
+import { copyGoClusterTo } from "../../support/store/go_cluster_fixtures.ts";
+import { filesOf, goldenStore, writeFiles } from "../../support/jetstream/nats_server_stores.ts";
 import type { Scenario } from "../../support/scenario.ts";
 import { edgeHostWalkthrough } from "./edge_host.ts";
 import { blocksOf } from "./page.ts";
@@ -28,7 +28,7 @@ export const skippedCommands: Readonly<Record<string, string>> = {
   "curl -fsSLO $RELEASE": "tests/install covers it",
   "sh install.sh": "tests/install covers it",
   "deno task release": "scripts/release_test.ts covers it",
-  "nats-streaming-server -store sql": "tests/interop/sql_server_test.ts covers it, with its own databases",
+  "nats-streaming-server -store sql": "tests/interop/sql/sql_server_test.ts covers it, with its own databases",
   "git -C nats-streaming-deno archive": "tests/install covers it",
   "nats-streaming-server session": "mqtt/administration_test.ts covers it, with connected devices",
   "nats-streaming-server retained": "mqtt/administration_test.ts covers it, with connected devices",

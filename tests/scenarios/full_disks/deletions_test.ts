@@ -1,7 +1,7 @@
 /** Keys and objects are deleted by publishes, which a full disk admits. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { siteTest } from "../../support/mqtt_site.ts";
+import { siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { DISK, diskTest, DiskUser, PAYLOAD } from "./disk_user.ts";
 
 const DELETE = "KV-Operation: DEL\r\n", ROLLUP = "Nats-Rollup: sub\r\n", PURGE = `KV-Operation: PURGE\r\n${ROLLUP}`;

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { NatsConnection } from "../../simulation/hosts/nats_connection.ts";
-import { MqttSite, type SiteNode } from "../../support/mqtt_site.ts";
-import { SocketProcess } from "../../support/socket_net.ts";
-import { ProcessClock } from "../../support/virtual_clock.ts";
+import { MqttSite, type SiteNode } from "../../support/mqtt/mqtt_site.ts";
+import { SocketProcess } from "../../support/virtual/socket_net.ts";
+import { ProcessClock } from "../../support/virtual/virtual_clock.ts";
 
 export const MAX_PAYLOAD = 64 * 1024;
 export const DISK = 64 * MAX_PAYLOAD;

@@ -1,6 +1,6 @@
 /** Clusters whose nodes have unequal disks, or change their roles while the disks are full. */
 import assert from "node:assert/strict";
-import type { SiteNode } from "../../support/mqtt_site.ts";
+import type { SiteNode } from "../../support/mqtt/mqtt_site.ts";
 import { DISK, diskTest, type DiskUser, MAX_PAYLOAD } from "./disk_user.ts";
 
 /** Publishing goes on without a large node only if the small one has caught up. */

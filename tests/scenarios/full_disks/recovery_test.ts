@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { ConnectRequest, ConnectResponse, PubAck, PubMsg } from "../../../src/protocol/messages/client_messages.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
-import { END, entry, entryArchive } from "../jetstream_api/backup_clients.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
+import { END, entry, entryArchive } from "../jetstream_api/copies/backup_clients.ts";
 import { DISK, diskTest, MAX_PAYLOAD, PAYLOAD } from "./disk_user.ts";
 
 const NONE = new Uint8Array(0);

@@ -1,9 +1,9 @@
 /** `compression: s2` as clients and disks see it. */
 import assert from "node:assert/strict";
 import { Harness } from "../../simulation/servers/harness.ts";
-import type { MemoryFiles } from "../../support/memory_files.ts";
+import type { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
-import { StandaloneStreams } from "../../support/standalone_streams.ts";
+import { StandaloneStreams } from "../../support/virtual/standalone_streams.ts";
 import { RawClient } from "./virtual_jetstream.ts";
 
 const TEXT = '{"item":"book","count":1}'.repeat(800);

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { connect, headers, type NatsConnection } from "@nats-io/transport-node";
 import type { EmbeddedNatsOptions } from "../../../src/nats/embedded/mod.ts";
-import { optionsFrom } from "../../support/configured_nats.ts";
+import { optionsFrom } from "../../support/nats/configured_nats.ts";
 import { deadline, eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
-import { startEmbedded } from "../../support/embedded_nats.ts";
+import { startEmbedded } from "../../support/nats/embedded_nats.ts";
 import { freePorts } from "../../support/ports.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { outcomeOf } from "./operations.ts";

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 // Virtual time does not wait for a module that the server loads on demand.
 import "../../../src/server/admin/mod.ts";
 import type { Finding } from "../../../src/protocol/monitoring/diagnosis.ts";
-import { ScriptedOrigin } from "../../support/scripted_origin.ts";
-import { type VirtualServer, VirtualServers } from "../../support/virtual_servers.ts";
+import { ScriptedOrigin } from "../../support/jetstream/scripted_origin.ts";
+import { type VirtualServer, VirtualServers } from "../../support/virtual/virtual_servers.ts";
 import { HOUR, publishTo, SECOND, TestConsumer } from "./test_consumer.ts";
 import { type Json, RawClient, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { type Reply, StandaloneStreams } from "../../../tests/support/standalone_streams.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import { type Reply, StandaloneStreams } from "../../support/virtual/standalone_streams.ts";
 
 const REMOVALS = [
   { what: "a purge of a channel-backed stream", subject: "S", api: "PURGE", request: { keep: 1 }, left: [3] },

@@ -1,6 +1,6 @@
 /** Fields of stream info and consumer info that must agree with each other, and with nats-server's. */
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../support/machine_driver.ts";
+import { MachineDriver } from "../../support/machine/machine_driver.ts";
 import type { MessageLog } from "../../../src/ports/store.ts";
 import { MessagePacker } from "../../../src/protocol/operations/message_packer.ts";
 import type { Publish } from "../../../src/protocol/operations/operations.ts";

@@ -1,7 +1,7 @@
 /** A rollup of many messages is atomic with its publish, although it takes a bulk path and several records. */
 import assert from "node:assert/strict";
-import type { MemoryFiles } from "../../support/memory_files.ts";
-import { StandaloneStreams } from "../../support/standalone_streams.ts";
+import type { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import { StandaloneStreams } from "../../support/virtual/standalone_streams.ts";
 
 const CONSUMER = { stream_name: "S", config: { durable_name: "c", filter_subject: "s.a" } };
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { MemoryFiles } from "../../support/memory_files.ts";
-import { StandaloneStreams } from "../../support/standalone_streams.ts";
+import type { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import { StandaloneStreams } from "../../support/virtual/standalone_streams.ts";
 import { threeNodes, virtualTest } from "./virtual_jetstream.ts";
 
 const FAR = 2 ** 40;

@@ -1,6 +1,11 @@
 /** Replays the requests that tests/interop/official_clients_test.ts has recorded, without building the clients. */
 import assert from "node:assert/strict";
-import { outcomeOf, type RecordedRequest, type Recording, recordingOf } from "../../support/client_recordings.ts";
+import {
+  outcomeOf,
+  type RecordedRequest,
+  type Recording,
+  recordingOf,
+} from "../../support/jetstream/client_recordings.ts";
 import { type RawClient, standalone, threeNodes, virtualTest } from "./virtual_jetstream.ts";
 
 async function replay(client: RawClient, requests: readonly RecordedRequest[]): Promise<void> {

@@ -1,6 +1,6 @@
 /** A server without JetStream does not rebuild the index of its streams, so it must not append to them. */
 import assert from "node:assert/strict";
-import { VirtualServers } from "../../support/virtual_servers.ts";
+import { VirtualServers } from "../../support/virtual/virtual_servers.ts";
 import { RawClient } from "./virtual_jetstream.ts";
 
 Deno.test("a restore and a requeue are refused for a stream that was not read at the start", async () => {

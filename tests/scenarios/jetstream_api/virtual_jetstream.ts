@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import "../../../src/interop/nats_backup/mod.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
 import { Harness } from "../../simulation/servers/harness.ts";
-import type { MemoryBus, MemoryNet } from "../../support/memory_bus.ts";
-import type { VirtualClock } from "../../support/virtual_clock.ts";
-import { VirtualServers } from "../../support/virtual_servers.ts";
+import type { MemoryBus, MemoryNet } from "../../support/virtual/memory_bus.ts";
+import type { VirtualClock } from "../../support/virtual/virtual_clock.ts";
+import { VirtualServers } from "../../support/virtual/virtual_servers.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

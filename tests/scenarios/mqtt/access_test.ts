@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { siteTest } from "../../support/mqtt_site.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 
 const as = (username: string, more: object = {}) => ({ username, password: username, ...more });
 const users = (limited: string) => ({

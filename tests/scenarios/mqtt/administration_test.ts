@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { systemNetwork } from "../../../src/system/mod.ts";
 import { adminClientOf } from "../../support/admin_client.ts";
-import { siteTest } from "../../support/mqtt_site.ts";
-import { MqttWire, PERSISTENT, textOf } from "../../support/mqtt_wire.ts";
+import { siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { MqttWire, PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
 import { scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
 

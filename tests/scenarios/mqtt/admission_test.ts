@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Router } from "../../../src/server/mqtt/router.ts";
-import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
-import { type MqttWire, PERSISTENT } from "../../support/mqtt_wire.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { type MqttWire, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 
 const LIMIT = 100 * 1024;
 /** The reserve for connections, and that for published wills. */

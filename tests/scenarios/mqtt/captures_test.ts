@@ -4,12 +4,12 @@ import { Tap } from "../../../src/nats/embedded/mqtt/tap.ts";
 import { Cluster } from "../../../src/raft/cluster.ts";
 import { systemNetwork } from "../../../src/system/mod.ts";
 import { adminClientOf } from "../../support/admin_client.ts";
-import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
-import { MqttWire, PERSISTENT, textOf } from "../../support/mqtt_wire.ts";
-import { NatsWire } from "../../support/nats_wire.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { MqttWire, PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
+import { NatsWire } from "../../support/nats/nats_wire.ts";
 import { scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
-import { entryArchive } from "../jetstream_api/backup_clients.ts";
+import { entryArchive } from "../jetstream_api/copies/backup_clients.ts";
 
 const ONE_MESSAGE = { name: "S", subjects: ["s.>"], max_msgs: 1, discard: "new" };
 const A = { username: "a", password: "a" };

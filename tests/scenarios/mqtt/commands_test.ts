@@ -1,8 +1,8 @@
 /** NATS clients and streams publish with QoS 1, so that an absent device gets their messages. */
 import assert from "node:assert/strict";
-import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt_site.ts";
-import { PERSISTENT, textOf } from "../../support/mqtt_wire.ts";
-import type { NatsWire } from "../../support/nats_wire.ts";
+import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
+import type { NatsWire } from "../../support/nats/nats_wire.ts";
 
 async function request(nats: NatsWire, subject: string, payload: string, header = "") {
   const reply = `_INBOX.${nats.connection.local.port}.${

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import mqttPacket from "mqtt-packet";
-import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
-import { type MqttWire, type Packet, PERSISTENT } from "../../support/mqtt_wire.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { type MqttWire, type Packet, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 
 const BROKER = "$MQTT_broker";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import mqttPacket from "mqtt-packet";
-import { siteTest } from "../../support/mqtt_site.ts";
-import { MqttWire, type Packet, PERSISTENT } from "../../support/mqtt_wire.ts";
+import { siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { MqttWire, type Packet, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { rounds } from "../../support/series.ts";
 
 siteTest("sessions, subscriptions and retained messages have limits", {

@@ -1,7 +1,7 @@
 /** What clients expect because Mosquitto does it. */
 import assert from "node:assert/strict";
-import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
-import { type MqttWire, PERSISTENT, textOf } from "../../support/mqtt_wire.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { type MqttWire, PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
 
 const STATE = "$SYS/broker/connection/edge.hub/state";
 const BRIDGE = { bridgeMode: true, will: { topic: STATE, payload: "0", qos: 1, retain: true } };

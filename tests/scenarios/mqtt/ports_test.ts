@@ -1,11 +1,11 @@
 /** MQTT on real sockets and disks, with the `mqtt` client. */
 import assert from "node:assert/strict";
 import { adminClientOf } from "../../support/admin_client.ts";
-import * as callout from "../../support/callout_service.ts";
+import * as callout from "../../support/nats/callout_service.ts";
 import { authority, certificatePath, clientIdentity } from "../../support/certificates.ts";
-import { connectDevice, mqttUrlOf } from "../../support/mqtt_clients.ts";
-import { checkHandover } from "../../support/mqtt_handover.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { connectDevice, mqttUrlOf } from "../../support/mqtt/mqtt_clients.ts";
+import { checkHandover } from "../../support/mqtt/mqtt_handover.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
 

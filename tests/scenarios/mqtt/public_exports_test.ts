@@ -1,10 +1,10 @@
 /** In operator mode any account may import a public export. Its streams must have no power over the exporter's devices. */
 import assert from "node:assert/strict";
 import { createAccount, createUser, type KeyPair } from "@nats-io/nkeys";
-import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
-import { NO_LIMITS, token } from "../../support/nats_credentials.ts";
-import { Operator } from "../../support/operator.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
+import { NO_LIMITS, token } from "../../support/nats/nats_credentials.ts";
+import { Operator } from "../../support/nats/operator.ts";
 
 const [operator, exporter, importer] = [new Operator(), createAccount(), createAccount()];
 const ONE_MESSAGE = { name: "S", subjects: ["s.>"], max_msgs: 1, discard: "new" };

@@ -1,8 +1,8 @@
 /** Records that no broker has written, as a restored or changed stream can have them. */
 import assert from "node:assert/strict";
 import { decodeRecord, encodeRecord, RecordInvalid } from "../../../src/server/mqtt/records.ts";
-import { siteTest } from "../../support/mqtt_site.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 
 const BROKER = "$MQTT_broker";
 const attempt = { id: "t.1", after: 3, imported: { [-5]: 7 } };

@@ -1,7 +1,7 @@
 /** A message that an ack has refused reaches nobody. */
 import assert from "node:assert/strict";
-import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 
 const ONE_REPLICA = "stream_replicas: 1";
 /** Has space for one message of {@link LARGE}. */

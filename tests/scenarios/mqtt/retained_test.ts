@@ -1,8 +1,8 @@
 /** A new subscription gets every retained message, however slowly its client reads. */
 import assert from "node:assert/strict";
 import type { Connection } from "../../../src/ports/network.ts";
-import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt_site.ts";
-import { type MqttWire, PERSISTENT } from "../../support/mqtt_wire.ts";
+import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { type MqttWire, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 
 const COUNT = 60;
 const SMALL_BUFFERS = { config: "max_payload: 100KB, max_pending: 1MB", mqtt: "max_queued_messages: 10" };

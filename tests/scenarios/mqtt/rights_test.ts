@@ -1,7 +1,7 @@
 /** Changed permissions apply to sessions whose client is away, and no client sets what the server vouches for. */
 import assert from "node:assert/strict";
-import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 
 const as = (username: string, more: object = {}) => ({ username, password: username, ...more });
 /** Without `rights` the user `junior` does not exist. */

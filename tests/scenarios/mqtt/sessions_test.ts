@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
-import { PERSISTENT, textOf } from "../../support/mqtt_wire.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
 
 const will = (payload: string, properties = {}) => ({ will: { topic: "will", payload, qos: 2, properties } });
 

@@ -1,7 +1,7 @@
 /** The broker's stream on a store that compacts and encrypts. */
 import assert from "node:assert/strict";
-import { siteTest } from "../../support/mqtt_site.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 
 const MB = 1024 * 1024;
 

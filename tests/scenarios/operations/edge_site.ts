@@ -2,8 +2,8 @@
 import type { Millis } from "../../../src/protocol/units.ts";
 // Virtual time does not wait for a module that the server loads on demand.
 import "../../../src/server/admin/mod.ts";
-import { MemoryFiles } from "../../support/memory_files.ts";
-import type { MqttSite, SiteNode } from "../../support/mqtt_site.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import type { MqttSite, SiteNode } from "../../support/mqtt/mqtt_site.ts";
 
 export const HUB = `leafnodes { port: 7422, authorization { user: shop, password: right } }`;
 export const ALL = { name: "ALL", sources: [{ name: "OUTBOX", external: { api: "$JS.shop.API" } }] };

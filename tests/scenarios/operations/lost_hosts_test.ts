@@ -1,6 +1,6 @@
 /** A hub or an edge host loses its disk. */
 import assert from "node:assert/strict";
-import { type MqttSite, siteTest } from "../../support/mqtt_site.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { admin, ALL, ask, createOutbox, HUB, order, payloadsOf, replaceDisk, startEdge } from "./edge_site.ts";
 
 const RECONNECT = 40_000;

@@ -4,8 +4,8 @@ import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { adminClientOf } from "../../support/admin_client.ts";
 import { eventually } from "../../support/deadline.ts";
-import { connectDevice } from "../../support/mqtt_clients.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { connectDevice } from "../../support/mqtt/mqtt_clients.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
 

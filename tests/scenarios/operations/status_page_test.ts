@@ -1,47 +1,55 @@
-/** The problems and the leaf nodes on the status page of a hub, in a real browser. */
+/** The status page in a real browser, where this machine has one. */
 import assert from "node:assert/strict";
-import { BrowserPage, hasBrowser } from "../../support/browser.ts";
+import { BrowserPage, hasBrowser } from "../../support/processes/browser.ts";
 import { eventually } from "../../support/deadline.ts";
-import { freePorts } from "../../support/ports.ts";
+import { freePort } from "../../support/ports.ts";
 import { scenario } from "../../support/scenario.ts";
 
-const SCREENSHOTS = Deno.env.get("STATUS_PAGE_SCREENSHOTS");
-const ABSENT = ["a", "b", "c", "d", "e", "f", "<b>"];
+const MARKUP = `<svg"onload=alert(1)`;
+const CHANNELS = 1_000;
 
-scenario("a hub lists its leaf nodes, and shows one problem per line", async (fixture) => {
-  const [leafPort, monitorPort] = freePorts(2);
-  const sources = ["shop", ...ABSENT].map((domain) => `{ name: OUTBOX, external: { api: "$JS.${domain}.API" } }`);
-  const start = (name: string, config: string) => {
-    Deno.writeTextFileSync(`${fixture.folder}/${name}.conf`, config);
-    return fixture.launch(["-c", `${name}.conf`, "-cid", name, "-sd", name, "-a", "127.0.0.1", "-p", "-1"]).ready();
-  };
-  await start(
-    "hub",
-    `http: ${monitorPort}, leafnodes { listen: "127.0.0.1:${leafPort}" }, mqtt { port: -1 }
-    jetstream { domain: hub, streams { ALL { sources: [${sources}] } } }`,
-  );
-  await start(
-    "shop",
-    `jetstream { domain: shop, streams { OUTBOX {} } }, leafnodes { remotes: [{ url: "nats-leaf://127.0.0.1:${leafPort}" }] }`,
-  );
-  for (const look of [{ width: 390, height: 740 }, { width: 1280, height: 800 }]) {
-    const page = await BrowserPage.open(`http://127.0.0.1:${monitorPort}/#leaves`, look);
-    try {
-      const all = (selector: string, value: string) =>
-        page.evaluate(`[...document.querySelectorAll(${JSON.stringify(selector)})].map((each) => ${value})`);
-      const isSettled = async () => `${await all("#health", "each.innerText")}` === "7 problems need attention";
-      await eventually(async () => await isSettled() || undefined, "the problems of the absent edge hosts");
-      if (SCREENSHOTS) Deno.writeFileSync(`${SCREENSHOTS}/leaves-${look.width}.png`, await page.screenshot());
-      assert.deepEqual(await all("#first-problems details", "each.offsetHeight < 32"), Array(5).fill(true));
-      assert.deepEqual(await all("#more-problems > summary", "each.innerText"), ["2 more"]);
-      const rows = await all("#rows tr", "each.innerText") as string[];
-      assert.match(rows[0]!, /<b>[^]*disconnected[^]*no responders/);
-      assert.match(rows.at(-1)!, /shop[^]*\bconnected[^]*127\.0\.0\.1/);
-      assert.deepEqual(await all("#connections", "each.innerText"), ["0"]);
-      assert.deepEqual(await all("html, #mqtt", "each.scrollWidth <= each.clientWidth"), [true, true]);
-      assert.deepEqual(page.complaints, []);
-    } finally {
-      await page.close();
+scenario(
+  "a thousand channels, on a phone and in the dark: names stay text, and nothing is cut off",
+  async (fixture) => {
+    const monitorPort = freePort();
+    const { url } = await fixture.server(["-mc", "0", "-m", String(monitorPort)]);
+    const client = await fixture.client(url, "me");
+    const names = Array.from({ length: CHANNELS - 2 }, (_, i) => `channel.${i}`);
+    await Promise.all([MARKUP, "long".repeat(40), ...names].map((name) => client.publish(name, "x")));
+    await client.subscribe(MARKUP, { start: "first", durable: "<b", manualAcks: true, maxInFlight: 1 });
+    const base = `http://127.0.0.1:${monitorPort}`;
+
+    for (const look of [{ width: 360, height: 740, dark: true }, { width: 1280, height: 800 }]) {
+      const page = await BrowserPage.open(`${base}/`, look);
+      try {
+        const shown = (count: number) =>
+          eventually(
+            async () => await page.evaluate(`document.querySelectorAll("#rows tr").length`) === count || undefined,
+            `${count} rows`,
+          );
+        await shown(50);
+        const text = await page.evaluate("document.body.innerText") as string;
+        assert.ok(
+          text.includes("1 subscription is stalled") && text.includes(MARKUP) && text.includes("of 1,000"),
+          text,
+        );
+        assert.equal(await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), true);
+
+        await page.evaluate(`{
+        const search = document.getElementById("search");
+        search.value = "channel.99";
+        search.dispatchEvent(new Event("input", { bubbles: true }));
+      }`);
+        await shown(9);
+        await page.evaluate(`location.hash = "subscriptions"`);
+        await shown(1);
+        assert.match(await page.evaluate("document.body.innerText") as string, /durable <b/);
+        assert.deepEqual(page.complaints, []);
+        assert.deepEqual([...page.origins], [base]);
+      } finally {
+        await page.close();
+      }
     }
-  }
-}, { ignore: !hasBrowser });
+  },
+  { ignore: !hasBrowser },
+);

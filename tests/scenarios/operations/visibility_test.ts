@@ -1,9 +1,9 @@
 /** Each condition that drops or holds up data shows in `doctor`, the status page, a metric and an alert, until its remedy. */
 import assert from "node:assert/strict";
 import type { Finding } from "../../../src/protocol/monitoring/diagnosis.ts";
-import { firing, series, testRules } from "../../support/alert_rules.ts";
-import { MqttSite, type SiteNode, type SiteOptions, siteTest } from "../../support/mqtt_site.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { firing, series, testRules } from "../../support/monitoring/alert_rules.ts";
+import { MqttSite, type SiteNode, type SiteOptions, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { admin, ALL, ask, edgeConfig, HUB, order, payloadsOf, startEdge } from "./edge_site.ts";
 
 /** Expects one problem with these alerts, or none. Returns the text of its finding. */

@@ -7,7 +7,7 @@ import { rowOfKey } from "../../../src/config/rows/mod.ts";
 import { parseCommandLine } from "../../../src/config/with_files.ts";
 import { byteTextOf } from "../../../src/protocol/bytes/byte_text.ts";
 import { SubjectMappings } from "../../../src/protocol/subjects/subject_mappings.ts";
-import { token } from "../../support/nats_credentials.ts";
+import { token } from "../../support/nats/nats_credentials.ts";
 import { checkRows, type Row } from "./table.ts";
 
 const PEM = "-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----";

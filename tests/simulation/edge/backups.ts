@@ -1,8 +1,8 @@
 /** Backs up while devices replace their retained messages and keys, and checks that no current value is missing. */
 import { Buffer } from "node:buffer";
 import { backup } from "../../../src/commands/operator/backup/backup.ts";
-import { MemoryFiles } from "../../support/memory_files.ts";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { Violation } from "../simulation.ts";
 import { succeeded } from "./client.ts";
 import type { EdgeSimulation } from "./edge_simulation.ts";

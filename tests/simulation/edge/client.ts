@@ -2,11 +2,11 @@
 import { Buffer } from "node:buffer";
 import { type Command, CommandFailed, type CommandIo } from "../../../src/commands/command.ts";
 import { silentLog } from "../../../src/ports/log.ts";
-import { MemoryFiles } from "../../support/memory_files.ts";
-import type { SiteNode } from "../../support/mqtt_site.ts";
-import type { MqttWire } from "../../support/mqtt_wire.ts";
-import { SocketProcess } from "../../support/socket_net.ts";
-import { ProcessClock } from "../../support/virtual_clock.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import type { SiteNode } from "../../support/mqtt/mqtt_site.ts";
+import type { MqttWire } from "../../support/mqtt/mqtt_wire.ts";
+import { SocketProcess } from "../../support/virtual/socket_net.ts";
+import { ProcessClock } from "../../support/virtual/virtual_clock.ts";
 import { NatsConnection } from "../hosts/nats_connection.ts";
 import { connectSomewhere } from "../mqtt/devices.ts";
 import type { EdgeSimulation } from "./edge_simulation.ts";

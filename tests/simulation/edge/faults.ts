@@ -4,7 +4,7 @@
  */
 import { cluster } from "../../../src/commands/operator/cluster.ts";
 import { millisFromNanos, nanosFromMillis } from "../../../src/protocol/units.ts";
-import type { SiteNode } from "../../support/mqtt_site.ts";
+import type { SiteNode } from "../../support/mqtt/mqtt_site.ts";
 import { FAULTS } from "../mqtt/faults.ts";
 import { Violation } from "../simulation.ts";
 import type { EdgeSimulation } from "./edge_simulation.ts";

@@ -1,6 +1,6 @@
 /** Fills the disks until the server refuses, frees the space as a client would, and waits until publishing resumes. */
 import { Buffer } from "node:buffer";
-import { PERSISTENT } from "../../support/mqtt_wire.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { Violation } from "../simulation.ts";
 import { succeeded } from "./client.ts";
 import type { EdgeSimulation } from "./edge_simulation.ts";

@@ -1,6 +1,6 @@
 /** Begins lifetimes of every kind, and checks by the true time that none ends early and that they do end. */
 import { millisFromNanos } from "../../../src/protocol/units.ts";
-import { type MqttWire, PERSISTENT } from "../../support/mqtt_wire.ts";
+import { type MqttWire, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { Violation } from "../simulation.ts";
 import { type Client, type Reply, succeeded } from "./client.ts";
 import type { EdgeSimulation } from "./edge_simulation.ts";

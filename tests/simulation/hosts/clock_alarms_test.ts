@@ -1,6 +1,6 @@
 /** Lasting clock skew is reported in every place that operators monitor. */
 import assert from "node:assert/strict";
-import { inMacrotask } from "../../support/microtasks.ts";
+import { inMacrotask } from "../../support/virtual/microtasks.ts";
 import { Site } from "./site.ts";
 
 const TEN_MINUTES = 600_000_000_000n;

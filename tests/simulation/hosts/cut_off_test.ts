@@ -1,7 +1,7 @@
 /** How quickly hosts rejoin after a partition of several seconds, given TCP's exponential retransmission backoff. */
 import assert from "node:assert/strict";
 import type { Millis } from "../../../src/protocol/units.ts";
-import { inMacrotask } from "../../support/microtasks.ts";
+import { inMacrotask } from "../../support/virtual/microtasks.ts";
 import type { SimulatedHost } from "./simulated_host.ts";
 import { Site } from "./site.ts";
 

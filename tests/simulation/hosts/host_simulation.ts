@@ -4,12 +4,12 @@
  */
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
-import { MemoryNet } from "../../support/memory_bus.ts";
-import { inMacrotask } from "../../support/microtasks.ts";
+import { MemoryNet } from "../../support/virtual/memory_bus.ts";
+import { inMacrotask } from "../../support/virtual/microtasks.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
-import { SocketNet } from "../../support/socket_net.ts";
-import { VirtualClock } from "../../support/virtual_clock.ts";
+import { SocketNet } from "../../support/virtual/socket_net.ts";
+import { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import { type ClientBus, SimulatedClient } from "../servers/simulated_client.ts";
 import { type Simulation, type SimulationResult, Violation } from "../simulation.ts";
 import { AGED, AgedMessages } from "./aged_messages.ts";

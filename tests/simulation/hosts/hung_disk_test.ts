@@ -1,6 +1,6 @@
 /** A disk that stalls for seconds barely delays publishers on any host. */
 import assert from "node:assert/strict";
-import { inMacrotask } from "../../support/microtasks.ts";
+import { inMacrotask } from "../../support/virtual/microtasks.ts";
 import { NatsUser } from "./nats_user.ts";
 import { Publisher } from "./publisher.ts";
 import { Site } from "./site.ts";

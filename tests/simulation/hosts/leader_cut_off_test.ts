@@ -1,6 +1,6 @@
 /** A partitioned leader barely delays publishers on the hosts that remain connected. */
 import assert from "node:assert/strict";
-import { inMacrotask } from "../../support/microtasks.ts";
+import { inMacrotask } from "../../support/virtual/microtasks.ts";
 import { Publisher } from "./publisher.ts";
 import { Site } from "./site.ts";
 

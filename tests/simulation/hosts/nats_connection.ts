@@ -3,7 +3,7 @@ import type { BusReply, BusSubscription, Handler, SubjectBytes } from "../../../
 import type { Connection, Network } from "../../../src/ports/network.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
 import { Frame, MessageParser } from "../../../src/nats/wire/message_parser.ts";
-import type { VirtualClock } from "../../support/virtual_clock.ts";
+import type { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import type { ClientBus } from "../servers/simulated_client.ts";
 
 const encoder = new TextEncoder();

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { startNatsServer } from "../../../src/nats/embedded/mod.ts";
 import { silentLog } from "../../../src/ports/log.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
-import { SocketNet } from "../../support/socket_net.ts";
-import { ProcessClock, VirtualClock } from "../../support/virtual_clock.ts";
+import { SocketNet } from "../../support/virtual/socket_net.ts";
+import { ProcessClock, VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import { NatsConnection } from "./nats_connection.ts";
-import "../../support/preloaded.ts";
+import "../../support/virtual/preloaded.ts";
 
 Deno.test("concurrent requests each get their own reply", async () => {
   const clock = new VirtualClock();

@@ -5,14 +5,14 @@
 import { type NatsServer, startNatsServer } from "../../../src/nats/embedded/mod.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
 import type { ServerSettings } from "../../../src/server/mod.ts";
-import { MemoryFiles } from "../../support/memory_files.ts";
-import type { SocketProcess } from "../../support/socket_net.ts";
-import { ProcessClock } from "../../support/virtual_clock.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import type { SocketProcess } from "../../support/virtual/socket_net.ts";
+import { ProcessClock } from "../../support/virtual/virtual_clock.ts";
 import { SimulatedNode } from "../servers/simulated_node.ts";
 import { PausablePart } from "../../../src/disk_stall/mod.ts";
 import type { HostSimulation } from "./host_simulation.ts";
 import { NatsConnection } from "./nats_connection.ts";
-import "../../support/preloaded.ts";
+import "../../support/virtual/preloaded.ts";
 
 const ROUTE_PORT = 6222;
 

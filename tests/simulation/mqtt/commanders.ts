@@ -1,6 +1,6 @@
 /** NATS clients whose commands must reach the devices with QoS 1. */
 import type { Connection } from "../../../src/ports/network.ts";
-import { NatsWire } from "../../support/nats_wire.ts";
+import { NatsWire } from "../../support/nats/nats_wire.ts";
 import type { SiteSimulation } from "./site_simulation.ts";
 
 const REPLY_TIMEOUT_MS = 2_000;

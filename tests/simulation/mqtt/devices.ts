@@ -1,6 +1,6 @@
 /** Clients that keep their side of a session as the specification demands, and reconnect to any node. */
 import type { IPublishPacket } from "mqtt-packet";
-import { MqttWire, type Packet, PERSISTENT, type Qos } from "../../support/mqtt_wire.ts";
+import { MqttWire, type Packet, PERSISTENT, type Qos } from "../../support/mqtt/mqtt_wire.ts";
 import { Violation } from "../simulation.ts";
 import type { SiteSimulation } from "./site_simulation.ts";
 

@@ -1,5 +1,5 @@
 /** The faults of the MQTT simulation. Each heals by itself. */
-import type { SiteNode } from "../../support/mqtt_site.ts";
+import type { SiteNode } from "../../support/mqtt/mqtt_site.ts";
 import type { MqttSimulation } from "./mqtt_simulation.ts";
 import type { SiteSimulation } from "./site_simulation.ts";
 

@@ -1,5 +1,5 @@
 /** Checks what the clients and the stream have got once everything has settled. */
-import type { NatsWire } from "../../support/nats_wire.ts";
+import type { NatsWire } from "../../support/nats/nats_wire.ts";
 import { Violation } from "../simulation.ts";
 import type { Publisher } from "./devices.ts";
 import type { MqttSimulation } from "./mqtt_simulation.ts";

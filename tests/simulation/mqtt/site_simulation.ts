@@ -1,5 +1,5 @@
 /** What the simulations of whole servers with MQTT ports share: the trace, background tasks and the result. */
-import { MqttSite, type SiteOptions } from "../../support/mqtt_site.ts";
+import { MqttSite, type SiteOptions } from "../../support/mqtt/mqtt_site.ts";
 import type { SimulationResult } from "../simulation.ts";
 
 export abstract class SiteSimulation extends MqttSite {

@@ -5,9 +5,9 @@ import { parseCommandLine } from "../../../src/config/with_files.ts";
 import { silentLog } from "../../../src/ports/log.ts";
 import type { System } from "../../../src/compose/registry.ts";
 import { openFileStore } from "../../../src/store/mod.ts";
-import { type MemoryFiles, randomSurvival } from "../../support/memory_files.ts";
+import { type MemoryFiles, randomSurvival } from "../../support/virtual/memory_files.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
-import { VirtualClock } from "../../support/virtual_clock.ts";
+import { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import { Harness } from "./harness.ts";
 import { CLUSTER } from "./simulated_node.ts";
 

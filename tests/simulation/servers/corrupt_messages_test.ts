@@ -1,7 +1,7 @@
 /** Corrupt messages in a cluster: subscribers do not notice, and the node repairs them. */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../support/memory_files.ts";
-import { readFile, writeFile } from "../../support/store_fixtures.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import { readFile, writeFile } from "../../support/store/store_fixtures.ts";
 import { Harness, stored } from "./harness.ts";
 import type { SimulatedNode } from "./simulated_node.ts";
 

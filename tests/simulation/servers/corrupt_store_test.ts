@@ -1,7 +1,7 @@
 /** A node's corrupt or lost message files are quarantined, reported, and fetched again from its peers. */
 import assert from "node:assert/strict";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
-import type { MemoryFiles } from "../../support/memory_files.ts";
+import type { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { Harness, stored } from "./harness.ts";
 import type { SimulatedNode } from "./simulated_node.ts";
 

@@ -7,10 +7,10 @@ import { readNodePast } from "../../../src/interop/go_cluster/mod.ts";
 import type { Files } from "../../../src/ports/files.ts";
 import { silentLog } from "../../../src/ports/log.ts";
 import type { System } from "../../../src/compose/registry.ts";
-import { clientsAsTold, subscriptionsAsTold } from "../../support/go_cluster_fixtures.ts";
-import { type MemoryFiles, randomSurvival } from "../../support/memory_files.ts";
+import { clientsAsTold, subscriptionsAsTold } from "../../support/store/go_cluster_fixtures.ts";
+import { type MemoryFiles, randomSurvival } from "../../support/virtual/memory_files.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
-import { VirtualClock } from "../../support/virtual_clock.ts";
+import { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import { TakeoverSimulation } from "./takeover_simulation.ts";
 
 const OPTIONS = ["-store", "file", "-dir", "/store", "-clustered", "-cluster_log_path", "/raft"];

@@ -6,11 +6,11 @@ import { SoloJournal } from "../../../src/server/solo_journal.ts";
 import { StreamingServer } from "../../../src/server/mod.ts";
 import { openFileStore } from "../../../src/store/mod.ts";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
-import { type MemoryBus, MemoryNet } from "../../support/memory_bus.ts";
-import { MemoryFiles } from "../../support/memory_files.ts";
+import { type MemoryBus, MemoryNet } from "../../support/virtual/memory_bus.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
-import { VirtualClock } from "../../support/virtual_clock.ts";
+import { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 
 const text = new TextEncoder();
 

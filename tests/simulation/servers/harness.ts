@@ -16,10 +16,10 @@ import {
 } from "../../../src/protocol/messages/client_messages.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import type { ServerSettings } from "../../../src/server/mod.ts";
-import { type MemoryBus, MemoryNet } from "../../support/memory_bus.ts";
-import { MemoryFiles } from "../../support/memory_files.ts";
+import { type MemoryBus, MemoryNet } from "../../support/virtual/memory_bus.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
-import { VirtualClock } from "../../support/virtual_clock.ts";
+import { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import { CLUSTER, type NodeOptions, SimulatedNode } from "./simulated_node.ts";
 
 const text = new TextEncoder();

@@ -2,9 +2,9 @@
 import type { RaftJournalStatus } from "../../../src/raft/status.ts";
 import { readMember } from "../../../src/raft/members/mod.ts";
 import type { ServerSettings } from "../../../src/server/mod.ts";
-import { MemoryFiles } from "../../support/memory_files.ts";
-import { ProcessClock } from "../../support/virtual_clock.ts";
-import { LogWatch } from "./log_watch.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import { ProcessClock } from "../../support/virtual/virtual_clock.ts";
+import { LogWatch } from "./invariants/log_watch.ts";
 import type { ServerSimulation } from "./server_simulation.ts";
 import { CLUSTER, SimulatedNode } from "./simulated_node.ts";
 

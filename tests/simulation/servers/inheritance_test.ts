@@ -3,7 +3,7 @@
  * nodes. All committed data must survive, and the Go files must remain until it is taken over.
  */
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../support/memory_files.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { rounds } from "../../support/series.ts";
 import { assertTakenOver, TakeoverSimulation } from "./takeover_simulation.ts";
 

@@ -1,8 +1,8 @@
 /** A JetStream client on the in-memory net. It retries every request until it gets a reply. */
 import type { Inbound } from "../../../src/ports/message_bus.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
-import type { MemoryBus, MemoryNet } from "../../support/memory_bus.ts";
-import type { VirtualClock } from "../../support/virtual_clock.ts";
+import type { MemoryBus, MemoryNet } from "../../support/virtual/memory_bus.ts";
+import type { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 
 const TIMEOUT: Millis = 500;
 const RETRY: Millis = 50;

@@ -4,8 +4,8 @@
  * are partitioned.
  */
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
-import { inMacrotask } from "../../support/microtasks.ts";
-import { randomSurvival } from "../../support/memory_files.ts";
+import { inMacrotask } from "../../support/virtual/microtasks.ts";
+import { randomSurvival } from "../../support/virtual/memory_files.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { type Simulation, type SimulationResult, Violation } from "../simulation.ts";
 import { BUCKET, bucketConfig, BucketKeeper } from "./bucket_keeper.ts";

@@ -1,7 +1,7 @@
 /** A node whose store has lost its identity record, while its log still has the identity. */
 import assert from "node:assert/strict";
-import type { MemoryFiles } from "../../support/memory_files.ts";
-import { copyTree } from "./disk_copies.ts";
+import type { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import { copyTree } from "./faults/disk_copies.ts";
 import { Harness, stored } from "./harness.ts";
 import type { SimulatedNode } from "./simulated_node.ts";
 

@@ -3,7 +3,7 @@
  * It also tracks disks that lost data, because a cluster survives only one of those at a time.
  */
 import type { Millis } from "../../../src/protocol/units.ts";
-import { MemoryFiles } from "../../support/memory_files.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { Violation } from "../simulation.ts";
 import type { Host } from "./host.ts";
 import type { ServerSimulation } from "./server_simulation.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
 import type { ServerSettings } from "../../../src/server/mod.ts";
-import { MemoryFiles } from "../../support/memory_files.ts";
-import { copyTree } from "./disk_copies.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import { copyTree } from "./faults/disk_copies.ts";
 import { Harness, stored } from "./harness.ts";
 import type { SimulatedNode } from "./simulated_node.ts";
 

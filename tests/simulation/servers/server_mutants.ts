@@ -4,7 +4,7 @@
  */
 import type { OpenFiles } from "../raft_disk_files.ts";
 import type { InvariantName } from "../simulation.ts";
-import type { FaultName } from "./server_faults.ts";
+import type { FaultName } from "./faults/server_faults.ts";
 import type { ServerSimulationOptions } from "./server_simulation.ts";
 import type { ServerCode } from "./simulated_node.ts";
 

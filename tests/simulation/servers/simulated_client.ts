@@ -18,8 +18,8 @@ import {
   UnsubscribeRequest,
 } from "../../../src/protocol/messages/client_messages.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
-import type { MemoryBus } from "../../support/memory_bus.ts";
-import type { VirtualClock } from "../../support/virtual_clock.ts";
+import type { MemoryBus } from "../../support/virtual/memory_bus.ts";
+import type { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import { CLUSTER } from "./simulated_node.ts";
 
 const EMPTY = new Uint8Array(0);

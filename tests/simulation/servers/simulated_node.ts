@@ -10,12 +10,12 @@ import { JetStream } from "../../../src/server/jetstream/mod.ts";
 import { type ServerSettings, StreamingServer } from "../../../src/server/mod.ts";
 import { committedLimits, messagesOnly, openFileStore, type OpenFileStoreOptions } from "../../../src/store/mod.ts";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
-import type { MemoryBus, MemoryNet } from "../../support/memory_bus.ts";
-import type { MemoryFiles } from "../../support/memory_files.ts";
+import type { MemoryBus, MemoryNet } from "../../support/virtual/memory_bus.ts";
+import type { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
 import type { SeededRandom } from "../../support/seeded_random.ts";
-import type { SocketNet, SocketProcess } from "../../support/socket_net.ts";
-import { ProcessClock, type VirtualClock } from "../../support/virtual_clock.ts";
+import type { SocketNet, SocketProcess } from "../../support/virtual/socket_net.ts";
+import { ProcessClock, type VirtualClock } from "../../support/virtual/virtual_clock.ts";
 
 export const CLUSTER = "sim";
 

@@ -5,7 +5,7 @@
 import { MsgProto } from "../../../src/protocol/messages/client_messages.ts";
 import { type AdminCommand, adminSubject, COPIED_HEAD } from "../../../src/protocol/administration.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
-import type { MemoryBus } from "../../support/memory_bus.ts";
+import type { MemoryBus } from "../../support/virtual/memory_bus.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { Violation } from "../simulation.ts";
 import type { Host } from "./host.ts";

@@ -1,8 +1,8 @@
 /** Stores that are ahead of their logs: every acknowledged message is stored, and no sequence has two contents. */
 import assert from "node:assert/strict";
-import type { MemoryFiles } from "../../support/memory_files.ts";
-import { readFile } from "../../support/store_fixtures.ts";
-import { copyTree } from "./disk_copies.ts";
+import type { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import { readFile } from "../../support/store/store_fixtures.ts";
+import { copyTree } from "./faults/disk_copies.ts";
 import { Harness, stored } from "./harness.ts";
 
 function test(name: string, names: readonly string[], run: (sim: Harness) => Promise<void>): void {

@@ -7,12 +7,12 @@ import {
   type GoFixture,
   type GoSubscription,
   readGoCluster,
-} from "../../support/go_cluster_fixtures.ts";
-import { MemoryNet } from "../../support/memory_bus.ts";
-import { MemoryFiles, randomSurvival } from "../../support/memory_files.ts";
+} from "../../support/store/go_cluster_fixtures.ts";
+import { MemoryNet } from "../../support/virtual/memory_bus.ts";
+import { MemoryFiles, randomSurvival } from "../../support/virtual/memory_files.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
-import { readFile, writeFile } from "../../support/store_fixtures.ts";
-import { VirtualClock } from "../../support/virtual_clock.ts";
+import { readFile, writeFile } from "../../support/store/store_fixtures.ts";
+import { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import { SimulatedNode } from "./simulated_node.ts";
 
 /** A cluster of the fixture's nodes, each with its own disk. */

@@ -1,7 +1,7 @@
 /** A JetStream client that shares no code with the server. */
 import type { BusSubscription, Inbound } from "../../../src/ports/message_bus.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
-import type { MemoryBus } from "../../support/memory_bus.ts";
+import type { MemoryBus } from "../../support/virtual/memory_bus.ts";
 import type { SeededRandom } from "../../support/seeded_random.ts";
 import { Violation } from "../simulation.ts";
 import type { Environment } from "./workload.ts";

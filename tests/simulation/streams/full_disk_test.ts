@@ -1,6 +1,6 @@
 /** A user frees a full disk through the server alone. */
 import assert from "node:assert/strict";
-import type { MemoryFiles } from "../../support/memory_files.ts";
+import type { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { failureText } from "../simulation.ts";
 import { Client, jsonOf, payload } from "./client.ts";
 import { simulate, StreamSimulation } from "./stream_simulation.ts";

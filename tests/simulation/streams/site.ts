@@ -9,13 +9,13 @@ import type { Millis } from "../../../src/protocol/units.ts";
 import { openRaftJournal, type RaftOptions } from "../../../src/raft/mod.ts";
 // A server imports this module while it starts, when simulated time cannot wait for the module loader.
 import "../../../src/server/jetstream/mod.ts";
-import type { MemoryBus } from "../../support/memory_bus.ts";
-import { MemoryFiles, randomSurvival } from "../../support/memory_files.ts";
+import type { MemoryBus } from "../../support/virtual/memory_bus.ts";
+import { MemoryFiles, randomSurvival } from "../../support/virtual/memory_files.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
-import { ProcessClock } from "../../support/virtual_clock.ts";
+import { ProcessClock } from "../../support/virtual/virtual_clock.ts";
 import { Violation } from "../simulation.ts";
 import type { Environment } from "./workload.ts";
-import "../../support/preloaded.ts";
+import "../../support/virtual/preloaded.ts";
 
 const NODES = ["a", "b", "c"];
 /** Short timeouts and frequent snapshots, so that a few simulated seconds hold elections and snapshot transfers. */

@@ -1,6 +1,6 @@
 /** Two JetStream domains on one in-memory network, joined the way a leaf connection joins them. */
 import type { Clock } from "../../../src/ports/clock.ts";
-import { type MemoryBus, MemoryNet } from "../../support/memory_bus.ts";
+import { type MemoryBus, MemoryNet } from "../../support/virtual/memory_bus.ts";
 
 type Parcel = Parameters<MemoryNet["route"]>[1];
 

@@ -13,7 +13,7 @@
  * A failed write may have written a prefix. A power loss keeps any part of what was not fsynced. A successful fsync is
  * trusted, and stored bytes do not change: the `servers` simulation covers both.
  */
-import type { FileCall, InjectedFailure, MemoryFiles } from "../../support/memory_files.ts";
+import type { FileCall, InjectedFailure, MemoryFiles } from "../../support/virtual/memory_files.ts";
 import type { SeededRandom } from "../../support/seeded_random.ts";
 import type { ServerProcess, Site } from "./site.ts";
 import type { Environment } from "./workload.ts";

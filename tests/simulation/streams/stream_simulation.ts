@@ -1,8 +1,8 @@
 /** JetStream as its clients see it, on standalone servers and clusters that are stopped, killed and partitioned. */
 import type { Millis } from "../../../src/protocol/units.ts";
-import { inMacrotask } from "../../support/microtasks.ts";
+import { inMacrotask } from "../../support/virtual/microtasks.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
-import { VirtualClock } from "../../support/virtual_clock.ts";
+import { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import { type Simulation, type SimulationResult, Violation } from "../simulation.ts";
 import { BatchWorkload } from "./batch_workload.ts";
 import { DispatchWorkload } from "./dispatch_workload.ts";

@@ -1,7 +1,7 @@
 /** What a workload gets from the simulation, and what it provides. */
 import type { Millis } from "../../../src/protocol/units.ts";
 import type { SeededRandom } from "../../support/seeded_random.ts";
-import type { VirtualClock } from "../../support/virtual_clock.ts";
+import type { VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import type { SiteNet } from "./site_net.ts";
 
 export interface Environment {

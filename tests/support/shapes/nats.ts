@@ -1,7 +1,7 @@
 /** Extreme input for the parsers of clients, WebSocket, routes and leaf connections. */
 import { deflateRawSync } from "node:zlib";
 import { Buffer } from "node:buffer";
-import { peerConnect, peerInfo } from "../raw_route_peer.ts";
+import { peerConnect, peerInfo } from "../nats/raw_route_peer.ts";
 import type { Shape, Target, Wire } from "./target.ts";
 import { deep, headerBlocks, MAX_PAYLOAD, near, overlapping, times, withHeaders } from "./texts.ts";
 

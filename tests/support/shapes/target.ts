@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import net from "node:net";
-import { canLimitMemory, limited, removeGroupOf } from "../control_group.ts";
+import { canLimitMemory, limited, removeGroupOf } from "../processes/control_group.ts";
 import { deadline } from "../deadline.ts";
 import type { SeededRandom } from "../seeded_random.ts";
-import { serverCommand, ServerProcess } from "../server_process.ts";
+import { serverCommand, ServerProcess } from "../processes/server_process.ts";
 
 const LISTENING = {
   nats: /Listening for client connections on .*:(\d+)$/,

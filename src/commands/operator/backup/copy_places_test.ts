@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../../tests/support/memory_files.ts";
+import { MemoryFiles } from "../../../../tests/support/virtual/memory_files.ts";
 import type { CommandIo } from "../../command.ts";
 import { targetOf } from "./copy_places.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { FileFailed } from "../../../ports/files.ts";
 import { CommandFailed } from "../../command.ts";
 import { BackupWriter, readBackup } from "./backup_file.ts";

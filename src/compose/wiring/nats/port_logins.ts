@@ -1,6 +1,6 @@
 /**
  * Decides which logins each combination of a port and a protocol accepts. Where two blocks apply, the stricter one wins.
- * The security page has the table, and `tests/scenarios/login_table_test.ts` checks it.
+ * The security page has the table, and `tests/scenarios/security/login_table_test.ts` checks it.
  */
 import {
   hasMqttUsers,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { MemoryFiles } from "../../../../tests/support/memory_files.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { MemoryFiles } from "../../../../tests/support/virtual/memory_files.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { accountDirectory } from "./account_directory.ts";
 import { recentAccounts } from "./recent_accounts.ts";
 

@@ -1,5 +1,5 @@
 import { messageBusConformance } from "../../../../tests/conformance/message_bus.ts";
-import { startEmbedded } from "../../../../tests/support/embedded_nats.ts";
+import { startEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
 
 messageBusConformance("in-process", async () => {
   const server = await startEmbedded();

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
-import { withEmbedded, withStillTime } from "../../../../tests/support/embedded_nats.ts";
+import { withEmbedded, withStillTime } from "../../../../tests/support/nats/embedded_nats.ts";
 
 const encoder = new TextEncoder();
 const bytes = (text: string) => encoder.encode(text);

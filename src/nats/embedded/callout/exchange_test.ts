@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { withStillTime } from "../../../../tests/support/embedded_nats.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { withStillTime } from "../../../../tests/support/nats/embedded_nats.ts";
+import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import { CALLOUT_SUBJECT } from "../subjects/mod.ts";
 import { type Callout, CalloutExchange } from "./exchange.ts";
 

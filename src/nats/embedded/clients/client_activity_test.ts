@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
-import { pipeOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { MemoryNetwork } from "../../../../tests/support/virtual/memory_network.ts";
+import { pipeOf, quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { silentLog } from "../../../ports/log.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import { silentLog } from "../../../ports/log.ts";
 import { type EmbeddedNatsOptions, startNatsServer } from "../mod.ts";
 import { systemClock, systemNetwork, systemRandom } from "../../../system/mod.ts";

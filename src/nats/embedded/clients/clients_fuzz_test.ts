@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { framed, hostileObject } from "../../../../tests/support/hostile.ts";
 import { ownMemory } from "../../../../tests/support/own_memory.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
+import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
+import { withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
 import { rounds } from "../../../../tests/support/series.ts";
 
 const connectKeys = [

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
+import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 
 const only = { allow: ["ok"] };

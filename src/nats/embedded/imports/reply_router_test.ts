@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
+import { withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import { readdressed } from "../messages/readdressed.ts";
 import { textMessage } from "../messages/text_message.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { optionsFrom } from "../../../../tests/support/configured_nats.ts";
-import { withStillTime } from "../../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafPort } from "../../../../tests/support/leaves.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
-import type { StillClock } from "../../../../tests/support/still_clock.ts";
+import { optionsFrom } from "../../../../tests/support/nats/configured_nats.ts";
+import { withStillTime } from "../../../../tests/support/nats/embedded_nats.ts";
+import { hubOptions, leafPort } from "../../../../tests/support/nats/leaves.ts";
+import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
+import type { StillClock } from "../../../../tests/support/virtual/still_clock.ts";
 
 const NEXT = "$JS.edge.API.CONSUMER.MSG.NEXT.S.C";
 const ACK = "$JS.ACK.S.C.1.1.1.1.0";

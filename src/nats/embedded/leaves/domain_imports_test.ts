@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { optionsFrom } from "../../../../tests/support/configured_nats.ts";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafPort } from "../../../../tests/support/leaves.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { optionsFrom } from "../../../../tests/support/nats/configured_nats.ts";
+import { withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
+import { hubOptions, leafPort } from "../../../../tests/support/nats/leaves.ts";
+import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 
 const NEXT = "CONSUMER.MSG.NEXT.S.C";
 const IMPORT = `{ service: { account: JS, subject: "$JS.API.CONSUMER.MSG.NEXT.*.*" } }`;

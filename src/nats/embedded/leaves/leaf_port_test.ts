@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { eventually } from "../../../../tests/support/deadline.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafed, leafPort } from "../../../../tests/support/leaves.ts";
-import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
+import { hubOptions, leafed, leafPort } from "../../../../tests/support/nats/leaves.ts";
+import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import { rounds } from "../../../../tests/support/series.ts";
 import type { AuthorizationOptions, EmbeddedNatsOptions, NatsServer } from "../mod.ts";
 

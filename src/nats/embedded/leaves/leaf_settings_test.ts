@@ -1,9 +1,9 @@
 /** Default domains and the isolation of interest. */
 import assert from "node:assert/strict";
-import { optionsFrom } from "../../../../tests/support/configured_nats.ts";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafPort } from "../../../../tests/support/leaves.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { optionsFrom } from "../../../../tests/support/nats/configured_nats.ts";
+import { withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
+import { hubOptions, leafPort } from "../../../../tests/support/nats/leaves.ts";
+import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import type { NatsServer } from "../mod.ts";
 
 async function openLeaf(hub: NatsServer, name: string, lines = "", more: object = {}): Promise<RawNatsClient> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { eventually } from "../../../../tests/support/deadline.ts";
-import { startEmbedded, withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafed, leafOptions, leafPort } from "../../../../tests/support/leaves.ts";
+import { startEmbedded, withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
+import { hubOptions, leafed, leafOptions, leafPort } from "../../../../tests/support/nats/leaves.ts";
 import {
   bytes,
   closeAll,
@@ -12,7 +12,7 @@ import {
   routePort,
   serve,
   startMember,
-} from "../../../../tests/support/mesh.ts";
+} from "../../../../tests/support/nats/mesh.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "../mod.ts";
 
 /** Runs a test with a connected hub and leaf node. */

@@ -1,12 +1,12 @@
 /** Dialing a hub over hours and days of virtual time. */
 import assert from "node:assert/strict";
-import { bytes, collect } from "../../../../tests/support/mesh.ts";
-import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
+import { bytes, collect } from "../../../../tests/support/nats/mesh.ts";
+import { MemoryNetwork } from "../../../../tests/support/virtual/memory_network.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { type EmbeddedNatsOptions, type NatsServer, startNatsServer } from "../mod.ts";
-import "../../../../tests/support/preloaded.ts";
+import "../../../../tests/support/virtual/preloaded.ts";
 
 const DAY = 86_400_000;
 const PORT = 7_422;

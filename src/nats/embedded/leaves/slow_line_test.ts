@@ -1,14 +1,14 @@
 /** A leaf connection on a line of 50 kbit/s with deep buffers, in virtual time. */
-import { bytesOf } from "../../../../tests/support/raw_nats_client.ts";
+import { bytesOf } from "../../../../tests/support/nats/raw_nats_client.ts";
 import assert from "node:assert/strict";
-import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
+import { MemoryNetwork } from "../../../../tests/support/virtual/memory_network.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { Connection, Network } from "../../../ports/network.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
 import { type LeafNodeOptions, type NatsServer, startNatsServer } from "../mod.ts";
-import "../../../../tests/support/preloaded.ts";
+import "../../../../tests/support/virtual/preloaded.ts";
 
 const BYTES_PER_MILLI = 6.25;
 const LATENCY = 50;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { LimitedLog } from "../../../ports/limited_log.ts";
 import { type Connection, type Listener, type Network, NetworkFailed } from "../../../ports/network.ts";
 import { acceptConnections, type Port } from "./accepted_connections.ts";

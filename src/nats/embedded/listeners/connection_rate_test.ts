@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { ConnectionRate } from "./connection_rate.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 
 Deno.test("ConnectionRate admits a number of connections per second and logs the rest", async () => {
   const clock = new VirtualClock();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
-import { runMicrotasks } from "../../../../tests/support/microtasks.ts";
+import { MemoryNetwork } from "../../../../tests/support/virtual/memory_network.ts";
+import { runMicrotasks } from "../../../../tests/support/virtual/microtasks.ts";
 import { openFrom } from "./deferred_listener.ts";
 
 const address = { host: "10.0.0.1", port: 4222 };

@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { createAccount, createUser, type KeyPair } from "@nats-io/nkeys";
-import { config, responseTo, serve, VIOLATION } from "../../../../tests/support/callout_service.ts";
-import { leafOptionsFrom, optionsFrom, withConfigured } from "../../../../tests/support/configured_nats.ts";
-import { withEmbedded, withStillTime } from "../../../../tests/support/embedded_nats.ts";
-import { leafPort } from "../../../../tests/support/leaves.ts";
-import { bytes } from "../../../../tests/support/mesh.ts";
-import { token } from "../../../../tests/support/nats_credentials.ts";
-import { Operator } from "../../../../tests/support/operator.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { config, responseTo, serve, VIOLATION } from "../../../../tests/support/nats/callout_service.ts";
+import { leafOptionsFrom, optionsFrom, withConfigured } from "../../../../tests/support/nats/configured_nats.ts";
+import { withEmbedded, withStillTime } from "../../../../tests/support/nats/embedded_nats.ts";
+import { leafPort } from "../../../../tests/support/nats/leaves.ts";
+import { bytes } from "../../../../tests/support/nats/mesh.ts";
+import { token } from "../../../../tests/support/nats/nats_credentials.ts";
+import { Operator } from "../../../../tests/support/nats/operator.ts";
+import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import type { NatsServer } from "../mod.ts";
 
 const HERE = { host: "127.0.0.1", port: 0 };

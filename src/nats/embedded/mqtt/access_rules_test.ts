@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import { subjectOfTopic } from "../../../protocol/mqtt/mod.ts";
 import type { TopicRule } from "../../../protocol/subjects/topic_rules.ts";

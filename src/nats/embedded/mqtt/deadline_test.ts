@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { Deadline } from "./deadline.ts";
 
 function setUp(): { clock: VirtualClock; deadline: Deadline; overdue: number[]; start: number } {

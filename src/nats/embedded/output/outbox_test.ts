@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import { LARGE_SLAB, Slabs, SMALL_SLAB } from "./slabs.ts";
 import { Outbox } from "./outbox.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { rounds } from "../../../../tests/support/series.ts";
 
 /** A connection whose writes finish when the test says so. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Outbox } from "./outbox.ts";
 import { Turn } from "./turn.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 
 function setUp() {
   const clock = new VirtualClock();

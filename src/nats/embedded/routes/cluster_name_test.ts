@@ -1,15 +1,15 @@
 /** Clusters without a configured name, as in the manual. A server that returns must not disconnect two others. */
 import assert from "node:assert/strict";
-import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
-import { routePort, startMember } from "../../../../tests/support/mesh.ts";
-import { RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
-import { peerConnect, peerInfo } from "../../../../tests/support/raw_route_peer.ts";
+import { MemoryNetwork } from "../../../../tests/support/virtual/memory_network.ts";
+import { routePort, startMember } from "../../../../tests/support/nats/mesh.ts";
+import { RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
+import { peerConnect, peerInfo } from "../../../../tests/support/nats/raw_route_peer.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { silentLog } from "../../../ports/log.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
 import { LASTING_NAME } from "./cluster_name.ts";
-import "../../../../tests/support/preloaded.ts";
+import "../../../../tests/support/virtual/preloaded.ts";
 
 const HOSTS = [1, 2, 3];
 /** A name that nats-server has generated. */

@@ -9,13 +9,13 @@ import {
   meshed,
   routePort,
   startMember,
-} from "../../../../tests/support/mesh.ts";
+} from "../../../../tests/support/nats/mesh.ts";
 import { effectiveCluster, fixedInCluster } from "./cluster_reload.ts";
 import { eventually } from "../../../../tests/support/deadline.ts";
-import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/raw_route_peer.ts";
+import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/nats/raw_route_peer.ts";
 import type { ClusterOptions } from "../embedded_nats_options.ts";
 import type { NatsServer } from "../mod.ts";
-import { RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 
 const base: ClusterOptions = { name: "c1", host: "127.0.0.1", port: 0 };
 

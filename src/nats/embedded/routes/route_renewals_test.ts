@@ -1,16 +1,16 @@
 /** Two servers on a network that fails and recovers: their messages arrive once, in order and promptly. */
 import assert from "node:assert/strict";
-import { bytes, collect } from "../../../../tests/support/mesh.ts";
-import { inMacrotask } from "../../../../tests/support/microtasks.ts";
+import { bytes, collect } from "../../../../tests/support/nats/mesh.ts";
+import { inMacrotask } from "../../../../tests/support/virtual/microtasks.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { rounds } from "../../../../tests/support/series.ts";
-import { SocketNet } from "../../../../tests/support/socket_net.ts";
-import { ProcessClock, VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { SocketNet } from "../../../../tests/support/virtual/socket_net.ts";
+import { ProcessClock, VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
-import "../../../../tests/support/preloaded.ts";
+import "../../../../tests/support/virtual/preloaded.ts";
 
 class Member {
   readonly clock: ProcessClock;

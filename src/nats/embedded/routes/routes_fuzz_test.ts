@@ -1,12 +1,12 @@
 /** No input on the route port crashes the server, disturbs other connections or leaves much state behind. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
-import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/raw_route_peer.ts";
+import { withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
+import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
+import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/nats/raw_route_peer.ts";
 import { framed, hostileObject } from "../../../../tests/support/hostile.ts";
 import { ownMemory } from "../../../../tests/support/own_memory.ts";
-import { ReadingWatch } from "../../../../tests/support/reading_watch.ts";
+import { ReadingWatch } from "../../../../tests/support/nats/reading_watch.ts";
 import { rounds } from "../../../../tests/support/series.ts";
 import { systemNetwork } from "../../../system/mod.ts";
 

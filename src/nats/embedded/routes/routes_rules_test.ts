@@ -1,10 +1,10 @@
 /** Gossip, INFO, authorization, permissions and limits on routes. */
 import assert from "node:assert/strict";
 import { hashSync } from "bcryptjs";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/raw_route_peer.ts";
-import { probeRoute, quietClient, withCluster } from "../../../../tests/support/route_port.ts";
-import { RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
+import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/nats/raw_route_peer.ts";
+import { probeRoute, quietClient, withCluster } from "../../../../tests/support/nats/route_port.ts";
+import { RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import { eventually, TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
 import { ownMemory } from "../../../../tests/support/own_memory.ts";
 

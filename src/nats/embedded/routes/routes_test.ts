@@ -1,10 +1,10 @@
 /** The route port at the level of protocol lines, compared with the Go server's replies. */
 import assert from "node:assert/strict";
 import { TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
-import { routePort, startMember } from "../../../../tests/support/mesh.ts";
-import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/raw_route_peer.ts";
-import { probeRoute, quietClient, withCluster } from "../../../../tests/support/route_port.ts";
-import { RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { routePort, startMember } from "../../../../tests/support/nats/mesh.ts";
+import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/nats/raw_route_peer.ts";
+import { probeRoute, quietClient, withCluster } from "../../../../tests/support/nats/route_port.ts";
+import { RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 
 const hello = () => peerConnect() + peerInfo();

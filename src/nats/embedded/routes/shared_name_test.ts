@@ -1,12 +1,12 @@
 /** Servers that share one route whose name resolves to all of them, such as a headless service or a container alias. */
 import assert from "node:assert/strict";
-import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
+import { MemoryNetwork } from "../../../../tests/support/virtual/memory_network.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { type Network, NetworkFailed } from "../../../ports/network.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
-import "../../../../tests/support/preloaded.ts";
+import "../../../../tests/support/virtual/preloaded.ts";
 
 const MINUTE = 60_000;
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { CloseQueue } from "./close_queue.ts";
 
 Deno.test("a few sessions close at once, and many close in order, a few at a time", async () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { eventually } from "../../../../tests/support/deadline.ts";
-import { withEmbedded, withStillTime } from "../../../../tests/support/embedded_nats.ts";
-import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
-import { pipeOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { withEmbedded, withStillTime } from "../../../../tests/support/nats/embedded_nats.ts";
+import { MemoryNetwork } from "../../../../tests/support/virtual/memory_network.ts";
+import { pipeOf, quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import { Failure, type FrameParser } from "../../wire/parser.ts";
 import { clientVerbs, Verb } from "../../wire/verbs.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { watchWriteDeadlines } from "./write_deadlines.ts";
 
 Deno.test("every stuck writer expires once, and many of them in several turns", async () => {

@@ -1,8 +1,8 @@
-import { hubOptions, leafPort } from "../../../../tests/support/leaves.ts";
+import { hubOptions, leafPort } from "../../../../tests/support/nats/leaves.ts";
 import assert from "node:assert/strict";
 import { gunzipSync } from "node:zlib";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
+import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import { jsonPage } from "../../../protocol/json/json_page.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "../mod.ts";
 

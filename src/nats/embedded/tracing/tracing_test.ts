@@ -1,12 +1,12 @@
 import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import assert from "node:assert/strict";
 import { gunzipSync } from "node:zlib";
-import { optionsFrom } from "../../../../tests/support/configured_nats.ts";
+import { optionsFrom } from "../../../../tests/support/nats/configured_nats.ts";
 import { eventually } from "../../../../tests/support/deadline.ts";
-import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
-import { hubOptions, leafOptions, leafPort } from "../../../../tests/support/leaves.ts";
-import { bytes, closeAll, meshed, routePort, startMember } from "../../../../tests/support/mesh.ts";
-import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { withEmbedded } from "../../../../tests/support/nats/embedded_nats.ts";
+import { hubOptions, leafOptions, leafPort } from "../../../../tests/support/nats/leaves.ts";
+import { bytes, closeAll, meshed, routePort, startMember } from "../../../../tests/support/nats/mesh.ts";
+import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import { readable, textOf, utf8 } from "../../wire/frames.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "../mod.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { StepDown } from "../../failover/mod.ts";
 import type { ConsumerDependencies } from "./consumer_commits.ts";
 import { leadershipOperations } from "./leadership.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { ReplyLog } from "../../publish/mod.ts";
 import type { ApiOperation } from "./api.ts";
 import { type HeldRequest, RequestReplay } from "./request_replay.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../../tests/support/machine/machine_driver.ts";
 import type { ConsumerConfig } from "../../../protocol/jetstream/mod.ts";
 import { refusalOfReplicatedConsumer, refusalOfReplicatedStream } from "./replicated_assets.ts";
 import { asStream } from "../../../streaming/mod.ts";

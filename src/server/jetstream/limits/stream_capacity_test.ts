@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../../tests/support/machine_driver.ts";
+import { MachineDriver } from "../../../../tests/support/machine/machine_driver.ts";
 import type { Journal } from "../../../ports/journal.ts";
 import { refusalToReserve } from "./stream_capacity.ts";
 import { Feature } from "../../../protocol/features.ts";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../../tests/support/machine_driver.ts";
-import { MemoryNet } from "../../../../tests/support/memory_bus.ts";
+import { MachineDriver } from "../../../../tests/support/machine/machine_driver.ts";
+import { MemoryNet } from "../../../../tests/support/virtual/memory_bus.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
-import { type OriginKind, ScriptedOrigin } from "../../../../tests/support/scripted_origin.ts";
+import { type OriginKind, ScriptedOrigin } from "../../../../tests/support/jetstream/scripted_origin.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { type Journal, NotCommitted } from "../../../ports/journal.ts";
 import type { StreamConfig } from "../../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../../protocol/messages/message_headers.ts";

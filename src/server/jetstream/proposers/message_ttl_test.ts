@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { silentLog } from "../../../ports/log.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { Operation } from "../../../protocol/operations/operations.ts";
 import { millisFromNanos } from "../../../protocol/units.ts";
 import { SubjectIndex } from "../../../streaming/contents/subject_index.ts";

@@ -1,7 +1,7 @@
 /** How a follower subscribes to the subjects of many streams. */
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../../tests/support/machine_driver.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { MachineDriver } from "../../../../tests/support/machine/machine_driver.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { Handler } from "../../../ports/message_bus.ts";
 import { DEFAULT_LIMITS } from "../../../protocol/limits.ts";
 import { StreamPublishes } from "./publishes.ts";

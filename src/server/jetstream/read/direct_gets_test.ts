@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../../tests/support/machine_driver.ts";
-import { messagesOf } from "../../../../tests/support/stream_messages.ts";
-import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
+import { MachineDriver } from "../../../../tests/support/machine/machine_driver.ts";
+import { messagesOf } from "../../../../tests/support/jetstream/stream_messages.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { Publish } from "../../../protocol/operations/operations.ts";
 import { getDirectly } from "./direct_gets.ts";
 

@@ -1,8 +1,8 @@
 /** Deferred flushes: the disk calls they make, what survives a kill, and a disk that fills up in the meantime. */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../../ports/store.ts";
-import { put, putMany, sequencesOf } from "../../../../tests/support/store_messages.ts";
-import { Place } from "../../../../tests/support/store_place.ts";
+import { put, putMany, sequencesOf } from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
 
 const lagging = { flushLag: 50 };
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { type MemoryFiles, randomSurvival } from "../../../../tests/support/memory_files.ts";
+import { type MemoryFiles, randomSurvival } from "../../../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { messagesOf, put, sequencesOf, textOf } from "../../../../tests/support/store_messages.ts";
-import { Place } from "../../../../tests/support/store_place.ts";
+import { messagesOf, put, sequencesOf, textOf } from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
 import type { MessageLog } from "../../../ports/store.ts";
 
 const pause = () => Promise.resolve();

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { MessagesUnreadable } from "../../../ports/store.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
+import { readFile, writeFile } from "../../../../tests/support/store/store_fixtures.ts";
 import {
   fieldsOf,
   messagesOf,
@@ -12,8 +12,8 @@ import {
   sequencesOf,
   START,
   textOf,
-} from "../../../../tests/support/store_messages.ts";
-import { Place } from "../../../../tests/support/store_place.ts";
+} from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
 import type { MessageLog } from "../../../ports/store.ts";
 
 const DATA = "/data/foo/msgs.1.dat";

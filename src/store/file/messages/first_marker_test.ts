@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { committedLimits } from "../../limits.ts";
 import { UNLIMITED } from "../../../protocol/limits.ts";
-import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
-import { putMany, sequencesOf } from "../../../../tests/support/store_messages.ts";
-import { Place } from "../../../../tests/support/store_place.ts";
+import { readFile, writeFile } from "../../../../tests/support/store/store_fixtures.ts";
+import { putMany, sequencesOf } from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
 
 const replicated = { replicated: true, limits: committedLimits };
 const NOTE = "/data/foo/.first";

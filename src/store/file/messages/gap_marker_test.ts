@@ -1,9 +1,9 @@
 /** The `.gap` file: recovery does not mistake messages lost on all nodes for a local loss. */
 import assert from "node:assert/strict";
 import { committedLimits } from "../../limits.ts";
-import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
-import { putMany, sequencesOf, start } from "../../../../tests/support/store_messages.ts";
-import { Place } from "../../../../tests/support/store_place.ts";
+import { readFile, writeFile } from "../../../../tests/support/store/store_fixtures.ts";
+import { putMany, sequencesOf, start } from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
 
 const replicated = { replicated: true, limits: committedLimits };
 const NOTE = "/data/foo/.gap";

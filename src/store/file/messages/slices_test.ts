@@ -1,8 +1,15 @@
 /** Slices: rotation, removal, and which messages each contains. */
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
-import { limitsWith, put, putMany, SECOND, sequencesOf, START } from "../../../../tests/support/store_messages.ts";
-import { Place } from "../../../../tests/support/store_place.ts";
+import {
+  limitsWith,
+  put,
+  putMany,
+  SECOND,
+  sequencesOf,
+  START,
+} from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
 import { sliceLimits } from "./slice_limits.ts";
 
 const NO_LIMITS = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };

@@ -1,8 +1,8 @@
 /** The summary file survives a restart, and is removed when the messages that it describes change. */
 import assert from "node:assert/strict";
-import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
-import { putMany } from "../../../../tests/support/store_messages.ts";
-import { Place } from "../../../../tests/support/store_place.ts";
+import { readFile, writeFile } from "../../../../tests/support/store/store_fixtures.ts";
+import { putMany } from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
 import type { MessageLog } from "../../../ports/store.ts";
 
 const NAME = "msgs.summary.idx";

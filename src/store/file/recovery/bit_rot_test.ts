@@ -1,10 +1,10 @@
 /** Bit rot in flushed data is not mistaken for a torn write: it is reported, and nothing else is lost. */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../../ports/store.ts";
-import { MemoryFiles } from "../../../../tests/support/memory_files.ts";
-import { contents, writeFile } from "../../../../tests/support/store_fixtures.ts";
-import { clientOf, lookup, putMany, start, subscriptionOf } from "../../../../tests/support/store_messages.ts";
-import { Place } from "../../../../tests/support/store_place.ts";
+import { MemoryFiles } from "../../../../tests/support/virtual/memory_files.ts";
+import { contents, writeFile } from "../../../../tests/support/store/store_fixtures.ts";
+import { clientOf, lookup, putMany, start, subscriptionOf } from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
 
 /** The files of a store that was killed after everything was flushed. */
 async function killed(): Promise<Map<string, Uint8Array>> {

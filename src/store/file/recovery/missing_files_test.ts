@@ -1,6 +1,6 @@
 /** Files removed after a clean shutdown: their contents are reported as lost, and everything else works. */
 import assert from "node:assert/strict";
-import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
+import { readFile, writeFile } from "../../../../tests/support/store/store_fixtures.ts";
 import {
   clientOf,
   limitsWith,
@@ -10,8 +10,8 @@ import {
   start,
   startWhole,
   subscriptionOf,
-} from "../../../../tests/support/store_messages.ts";
-import { Place } from "../../../../tests/support/store_place.ts";
+} from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
 import type { OpenFileStoreOptions } from "../file_store.ts";
 
 const SLICED = { sliceMaxMessages: 10 };

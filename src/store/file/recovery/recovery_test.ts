@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { StoreFailed } from "../../../ports/store.ts";
 import { ServerInfo } from "../../../protocol/messages/stored_records.ts";
 import { MsgProto } from "../../../protocol/messages/client_messages.ts";
-import type { MemoryFiles } from "../../../../tests/support/memory_files.ts";
+import type { MemoryFiles } from "../../../../tests/support/virtual/memory_files.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
-import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
+import { readFile, writeFile } from "../../../../tests/support/store/store_fixtures.ts";
 import {
   clientOf,
   identity,
@@ -19,8 +19,8 @@ import {
   start,
   subscriptionOf,
   textOf,
-} from "../../../../tests/support/store_messages.ts";
-import { Place } from "../../../../tests/support/store_place.ts";
+} from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
 import { Checksum } from "../format/checksum.ts";
 import type { OpenFileStoreOptions } from "../file_store.ts";
 import { encodeRecord } from "../format/record.ts";

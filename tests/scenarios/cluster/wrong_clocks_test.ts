@@ -1,0 +1,291 @@
+/** Wrong clocks end no lifetime early, and prolong none for ever. Every kind of lifetime is tried in each situation. */
+import assert from "node:assert/strict";
+import type { Command, CommandIo } from "../../../src/commands/command.ts";
+import { backup } from "../../../src/commands/operator/backup/backup.ts";
+import { restore } from "../../../src/commands/operator/backup/restore.ts";
+import { silentLog } from "../../../src/ports/log.ts";
+import { nanosFromMillis } from "../../../src/protocol/units.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
+import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { SocketProcess } from "../../support/virtual/socket_net.ts";
+import { ProcessClock } from "../../support/virtual/virtual_clock.ts";
+import { DISK, diskTest } from "../full_disks/disk_user.ts";
+import "../../../src/server/admin/mod.ts";
+
+const LIFETIME = 40;
+const [HOUR, DAY] = [3_600_000, 86_400_000];
+const NANOS = LIFETIME * 1e9;
+const STREAMS = {
+  channel: { subjects: ["channel"], max_age: NANOS },
+  indexed: { subjects: ["indexed.*"], max_age: NANOS, allow_msg_ttl: true },
+  ttl: { subjects: ["ttl"], allow_msg_ttl: true },
+  ids: { subjects: ["ids"], duplicate_window: NANOS },
+};
+const ALL = ["channel", "indexed", "ttl", "id", "retained", "session", "queued", "will delay"];
+
+/** Sets the node's clock to this distance from the true time, also for later processes. */
+function setClock(node: SiteNode, error: number): void {
+  node.setClockError(nanosFromMillis(error));
+}
+
+function to1970({ clock }: MqttSite): number {
+  return -Number(clock.wall() / 1_000_000n) + 5_000;
+}
+
+async function publish(node: SiteNode, subject: string, header = "A: b") {
+  const nats = await node.nats();
+  await nats.subscribe("reply");
+  await nats.publish(subject, "x", { reply: "reply", headers: `NATS/1.0\r\n${header}\r\n\r\n` });
+  return JSON.parse((await nats.next("reply")).payload);
+}
+
+async function begin(site: MqttSite): Promise<void> {
+  const node = site.leader!;
+  const nats = await node.nats();
+  for (const [name, config] of Object.entries(STREAMS)) await nats.api(`STREAM.CREATE.${name}`, { name, ...config });
+  await publish(node, "channel");
+  await publish(node, "indexed.a");
+  await publish(node, "ttl", `Nats-TTL: ${LIFETIME}s`);
+  await publish(node, "ids", "Nats-Msg-Id: a");
+  for (const id of ["early", "late"]) {
+    await (await node.connect(id, { clean: false, properties: { sessionExpiryInterval: LIFETIME } })).disconnect();
+    const queue = await node.connect(`${id} queue`, { clean: false, properties: { sessionExpiryInterval: 1e6 } });
+    await queue.subscribe("valve");
+    await queue.disconnect();
+  }
+  const will = { topic: "will", payload: "gone", qos: 1, retain: true, properties: { willDelayInterval: LIFETIME } };
+  const device = await node.connect("device", { will, properties: { sessionExpiryInterval: 1e6 } });
+  await device.publish("valve", "open", 1, { retain: true, properties: { messageExpiryInterval: LIFETIME } });
+  device.drop();
+  await site.sleep(2_000);
+}
+
+/** Returns the lifetimes that have not ended. */
+async function lasting(site: MqttSite, id: "early" | "late"): Promise<string[]> {
+  await site.until(() => site.leader !== undefined);
+  await site.sleep(3_000);
+  const node = site.leader!;
+  const nats = await node.nats();
+  const found: string[] = [];
+  for (const name of ["channel", "indexed", "ttl"]) {
+    if ((await nats.api(`STREAM.INFO.${name}`)).state.messages > 0) found.push(name);
+  }
+  if ((await publish(node, "ids", "Nats-Msg-Id: a")).duplicate) found.push("id");
+  const reader = await node.connect("reader");
+  await reader.subscribe("+");
+  const retained = await reader.drain();
+  if (retained.includes("valve open")) found.push("retained");
+  if ((await node.connect(id, { clean: false })).connack.sessionPresent) found.push("session");
+  if ((await (await node.connect(`${id} queue`, { clean: false })).drain()).length > 0) found.push("queued");
+  if (!retained.includes("will gone")) found.push("will delay");
+  return found;
+}
+
+async function checkLifetimes(site: MqttSite, heal = () => {}): Promise<void> {
+  assert.deepEqual(await lasting(site, "early"), ALL);
+  heal();
+  await site.sleep(LIFETIME * 1_000);
+  assert.deepEqual(await lasting(site, "late"), []);
+  const { seq } = await publish(site.leader!, "ids");
+  const { message } = await (await site.leader!.nats()).api("STREAM.MSG.GET.ids", { seq });
+  assert.ok(Math.abs(Date.parse(message.time) - Number(site.clock.wall() / 1_000_000n)) < 1_000, message.time);
+}
+
+async function makeLeader(site: MqttSite, node: SiteNode): Promise<void> {
+  while (site.leader !== node) {
+    await (await node.nats()).api("STREAM.LEADER.STEPDOWN.ids", { placement: { preferred: node.name } });
+    await site.sleep(1_000);
+  }
+}
+
+siteTest("a leader whose clock is behind begins no lifetime early", { nodes: 3 }, async (site) => {
+  const wrong = site.leader!;
+  setClock(wrong, -HOUR);
+  await begin(site);
+  wrong.kill();
+  await checkLifetimes(site);
+});
+
+siteTest("a node that restarts with a fast clock keeps everything, and leads on time", { nodes: 3 }, async (site) => {
+  await begin(site);
+  const [wrong, other] = site.followers;
+  other!.kill();
+  setClock(wrong!, HOUR);
+  await wrong!.restart();
+  await site.sleep(4_000);
+  await makeLeader(site, wrong!);
+  await checkLifetimes(site);
+});
+
+for (const error of [HOUR, -HOUR]) {
+  siteTest(`two nodes that start with clocks ${error} ms apart end nothing early`, { nodes: 3 }, async (site) => {
+    await begin(site);
+    for (const node of site.nodes) node.kill();
+    const [wrong, right, absent] = site.nodes;
+    setClock(wrong!, error);
+    for (const node of [wrong!, right!]) node.start();
+    await site.until(() => site.leader !== undefined);
+    await site.sleep(1_000);
+    await makeLeader(site, wrong!);
+    await checkLifetimes(site, () => absent!.start());
+  });
+}
+
+for (const nodes of [1, 3] as const) {
+  for (const start of ["in 1970", "a day behind"]) {
+    for (const restarts of [false, true]) {
+      const name = `${nodes} node(s) that start ${start} and are corrected${
+        restarts ? " and restarted" : ""
+      } keep time`;
+      siteTest(name, { nodes }, async (site) => {
+        const restartAll = async () => {
+          for (const node of site.nodes) node.kill(true);
+          for (const node of site.nodes) node.start();
+          await site.until(() => site.leader !== undefined);
+        };
+        for (const node of site.nodes) setClock(node, start === "in 1970" ? to1970(site) : -DAY);
+        await restartAll();
+        await begin(site);
+        for (const node of site.nodes) setClock(node, 0);
+        await site.sleep(3_000);
+        if (restarts) await restartAll();
+        await checkLifetimes(site);
+      });
+    }
+  }
+}
+
+/** Runs the command on a host with the right time, and returns what it has reported. */
+async function operate(site: MqttSite, files: MemoryFiles, command: Command, ...args: string[]): Promise<string> {
+  const clock = new ProcessClock(site.clock);
+  const network = new SocketProcess(site.net, "operator", "10.2.0.1", clock);
+  let [reported, isDone] = ["", false];
+  const io = {
+    files,
+    print: () => {},
+    printError: (text: string) => reported += text,
+    interrupted: () => new Promise(() => {}),
+    environment: () => undefined,
+    systemWith: () => ({ clock, random: site.random.fork(), files, network, log: silentLog }),
+  } as unknown as CommandIo;
+  // A server imports its admin commands when the first one arrives.
+  void site.until(() => (site.awaitsImports = true) && isDone);
+  const all = ["/backup", ...args, "-nats_server", `nats://${site.leader!.host}:4222`];
+  assert.equal(await command.run(all, io).finally(() => isDone = true), 0);
+  return reported;
+}
+
+/** Begins every lifetime under wrong clocks, backs up, and replaces all nodes by empty ones with right clocks. */
+async function backUpAndReplace(site: MqttSite, error: number, isCorrected = true): Promise<MemoryFiles> {
+  const replaceAll = async (error: number) => {
+    for (const node of site.nodes) {
+      node.kill();
+      node.files = new MemoryFiles();
+      setClock(node, error);
+    }
+    for (const node of site.nodes) node.start();
+    await site.until(() => site.leader !== undefined);
+    await site.sleep(1_000);
+  };
+  await replaceAll(error);
+  await begin(site);
+  if (isCorrected) { for (const node of site.nodes) setClock(node, 0); }
+  await site.sleep(3_000);
+  const files = new MemoryFiles();
+  await operate(site, files, backup);
+  await replaceAll(0);
+  return files;
+}
+
+async function timeOfFirst(site: MqttSite, stream: string): Promise<number> {
+  const { message } = await (await site.leader!.nats()).api(`STREAM.MSG.GET.${stream}`, { seq: 1 });
+  return Date.parse(message.time);
+}
+
+for (const nodes of [1, 3] as const) {
+  for (const start of ["in 1970", "a day behind", "in 1970 and stay there"]) {
+    siteTest(`a restore keeps the ages of ${nodes} node(s) that start ${start}`, { nodes }, async (site) => {
+      const error = start === "a day behind" ? -DAY : to1970(site);
+      const files = await backUpAndReplace(site, error, !start.endsWith("there"));
+      const reported = await operate(site, files, restore);
+      if (nodes === 3) await site.leader!.restart();
+      await checkLifetimes(site);
+      assert.match(reported, /indexed"?: timestamps were moved/);
+      assert.ok(await timeOfFirst(site, "ids") < Number(site.clock.wall() / 1_000_000n) + error, "it has no lifetime");
+    });
+  }
+}
+
+siteTest("a restore with steps merges MQTT state, and the target's own data expires on time", {}, async (site) => {
+  const files = await backUpAndReplace(site, to1970(site));
+  const nats = await site.leader!.nats();
+  await nats.api("STREAM.CREATE.own", { name: "own", subjects: ["own"], max_age: 8e9 });
+  await publish(site.leader!, "own");
+  await (await site.connect("newcomer")).disconnect();
+  await operate(site, files, restore);
+  const count = async () => (await nats.api("STREAM.INFO.own")).state.messages;
+  assert.equal(await count(), 1);
+  await site.sleep(10_000);
+  assert.equal(await count(), 0);
+  // A standalone restart reads message ids from the messages, whose timestamps stay in a stream without lifetimes.
+  await site.leader!.restart();
+  assert.deepEqual(await lasting(site, "early"), ALL.filter((each) => each !== "id"));
+});
+
+siteTest("with --original-times the timestamps alone decide what has expired", {}, async (site) => {
+  const files = await backUpAndReplace(site, -DAY);
+  assert.doesNotMatch(await operate(site, files, restore, "--original-times"), /moved/);
+  assert.deepEqual(await lasting(site, "early"), []);
+});
+
+siteTest("a clock that is set from 1970 while the server is down ends nothing early", {}, async (site) => {
+  const node = site.leader!;
+  setClock(node, to1970(site));
+  await node.restart();
+  await begin(site);
+  setClock(node, 0);
+  await node.restart();
+  await checkLifetimes(site);
+});
+
+diskTest("a step is recorded on a disk that another program has filled", [DISK], async (user) => {
+  const { site } = user, node = site.leader!;
+  await begin(site);
+  // The server frees what it can, and the program takes that too.
+  for (let i = 0; i < 10; i++, await site.sleep(1_000)) user.takeRest(node);
+  setClock(node, DAY);
+  await site.sleep(3_000);
+  node.kill(true);
+  node.files.remove("/other");
+  node.start();
+  assert.deepEqual(await lasting(site, "early"), ALL);
+});
+
+siteTest("a server that starts in 1970 continues from its newest timestamp", {}, async (site) => {
+  const node = site.leader!;
+  await begin(site);
+  setClock(node, to1970(site));
+  await node.restart();
+  assert.deepEqual(await lasting(site, "early"), ALL);
+  await site.sleep(LIFETIME * 1_000);
+  assert.deepEqual(await lasting(site, "late"), []);
+});
+
+siteTest("lifetimes end on time again after a clock that was ahead is corrected", {}, async (site) => {
+  const node = site.leader!;
+  setClock(node, DAY);
+  await (await node.nats()).api("STREAM.CREATE.ids", { name: "ids", ...STREAMS.ids });
+  await publish(node, "ids", "Nats-Msg-Id: from the future");
+  await (await node.connect("early")).disconnect();
+  setClock(node, 0);
+  await begin(site);
+  await checkLifetimes(site);
+});
+
+siteTest("a standalone server's clock that is ahead for a while ends nothing early", {}, async (site) => {
+  await begin(site);
+  setClock(site.leader!, DAY);
+  assert.deepEqual(await lasting(site, "early"), ALL);
+  await site.sleep(LIFETIME * 1_000);
+  assert.deepEqual(await lasting(site, "late"), []);
+});

@@ -1,0 +1,66 @@
+/** Unusable certificates are reported where the operator looks, and as early as possible. */
+import assert from "node:assert/strict";
+import { certificatePath } from "../../support/certificates.ts";
+import { RecordingLog } from "../../support/recording_log.ts";
+import { effectiveOptions } from "../../../src/config/mod.ts";
+import { parseCommandLine } from "../../../src/config/with_files.ts";
+import { embeddedNats } from "../../../src/compose/plugins/embedded_nats.ts";
+import type { System } from "../../../src/compose/registry.ts";
+import { keyPairFault, systemClock, systemFiles, systemNetwork, systemRandom } from "../../../src/system/mod.ts";
+
+function parsed(text: string, args: readonly string[] = []) {
+  const read = (path: string) => path === "x.conf" ? text : Deno.readTextFileSync(path);
+  const io = { read, env: () => undefined, keyPairFault };
+  return parseCommandLine(["-a", "127.0.0.1", "-p", "-1", "-c", "x.conf", ...args], io);
+}
+
+const pair = (certificate: string, key: string) =>
+  `cert_file: "${certificatePath(certificate)}", key_file: "${certificatePath(key)}"`;
+
+Deno.test("start-up fails with a key that cannot serve any client", () => {
+  const short = /error parsing X509 certificate\/key pair: the RSA key has 1024 bits, and this server needs 2048/;
+  const other = /error parsing X509 certificate\/key pair: tls: private key does not match public key/;
+  const cluster = (tls: string) => `streaming { }\ncluster { listen: "127.0.0.1:-1", tls { ${tls} } }`;
+  const cases: readonly [string, readonly string[], RegExp][] = [
+    [`tls { ${pair("short.pem", "short.key")} }`, [], short],
+    [cluster(pair("short.pem", "short.key")), [], short],
+    ["", ["-tls", "-tlscert", certificatePath("short.pem"), "-tlskey", certificatePath("short.key")], short],
+    [`tls { ${pair("server.pem", "client.key")} }`, [], other],
+  ];
+  for (const [text, args, reason] of cases) {
+    const result = parsed(text, args);
+    assert.equal(result.kind, "exit", text);
+    const { code, stdout, stderr } = result as Extract<typeof result, { kind: "exit" }>;
+    assert.equal(code, 1);
+    assert.match(stdout + stderr, reason);
+  }
+});
+
+Deno.test("an expired client, server or CA certificate is reported at start-up", async () => {
+  const authority = `ca_file: "${certificatePath("expired.pem")}"`;
+  const tls = `tls { ${pair("expired.pem", "odd.key")}, ${authority} }`;
+  const result = parsed(`streaming { }\n${tls}\ncluster { listen: "127.0.0.1:-1", name: c, ${tls} }`);
+  assert.equal(result.kind, "run");
+  const { options } = result as Extract<typeof result, { kind: "run" }>;
+  const log = new RecordingLog();
+  const system = {
+    clock: systemClock(),
+    random: systemRandom(),
+    files: systemFiles(),
+    network: systemNetwork(),
+    log,
+    natsLog: log,
+  };
+  const nats = await embeddedNats.start(
+    effectiveOptions(options, () => undefined),
+    system as Partial<System> as System,
+  );
+  await nats.close();
+  const expired = `CN=odd in "${certificatePath("expired.pem")}" has expired on 2021-01-01`;
+  assert.deepEqual(log.lines.filter((line) => line.includes("expired on")), [
+    `WRN ${expired}: clients that check it do not connect`,
+    `WRN ${expired}: clients with a certificate of it are refused`,
+    `WRN ${expired}: servers that check it do not connect`,
+    `WRN ${expired}: servers with a certificate of it are refused`,
+  ]);
+});

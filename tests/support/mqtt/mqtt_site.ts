@@ -1,0 +1,301 @@
+/** Whole servers with MQTT ports, built from configuration files, on a virtual clock, network and disks. */
+import assert from "node:assert/strict";
+import { builtIns } from "../../../src/compose/built_ins.ts";
+import type { System } from "../../../src/compose/registry.ts";
+import { type RunningServer, serve } from "../../../src/compose/serve.ts";
+import { effectiveOptions, type Options } from "../../../src/config/mod.ts";
+import { parseCommandLine } from "../../../src/config/with_files.ts";
+import type { Connection } from "../../../src/ports/network.ts";
+import type { Millis, Nanos } from "../../../src/protocol/units.ts";
+import { MemoryFiles, randomSurvival } from "../virtual/memory_files.ts";
+import { inMacrotask } from "../virtual/microtasks.ts";
+import { MqttWire } from "./mqtt_wire.ts";
+import { NatsWire } from "../nats/nats_wire.ts";
+import { RecordingLog } from "../recording_log.ts";
+import { SeededRandom } from "../seeded_random.ts";
+import { SocketNet, SocketProcess } from "../virtual/socket_net.ts";
+import { ProcessClock, VirtualClock } from "../virtual/virtual_clock.ts";
+import { loadReports } from "../../../src/server/mod.ts";
+import "../virtual/preloaded.ts";
+
+await loadReports();
+
+/** In virtual time. Only a script that hangs reaches it. */
+const SCRIPT_TIMEOUT: Millis = 900_000;
+/** Enough real turns of the event loop for the imports of one step of a start. */
+const IMPORT_TURNS = 12;
+
+export interface SiteOptions {
+  /** 1 is a standalone server. */
+  readonly nodes?: 1 | 3;
+  readonly seed?: number;
+  /** Added to the configuration, and to its `mqtt` block. */
+  readonly config?: string;
+  readonly mqtt?: string;
+  /** Added to the `streaming` block of a cluster's nodes. */
+  readonly streaming?: string;
+  /** The memory limit that the servers are told, in bytes. */
+  readonly memory?: number;
+}
+
+export class MqttSite {
+  readonly clock = new VirtualClock();
+  readonly net = new SocketNet(this.clock);
+  readonly random: SeededRandom;
+  readonly nodes: readonly SiteNode[];
+  /** Standalone servers beside the site's own. */
+  readonly #others: SiteNode[] = [];
+  /** Partitioned links, as `from>to`. */
+  readonly cut = new Set<string>();
+  options: SiteOptions;
+  /** Ends the script. */
+  failure: unknown;
+  /** Set it to let the imports that are in flight finish before time passes. */
+  awaitsImports = false;
+
+  constructor(options: SiteOptions = {}) {
+    this.options = options;
+    this.random = new SeededRandom(options.seed ?? 1);
+    this.net.reaches = (from, to) => !this.cut.has(`${from}>${to}`);
+    this.nodes = ["a", "b", "c"].slice(0, options.nodes ?? 1).map((name, i) => new SiteNode(this, name, i));
+  }
+
+  get leader(): SiteNode | undefined {
+    return this.nodes.find(({ leads }) => leads);
+  }
+
+  get followers(): SiteNode[] {
+    return this.nodes.filter((node) => node !== this.leader);
+  }
+
+  /** Starts the servers, and lets time pass until the script has ended. */
+  async run(script: (site: MqttSite) => Promise<void>): Promise<void> {
+    let isDone = false;
+    for (const node of this.nodes) node.start();
+    this.until(() => this.leader !== undefined).then(() => script(this))
+      .then(() => isDone = true, (error) => this.failure ??= error);
+    const isOver = () => isDone || this.failure !== undefined;
+    try {
+      while (!isOver()) {
+        // An import needs the real event loop, even if its module is loaded.
+        for (let i = 0; i < IMPORT_TURNS; i++) await new Promise((resolve) => setImmediate(resolve));
+        await inMacrotask(() => {
+          this.awaitsImports = false;
+          this.clock.settleNow();
+          while (!isOver() && !this.awaitsImports && !this.#all.some(({ isImporting }) => isImporting)) {
+            assert.ok(this.clock.now() < SCRIPT_TIMEOUT, "the script hangs");
+            this.clock.step(SCRIPT_TIMEOUT);
+          }
+        });
+      }
+      if (this.failure !== undefined) throw this.failure;
+    } finally {
+      for (const node of this.#all) node.kill();
+    }
+  }
+
+  sleep(duration: Millis): Promise<void> {
+    return new Promise((resolve) => this.clock.wakeAt(this.clock.now() + duration, resolve));
+  }
+
+  async until(condition: () => boolean | Promise<boolean>): Promise<void> {
+    while (!await condition()) await this.sleep(50);
+  }
+
+  /** Starts a further, standalone server with its own configuration, such as a leaf node. */
+  async startOther(name: string, config: string): Promise<SiteNode> {
+    const node = new SiteNode(this, name, this.#all.length, config);
+    this.#others.push(node);
+    node.start();
+    await this.until(() => node.leads);
+    return node;
+  }
+
+  get #all(): readonly SiteNode[] {
+    return this.#others.length === 0 ? this.nodes : [...this.nodes, ...this.#others];
+  }
+
+  /** Stalls the disks of all nodes, and returns what resumes them. */
+  stallDisks(): () => void {
+    const syncs: (() => void)[] = [];
+    for (const { files } of this.nodes) {
+      files.hangs = true;
+      files.onSync = (done) => void syncs.push(done);
+    }
+    return () => {
+      for (const { files } of this.nodes) {
+        files.hangs = false;
+        files.onSync = (done) => done();
+      }
+      for (const done of syncs) done();
+    };
+  }
+
+  /** Cuts a node off from the other nodes. Clients still reach it. */
+  isolate({ name }: SiteNode): void {
+    for (const other of this.nodes) this.cut.add(`${name}>${other.name}`).add(`${other.name}>${name}`);
+  }
+
+  /** Returns an accepted MQTT 5 connection to the first node. */
+  connect(...args: Parameters<SiteNode["connect"]>): Promise<MqttWire> {
+    return this.nodes[0]!.connect(...args);
+  }
+}
+
+export class SiteNode {
+  files = new MemoryFiles();
+  log = new RecordingLog();
+  clock: ProcessClock;
+  server: RunningServer | undefined;
+  isUp = false;
+  /** Why the process has stopped itself. */
+  fatal: string | undefined;
+  /** Prepares the disk of each new process. */
+  onDisk: (files: MemoryFiles) => void = () => {};
+  onLine: ((line: string) => void) | undefined;
+  readonly host: string;
+  #sockets: SocketProcess | undefined;
+  #isOpen = false;
+  #clockError: Nanos = 0n;
+
+  constructor(readonly site: MqttSite, readonly name: string, index: number, readonly ownConfig?: string) {
+    this.host = `10.1.0.${index + 1}`;
+    this.clock = new ProcessClock(site.clock);
+  }
+
+  get isImporting(): boolean {
+    return this.isUp && !(this.#isOpen ||= this.log.count(/Recovering the state/) > 0);
+  }
+
+  get leads(): boolean {
+    const last = this.log.lines.findLast((line) => /Streaming Server is ready|lost leadership/.test(line));
+    return this.isUp && last?.endsWith("ready") === true;
+  }
+
+  start(): void {
+    const { site, files } = this;
+    const clock = this.clock = new ProcessClock(site.clock);
+    clock.shiftWall(this.#clockError);
+    const network = this.#sockets = new SocketProcess(site.net, this.name, this.host, clock);
+    const log = this.log = new RecordingLog();
+    [this.isUp, this.#isOpen, this.fatal] = [true, false, undefined];
+    log.onLine = this.onLine;
+    this.onDisk(files);
+    const fail = (reason: string) => {
+      if (this.clock !== clock || !this.isUp) return;
+      this.kill();
+      this.fatal = reason;
+    };
+    const usage = () => ({ memory: 0, memoryLimit: site.options.memory, cores: 0, cpu: 0 });
+    serve(this.#options(), {
+      system: { clock, random: site.random.fork(), files, network, log, natsLog: log, usage } as unknown as System,
+      registry: builtIns(),
+      runtime: "test",
+      openFiles: () => ({ open: 0, max: 0 }),
+      monitor: () => Promise.resolve(undefined),
+      // A node that was removed shuts down as it does after a signal.
+      onFatal: (reason, code) => code === 0 ? void this.server?.stop().then(() => fail(reason)) : fail(reason),
+    }).then((server) => this.clock === clock && (this.server = server), (error) => fail(String(error)));
+  }
+
+  /** Sets the host's wall clock to this distance from the true time. It stays so across restarts. */
+  setClockError(error: Nanos): void {
+    this.clock.shiftWall(error - this.#clockError);
+    this.#clockError = error;
+  }
+
+  /** As SIGKILL. With `isPowerLoss` each change that was not synced survives by chance. */
+  kill(isPowerLoss = false): void {
+    if (!this.isUp) return;
+    const { files, site: { random } } = this;
+    this.isUp = false;
+    this.server = undefined;
+    this.clock.kill();
+    this.#sockets?.kill();
+    this.files = isPowerLoss ? files.afterCrash(randomSurvival(random)) : files.afterKill();
+    this.files.capacity = files.capacity;
+    files.switchOff();
+  }
+
+  async stop(): Promise<void> {
+    await this.server?.stop();
+    this.kill();
+  }
+
+  /** Loses power, and resolves when a leader serves again. */
+  async restart(): Promise<void> {
+    this.kill(true);
+    this.start();
+    await this.site.until(() => this.server !== undefined && this.site.leader !== undefined);
+  }
+
+  reload(changes: SiteOptions): Promise<void> {
+    this.site.options = { ...this.site.options, ...changes };
+    return this.server!.reload(this.#options());
+  }
+
+  // deno-lint-ignore no-explicit-any
+  async page(path: string, query = ""): Promise<any> {
+    return JSON.parse((await this.server!.page(path, new URLSearchParams(query)))!.body);
+  }
+
+  /** Returns the value of a metric that has one series. */
+  async metric(name: string): Promise<number> {
+    const { body } = (await this.server!.page("/metrics", new URLSearchParams()))!;
+    return Number(new RegExp(`^${name}\\S* (\\S+)$`, "m").exec(body)?.[1]);
+  }
+
+  /** `from` names the client's host, for partitions. */
+  dial(port: number, from = "client"): Promise<Connection> {
+    const { net, clock } = this.site;
+    return new SocketProcess(net, from, "10.2.0.1", new ProcessClock(clock)).dial({ host: this.host, port });
+  }
+
+  /** Returns the connection after its CONNACK, whatever that says. */
+  async tryConnect(clientId: string, more: object = {}, version: 3 | 4 | 5 = 5): Promise<MqttWire> {
+    const wire = new MqttWire(await this.dial(1883), version);
+    wire.sendConnect(clientId, more);
+    wire.connack = await wire.next("connack");
+    return wire;
+  }
+
+  async connect(clientId: string, more: object = {}, version: 3 | 4 | 5 = 5): Promise<MqttWire> {
+    const wire = await this.tryConnect(clientId, more, version);
+    assert.equal(wire.connack.reasonCode ?? wire.connack.returnCode, 0, JSON.stringify(wire.connack));
+    return wire;
+  }
+
+  async nats(login: object = {}): Promise<NatsWire> {
+    const wire = new NatsWire(await this.dial(4222), login);
+    await wire.flush();
+    return wire;
+  }
+
+  #options(): Options {
+    const { nodes, options: { mqtt = "", streaming = "" } } = this.site;
+    const config = this.ownConfig ?? this.site.options.config ?? "";
+    const others = this.ownConfig === undefined ? nodes.filter((node) => node !== this) : [];
+    const cluster = others.length === 0 ? "" : `
+      cluster { name: site, listen: "${this.host}:6222", routes: [${
+      others.map(({ host }) => `"nats://${host}:6222"`)
+    }] }
+      streaming { ${streaming}
+ cluster { node_id: ${this.name}, peers: [${others.map(({ name }) => name)}] } }`;
+    const text =
+      `host: "${this.host}"\njetstream { store_dir: "/data" }\nmqtt { port: 1883\n${mqtt} }\n${config}${cluster}`;
+    const parsed = parseCommandLine(["-c", "x.conf"], { read: () => text, env: () => undefined });
+    assert.ok(parsed.kind === "run", parsed.kind === "exit" ? parsed.stderr : "");
+    return effectiveOptions(parsed.options, () => undefined);
+  }
+}
+
+/** Declares a test whose script runs on a new site. */
+export function siteTest(name: string, options: SiteOptions, script: (site: MqttSite) => Promise<void>): void {
+  Deno.test(name, async () => {
+    const site = new MqttSite(options);
+    await site.run(script).catch((error) => {
+      for (const { name, log, fatal } of site.nodes) console.error(name, fatal ?? "", log.lines.slice(-8));
+      throw error;
+    });
+  });
+}
