@@ -17,12 +17,12 @@ import {
   exit,
   inputPieces,
   interrupted,
-  keyPairFault,
   print,
   printError,
   processArguments,
   readInput,
   readText,
+  refusalOfKeyPair,
   silenceDeprecations,
   sourceCommit,
   startOwnProgram,
@@ -30,7 +30,7 @@ import {
   writeBytes,
 } from "./src/system/mod.ts";
 
-const io = { read: readText, env: environment, keyPairFault, stores: STORES, sourceCommit };
+const io = { read: readText, env: environment, refusalOfKeyPair, stores: STORES, sourceCommit };
 
 /** Loads the reader of configuration files only if the command line needs it. */
 async function readCommandLine(): Promise<CommandLineResult> {

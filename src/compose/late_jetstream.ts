@@ -8,7 +8,7 @@ import type { StreamingServer } from "../server/mod.ts";
 import { importRoot, isNatsServerStore } from "./nats_server_store.ts";
 
 /** Returns why the server needs a restart instead; `undefined` if it does not. */
-export function obstacleToLateJetStream(
+export function refusalOfLateJetStream(
   { streaming: before, nats: { jetstreamDomain } }: Options,
   after: Options,
   server: StreamingServer | undefined,

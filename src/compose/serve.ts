@@ -118,12 +118,12 @@ class Serving implements RunningServer {
       nats: { ...options.nats, jetstream: false },
       streaming: withStoreOf(this.#streaming.options.streaming, options.streaming),
     };
-    const { obstacleToLateJetStream } = await import("./late_jetstream.ts");
+    const { refusalOfLateJetStream } = await import("./late_jetstream.ts");
     const plugins = await pluginsOf(options, this.#host);
     // No request may be served between this check and the stop.
-    const obstacle = obstacleToLateJetStream(this.#streaming.options, options, server, files);
-    if (obstacle !== undefined) {
-      log.warn(`Reload: JetStream is enabled with the next start, because ${obstacle}`);
+    const refusal = refusalOfLateJetStream(this.#streaming.options, options, server, files);
+    if (refusal !== undefined) {
+      log.warn(`Reload: JetStream is enabled with the next start, because ${refusal}`);
       return void Object.assign(options, without);
     }
     log.notice("Reload: JetStream is enabled, so the streaming server starts again");

@@ -49,8 +49,8 @@ export interface NatsUrl extends Address {
 
 /** Parses a URL; a missing host or port is empty. Throws a ConfigError `parse "...": ...` if the URL is malformed. */
 export function parseNatsUrl(text: string): NatsUrl {
-  const fault = urlFault(text);
-  if (fault !== undefined) throw new ConfigError(`parse ${quoted(text)}: ${fault}`);
+  const refusal = refusalOfUrl(text);
+  if (refusal !== undefined) throw new ConfigError(`parse ${quoted(text)}: ${refusal}`);
   const authority = AUTHORITY.exec(text)?.[1] ?? "";
   const at = authority.lastIndexOf("@");
   const info = at === -1 ? "" : authority.slice(0, at);
@@ -70,14 +70,14 @@ export function parseNatsUrl(text: string): NatsUrl {
 const AUTHORITY = /^[A-Za-z][A-Za-z0-9+.-]*:\/\/([^/?#]*)/;
 const PORT = /:\d*$/;
 
-function urlFault(text: string): string | undefined {
+function refusalOfUrl(text: string): string | undefined {
   // deno-lint-ignore no-control-regex
   if (/[\u0000-\u001f\u007f]/.test(text)) return "net/url: invalid control character in URL";
   if (text.startsWith(":")) return "missing protocol scheme";
   const escape = /%(?![0-9a-fA-F]{2})/.exec(text);
   if (escape !== null) return `invalid URL escape ${quoted(text.slice(escape.index, escape.index + 3))}`;
   const authority = AUTHORITY.exec(text)?.[1];
-  if (authority === undefined) return schemeFault(text);
+  if (authority === undefined) return refusalOfScheme(text);
   const address = authority.slice(authority.lastIndexOf("@") + 1);
   const bracket = address.startsWith("[") ? address.indexOf("]") : -1;
   if (address.startsWith("[") && bracket === -1) return "missing ']' in host";
@@ -88,7 +88,7 @@ function urlFault(text: string): string | undefined {
 }
 
 /** Text without `scheme://` is a path, whose first segment may contain a colon only if it ends a scheme. */
-function schemeFault(text: string): string | undefined {
+function refusalOfScheme(text: string): string | undefined {
   const first = text.split("/")[0] ?? "";
   if (!first.includes(":") || /^[A-Za-z][A-Za-z0-9+.-]*:/.test(text)) return undefined;
   return "first path segment in URL cannot contain colon";
@@ -104,7 +104,7 @@ function unescaped(text: string): string {
 }
 
 /** What is wrong with a route URL. */
-export function routeFault(route: string): string | undefined {
+export function refusalOfRoute(route: string): string | undefined {
   try {
     parseNatsUrl(route);
     return undefined;

@@ -62,8 +62,8 @@ export function checkTlsFiles(tls: NatsTlsOptions, io: ConfigIo): string | undef
       const key = readText(keyFile, io);
       if (!hasPem(certificate, "CERTIFICATE")) return `${pair}tls: failed to find any PEM data in certificate input`;
       if (!hasPem(key, "PRIVATE KEY")) return `${pair}tls: failed to find any PEM data in key input`;
-      const fault = io.keyPairFault?.(certificate, key);
-      if (fault !== undefined) return pair + fault;
+      const refusal = io.refusalOfKeyPair?.(certificate, key);
+      if (refusal !== undefined) return pair + refusal;
     }
   } catch (cause) {
     return pair + (cause as Error).message;

@@ -1,5 +1,5 @@
 /** Applies flags to the options: plain flags, and flags with further effects. */
-import { parseNatsUrl, routeFault, splitHostPort } from "./addresses.ts";
+import { parseNatsUrl, refusalOfRoute, splitHostPort } from "./addresses.ts";
 import { ConfigError, type ConfigIo, type ConfigMap } from "./language/mod.ts";
 import { type FlagValue, givenValue, type ParsedFlags } from "./flags.ts";
 import { checkTlsFiles } from "./file_checks.ts";
@@ -72,8 +72,8 @@ function applyRoutesFlag(options: Options, flags: ParsedFlags): void {
   const { nats } = options;
   const routes = text === "" ? [] : text.split(",").map((route) => route.trim());
   for (const route of routes) {
-    const fault = routeFault(route);
-    if (fault !== undefined) throw new ConfigError(fault);
+    const refusal = refusalOfRoute(route);
+    if (refusal !== undefined) throw new ConfigError(refusal);
   }
   nats.routes = routes;
   if (routes.length > 0 && nats.cluster.port === 0) {

@@ -1,9 +1,9 @@
 /** Validates the secrets of all ports, and the logins of the `mqtt` block. */
-import { hashFault } from "../protocol/accounts/password_hashes.ts";
+import { refusalOfHash } from "../protocol/accounts/password_hashes.ts";
 import type { NatsMqttOptions, NatsOptions } from "./nats_options.ts";
 
 /** Returns why a configured password or token is unusable. */
-export function secretFault(nats: NatsOptions): string | undefined {
+export function refusalOfSecret(nats: NatsOptions): string | undefined {
   const { webSocket, mqtt, leafNodes, cluster } = nats;
   const blocks = Object.entries({ authorization: nats, websocket: webSocket, mqtt, leafnodes: leafNodes, cluster });
   const owners: (readonly [string, { readonly password?: string; readonly token?: string } | undefined])[] = [
@@ -12,8 +12,8 @@ export function secretFault(nats: NatsOptions): string | undefined {
   ];
   for (const [name, owner] of owners) {
     for (const key of ["password", "token"] as const) {
-      const fault = hashFault(owner?.[key] ?? "");
-      if (fault !== undefined) return `the ${key} of ${name} ${fault}`;
+      const refusal = refusalOfHash(owner?.[key] ?? "");
+      if (refusal !== undefined) return `the ${key} of ${name} ${refusal}`;
     }
   }
   return undefined;
@@ -31,7 +31,7 @@ export function mqttAccountsOf({ mqtt, accounts, systemAccount }: NatsOptions): 
   return others.length === 0 ? ["$G"] : others.filter(({ jetstream }) => jetstream).map(({ name }) => name);
 }
 
-export function mqttLoginFault(nats: NatsOptions, mqtt: NatsMqttOptions): string | undefined {
+export function refusalOfMqttLogin(nats: NatsOptions, mqtt: NatsMqttOptions): string | undefined {
   const { tls, tlsListen, passwords, usesCommonName, allowsAnonymous, account } = mqtt;
   if (tlsListen !== undefined && tls === undefined) return 'mqtt tls_listen needs a "tls" block in "mqtt"';
   if (usesCommonName === true && (tls?.verify !== true || tls.caFile === "" || tls.verifyAndMap)) {

@@ -3,7 +3,7 @@ import { parseNatsUrl, splitHostPort } from "./addresses.ts";
 import { hasWildcard, isChannelPattern, matches } from "../protocol/subjects/subjects.ts";
 import { ENCRYPTION_KEY_VARIABLE } from "./effective_options.ts";
 import { type ConfigError, type ConfigIo, millisText, variableOf } from "./language/mod.ts";
-import { mqttLoginFault, secretFault } from "./login_checks.ts";
+import { refusalOfMqttLogin, refusalOfSecret } from "./login_checks.ts";
 import { isHash } from "../protocol/accounts/password_hashes.ts";
 import { isNatsOnly } from "./nats_only.ts";
 import { isPublicKey } from "../protocol/accounts/nkeys.ts";
@@ -204,8 +204,8 @@ function checkNats(streaming: StreamingOptions, nats: NatsOptions): StartRefusal
   }
   const hint = natsHint(nats);
   if (hint !== undefined) return { line: "STREAM: Failed to start: no NATS Server object returned", hint };
-  const obstacle = nats.jetstream ? obstacleToJetStream(streaming, nats) : undefined;
-  if (obstacle !== undefined) return { line: `STREAM: Failed to start: JetStream ${obstacle}` };
+  const refusal = nats.jetstream ? refusalOfJetStream(streaming, nats) : undefined;
+  if (refusal !== undefined) return { line: `STREAM: Failed to start: JetStream ${refusal}` };
   if (nats.httpPort !== 0 && nats.httpsPort !== 0) {
     return {
       line: `Can't start monitoring: can't specify both HTTP (${nats.httpPort}) and HTTPs (${nats.httpsPort}) ports`,
@@ -223,7 +223,7 @@ function checkNats(streaming: StreamingOptions, nats: NatsOptions): StartRefusal
   return undefined;
 }
 
-function obstacleToJetStream({ partitioning }: StreamingOptions, nats: NatsOptions): string | undefined {
+function refusalOfJetStream({ partitioning }: StreamingOptions, nats: NatsOptions): string | undefined {
   if (partitioning) return "cannot be served by servers that share the channels: remove partitioning, or jetstream";
   return nats.noHeaderSupport ? "needs headers: remove no_header_support, or jetstream" : undefined;
 }
@@ -236,11 +236,13 @@ function natsHint(nats: NatsOptions): string | undefined {
     return `lame_duck_grace_period (${millisText(nats.lameDuckGracePeriod)}) must be below lame_duck_duration ` +
       `(${millisText(nats.lameDuckDuration)})`;
   }
-  return operatorFault(nats) ?? systemAccountFault(nats) ?? guestFault(nats, nats.noAuthUser) ?? webSocketFault(nats) ??
-    mqttFault(nats) ?? leafNodesFault(nats) ?? calloutFault(nats) ?? defaultDomainFault(nats) ?? secretFault(nats);
+  return refusalOfOperator(nats) ?? refusalOfSystemAccount(nats) ?? refusalOfGuest(nats, nats.noAuthUser) ??
+    refusalOfWebSocket(nats) ??
+    refusalOfMqtt(nats) ?? refusalOfLeafNodes(nats) ?? refusalOfCallout(nats) ?? refusalOfDefaultDomain(nats) ??
+    refusalOfSecret(nats);
 }
 
-function defaultDomainFault(
+function refusalOfDefaultDomain(
   { defaultDomains = [], accounts, operators, systemAccount }: NatsOptions,
 ): string | undefined {
   for (const { account: name, domain } of defaultDomains) {
@@ -255,7 +257,7 @@ function defaultDomainFault(
   return undefined;
 }
 
-function calloutFault({ authCallout, operators, accounts, systemAccount }: NatsOptions): string | undefined {
+function refusalOfCallout({ authCallout, operators, accounts, systemAccount }: NatsOptions): string | undefined {
   if (authCallout === undefined) return undefined;
   if (operators.keys.length > 0) return "operators do not allow authorization callouts to be configured directly";
   const known = ["$G", systemAccount, ...accounts.map(({ name }) => name)];
@@ -263,7 +265,7 @@ function calloutFault({ authCallout, operators, accounts, systemAccount }: NatsO
   return missing === undefined ? undefined : `auth_callout account "${missing}" not found in configured accounts`;
 }
 
-function operatorFault({ operators, accounts, users, nkeys, systemAccount }: NatsOptions): string | undefined {
+function refusalOfOperator({ operators, accounts, users, nkeys, systemAccount }: NatsOptions): string | undefined {
   const { keys, resolver, systemAccounts } = operators;
   if (keys.length === 0) return undefined;
   if (resolver === undefined) return "operators require an account resolver to be configured";
@@ -276,18 +278,18 @@ function operatorFault({ operators, accounts, users, nkeys, systemAccount }: Nat
 }
 
 /** Requests to a system account that does not exist would get no reply. */
-function systemAccountFault({ operators, accounts, systemAccount: name }: NatsOptions): string | undefined {
+function refusalOfSystemAccount({ operators, accounts, systemAccount: name }: NatsOptions): string | undefined {
   const known = operators.keys.length > 0 || ["", "$SYS", ...accounts.map((account) => account.name)].includes(name);
   return known ? undefined : `error resolving system account: there is no account ${JSON.stringify(name)}`;
 }
 
-function guestFault({ users, nkeys }: NatsOptions, guest: string): string | undefined {
+function refusalOfGuest({ users, nkeys }: NatsOptions, guest: string): string | undefined {
   const known = guest === "" || users.some(({ user }) => user === guest) || nkeys.some(({ nkey }) => nkey === guest);
   return known ? undefined : `no_auth_user: "${guest}" is not one of the users`;
 }
 
 /** The accounts that leaf connections name must exist. */
-function leafNodesFault({ leafNodes, accounts, systemAccount, operators }: NatsOptions): string | undefined {
+function refusalOfLeafNodes({ leafNodes, accounts, systemAccount, operators }: NatsOptions): string | undefined {
   if (operators.keys.length > 0) {
     if (leafNodes.users.length > 0) return "operator mode does not allow specifying user in leafnode config";
     const isComplete = leafNodes.remotes.every(({ account }) => isPublicKey(account, "account"));
@@ -302,7 +304,7 @@ function leafNodesFault({ leafNodes, accounts, systemAccount, operators }: NatsO
   return remote && `cannot find local account "${remote.account}" specified in leafnode remote`;
 }
 
-function webSocketFault(nats: NatsOptions): string | undefined {
+function refusalOfWebSocket(nats: NatsOptions): string | undefined {
   const { port, tls, noTls, jwtCookie } = nats.webSocket;
   if (port === 0) return undefined;
   if (tls === undefined && !noTls) {
@@ -312,19 +314,23 @@ function webSocketFault(nats: NatsOptions): string | undefined {
     return "trusted operators or trusted keys configuration is required for JWT authentication via cookie " +
       JSON.stringify(jwtCookie);
   }
-  return portLoginFault("websocket", nats, nats.webSocket);
+  return refusalOfPortLogin("websocket", nats, nats.webSocket);
 }
 
-function portLoginFault(name: string, nats: NatsOptions, { user, token, noAuthUser }: PortLogins): string | undefined {
+function refusalOfPortLogin(
+  name: string,
+  nats: NatsOptions,
+  { user, token, noAuthUser }: PortLogins,
+): string | undefined {
   const extra = user !== "" ? "username" : token !== "" ? "token" : undefined;
   if (extra !== undefined && nats.users.length + nats.nkeys.length > 0) {
     return `${name} authentication ${extra} not compatible with presence of users/nkeys`;
   }
-  const fault = guestFault(nats, noAuthUser);
-  return fault === undefined ? undefined : `${name} ${fault}`;
+  const refusal = refusalOfGuest(nats, noAuthUser);
+  return refusal === undefined ? undefined : `${name} ${refusal}`;
 }
 
-function mqttFault(nats: NatsOptions): string | undefined {
+function refusalOfMqtt(nats: NatsOptions): string | undefined {
   if (nats.mqtt === undefined || nats.mqtt.port === 0) return undefined;
   const { domain } = nats.mqtt;
   if (domain !== "" && domain !== nats.jetstreamDomain) {
@@ -335,7 +341,7 @@ function mqttFault(nats: NatsOptions): string | undefined {
   if (nats.systemAccount === MQTT_ACCOUNT || nats.accounts.some(({ name }) => name === MQTT_ACCOUNT)) {
     return `mqtt reserves the account name "${MQTT_ACCOUNT}": rename the account`;
   }
-  return portLoginFault("mqtt", nats, nats.mqtt) ?? mqttLoginFault(nats, nats.mqtt);
+  return refusalOfPortLogin("mqtt", nats, nats.mqtt) ?? refusalOfMqttLogin(nats, nats.mqtt);
 }
 
 function checkModes(

@@ -56,7 +56,7 @@ export const DEFAULT_LIMITS: ResolvedLimits = {
 };
 
 /** Returns why these limits are invalid, in the Go server's words, or `undefined` if they are valid. */
-export function limitsProblem(limits: ConfiguredLimits): string | undefined {
+export function refusalOfLimits(limits: ConfiguredLimits): string | undefined {
   const counts: readonly [string, number | bigint, string][] = [
     ["channels", limits.maxChannels, `${limits.maxChannels}`],
     ["subscriptions", limits.maxSubscriptions, `${limits.maxSubscriptions}`],
@@ -76,11 +76,11 @@ export function limitsProblem(limits: ConfiguredLimits): string | undefined {
   if (limits.maxChannels > 0 && literals > limits.maxChannels) {
     return `too many channels defined (${literals}). The max channels limit is set to ${limits.maxChannels}`;
   }
-  return deadLetterProblem(limits);
+  return refusalOfDeadLetter(limits);
 }
 
 /** Dead-letter channels must not form a cycle. */
-function deadLetterProblem(limits: ConfiguredLimits): string | undefined {
+function refusalOfDeadLetter(limits: ConfiguredLimits): string | undefined {
   const targets = [limits, ...limits.channels.values()].flatMap(({ deadLetter = "" }) => deadLetter || []);
   const wrong = targets.find((name) => !isChannelName(name));
   if (wrong !== undefined) return `dead_letter: ${JSON.stringify(wrong)} is no name of a channel`;

@@ -6,7 +6,7 @@ import {
   type ConfiguredLimits,
   type DeliveryLimits,
   limitsOf,
-  limitsProblem,
+  refusalOfLimits,
   resolveLimits,
 } from "./limits.ts";
 
@@ -86,21 +86,21 @@ Deno.test("per-channel limits inherit what they leave out; -1 is unlimited", () 
   assert.equal(limitsOf("baz", resolved).maxMessages, 10);
 });
 
-Deno.test("limitsProblem names what is wrong in the Go server's words", () => {
+Deno.test("refusalOfLimits names what is wrong in the Go server's words", () => {
   const good: ConfiguredLimits = { ...GLOBAL, channels: new Map() };
-  assert.equal(limitsProblem(good), undefined);
-  assert.equal(limitsProblem({ ...good, maxChannels: -1 }), "max channels limit cannot be negative (-1)");
-  assert.equal(limitsProblem({ ...good, maxSubscriptions: -2 }), "max subscriptions limit cannot be negative (-2)");
-  assert.equal(limitsProblem({ ...good, maxMessages: -3 }), "max messages limit cannot be negative (-3)");
-  assert.equal(limitsProblem({ ...good, maxBytes: -4 }), "max bytes limit cannot be negative (-4)");
-  assert.equal(limitsProblem({ ...good, maxAge: -SECOND }), "max age limit cannot be negative (-1s)");
+  assert.equal(refusalOfLimits(good), undefined);
+  assert.equal(refusalOfLimits({ ...good, maxChannels: -1 }), "max channels limit cannot be negative (-1)");
+  assert.equal(refusalOfLimits({ ...good, maxSubscriptions: -2 }), "max subscriptions limit cannot be negative (-2)");
+  assert.equal(refusalOfLimits({ ...good, maxMessages: -3 }), "max messages limit cannot be negative (-3)");
+  assert.equal(refusalOfLimits({ ...good, maxBytes: -4 }), "max bytes limit cannot be negative (-4)");
+  assert.equal(refusalOfLimits({ ...good, maxAge: -SECOND }), "max age limit cannot be negative (-1s)");
   assert.equal(
-    limitsProblem({ ...good, maxInactivity: -90n * SECOND }),
+    refusalOfLimits({ ...good, maxInactivity: -90n * SECOND }),
     "max inactivity limit cannot be negative (-1m30s)",
   );
-  assert.equal(limitsProblem({ ...good, channels: new Map([["a..b", {}]]) }), 'invalid channel name "a..b"');
+  assert.equal(refusalOfLimits({ ...good, channels: new Map([["a..b", {}]]) }), 'invalid channel name "a..b"');
   assert.equal(
-    limitsProblem({ ...good, maxChannels: 1, channels: new Map([["a", {}], ["b", {}], ["c.*", {}]]) }),
+    refusalOfLimits({ ...good, maxChannels: 1, channels: new Map([["a", {}], ["b", {}], ["c.*", {}]]) }),
     "too many channels defined (2). The max channels limit is set to 1",
   );
 });
@@ -137,10 +137,10 @@ Deno.test("delivery limits are inherited field by field, and a cycle of dead-let
     [2, undefined, "dead"],
     [undefined, [1_000], undefined],
   ]);
-  assert.equal(limitsProblem(limits(entries)), undefined);
+  assert.equal(refusalOfLimits(limits(entries)), undefined);
   const circle = limits([["dead", { deadLetter: "later" }]]);
-  assert.match(limitsProblem(circle)!, /goes in a circle: "dead" → "later" → "dead"/);
-  assert.match(limitsProblem(limits([["a", { deadLetter: "a.*" }]]))!, /"a\.\*" is no name of a channel/);
+  assert.match(refusalOfLimits(circle)!, /goes in a circle: "dead" → "later" → "dead"/);
+  assert.match(refusalOfLimits(limits([["a", { deadLetter: "a.*" }]]))!, /"a\.\*" is no name of a channel/);
 });
 
 Deno.test("limits differ if any field of a channel does", () => {

@@ -3,7 +3,7 @@ import { type ChannelLimits, StoreFailed } from "../ports/store.ts";
 import {
   DEFAULT_LIMITS,
   limitsLookup,
-  limitsProblem,
+  refusalOfLimits,
   resolveLimits as resolve,
   UNLIMITED,
 } from "../protocol/limits.ts";
@@ -56,8 +56,8 @@ export function resolveLimits(limits: StoreLimits = defaultLimits): ResolvedLimi
 
 /** Throws StoreFailed `refused` if `limits` are invalid. */
 export function checkLimits(limits: StoreLimits): void {
-  const problem = limitsProblem(configured(limits));
-  if (problem !== undefined) throw new StoreFailed("refused", problem);
+  const refusal = refusalOfLimits(configured(limits));
+  if (refusal !== undefined) throw new StoreFailed("refused", refusal);
 }
 
 function configured({ maxChannels, global, channels = new Map() }: StoreLimits) {

@@ -14,7 +14,7 @@ import { trim } from "./memory/idle_memory.ts";
 import { mapBuffers } from "./memory/memory_pressure.ts";
 import { openFiles } from "./process.ts";
 import { platformProtections } from "./protections.ts";
-import { obstacleToSending } from "./signals.ts";
+import { refusalToSend } from "./signals.ts";
 
 const POSIX = {
   takesAnyName: true,
@@ -141,7 +141,7 @@ Deno.test("platform: the process can execute another program", { ignore: Deno.bu
 });
 
 Deno.test("platform: signals", () => {
-  assert.equal(obstacleToSending("SIGTERM") === undefined, here.sendsSignals);
+  assert.equal(refusalToSend("SIGTERM") === undefined, here.sendsSignals);
   const hears = (signal: Deno.Signal) => {
     const listener = () => {};
     try {

@@ -3,7 +3,7 @@ import { savedText } from "../protocol/bytes/saved_text.ts";
 import { openFileLimits } from "./files/file_limit.ts";
 import { heapLimit, memoryLimit } from "./memory/memory_limit.ts";
 import { nodeFs } from "./node_modules.ts";
-import { obstacleToSending } from "./signals.ts";
+import { refusalToSend } from "./signals.ts";
 
 export { openFileLimits };
 
@@ -225,7 +225,7 @@ export function sendSignal(
   pid: number,
   signal: "SIGKILL" | "SIGINT" | "SIGTERM" | "SIGHUP" | "SIGUSR1" | "SIGUSR2",
 ): void {
-  const obstacle = obstacleToSending(signal);
-  if (obstacle !== undefined) throw new Error(obstacle);
+  const refusal = refusalToSend(signal);
+  if (refusal !== undefined) throw new Error(refusal);
   Deno.kill(pid, signal);
 }

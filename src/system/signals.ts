@@ -32,7 +32,7 @@ export function meaningOf(signal: Signal, system: string = Deno.build.os): Signa
 }
 
 /** Returns why a signal cannot be sent to another process, if it cannot. */
-export function obstacleToSending(signal: Signal | "SIGKILL", system: string = Deno.build.os): string | undefined {
+export function refusalToSend(signal: Signal | "SIGKILL", system: string = Deno.build.os): string | undefined {
   // On Windows, any signal kills the process at once.
   if (system !== "windows" || signal === "SIGKILL") return undefined;
   return "Windows has no signals between processes: stop the service, or press Ctrl+C in the server's console; a changed " +

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import inspector from "node:inspector";
 import { eventually } from "../../tests/support/deadline.ts";
-import { meaningOf, obstacleToSending, onSignals, type Signal } from "./signals.ts";
+import { meaningOf, onSignals, refusalToSend, type Signal } from "./signals.ts";
 
 Deno.test({
   name: "onSignals() hears the signals until it is undone",
@@ -30,10 +30,10 @@ Deno.test({
 Deno.test("closing a console on Windows stops the server, and no signal that would kill it is sent", () => {
   assert.deepEqual([meaningOf("SIGHUP", "windows"), meaningOf("SIGHUP", "linux")], ["SIGTERM", "SIGHUP"]);
   for (const signal of ["SIGINT", "SIGHUP", "SIGTERM", "SIGUSR1", "SIGUSR2"] as const) {
-    assert.match(obstacleToSending(signal, "windows")!, /stop the service, or press Ctrl\+C/);
-    assert.equal(obstacleToSending(signal, "linux"), undefined);
+    assert.match(refusalToSend(signal, "windows")!, /stop the service, or press Ctrl\+C/);
+    assert.equal(refusalToSend(signal, "linux"), undefined);
   }
-  assert.equal(obstacleToSending("SIGKILL", "windows"), undefined);
+  assert.equal(refusalToSend("SIGKILL", "windows"), undefined);
 });
 
 Deno.test("onSignals() skips signals that the system lacks", () => {

@@ -22,7 +22,7 @@ import { announceNats, introduceNats } from "../wiring/nats/nats_banner.ts";
 import { ownLogin } from "../wiring/nats/own_login.ts";
 import { foreignStoreText, logInAsOwner } from "../wiring/store_owner.ts";
 import { listenFailure } from "../wiring/texts.ts";
-import { ineffectiveNats, obstacleToJetStream } from "../wiring/nats/unsupported_nats.ts";
+import { ineffectiveNats, refusalOfJetStream } from "../wiring/nats/unsupported_nats.ts";
 
 const ALONE =
   "Nobody can use streaming: with an operator it needs credentials of a user in the account that it is for, " +
@@ -97,7 +97,7 @@ export const embeddedNats: BusPlugin = {
       },
       jetStreamAccounts: server.localBuses.jetStream,
       get obstacleToJetStream() {
-        return obstacleToJetStream(options.nats, account(server));
+        return refusalOfJetStream(options.nats, account(server));
       },
       serveOwner: (owner) => streaming.serveOwner(owner),
       onReloadRequest: (reload) => server.onReloadRequest(reload),

@@ -18,7 +18,7 @@ export interface ConfigIo {
   /** Returns an environment variable. Throws if it is not valid text. */
   env(name: string): string | undefined;
   /** Returns why a PEM certificate and key are unusable for TLS, or `undefined`. Absent: the pair is not checked. */
-  keyPairFault?(certificate: string, key: string): string | undefined;
+  refusalOfKeyPair?(certificate: string, key: string): string | undefined;
   /** No server is started with the options, so files that only a start needs are not checked. */
   readonly startsNothing?: true;
   /** Whether a key is omitted if its variable is not set. Absent: no key is. */

@@ -1,5 +1,5 @@
 /** Reads the `cluster` block of the NATS server. */
-import { routeFault } from "../addresses.ts";
+import { refusalOfRoute } from "../addresses.ts";
 import {
   ConfigError,
   type ConfigIo,
@@ -130,8 +130,8 @@ function readRoutes(entry: Entry, problems: NatsProblems): string[] | undefined 
   for (const node of entry.value) {
     const route = problems.string(node)?.trim();
     if (route === undefined) continue;
-    const fault = routeFault(route);
-    if (fault !== undefined) problems.error(node, fault);
+    const refusal = refusalOfRoute(route);
+    if (refusal !== undefined) problems.error(node, refusal);
     else if (routes.includes(route)) {
       problems.warn(node, `invalid use of field "${route}": Duplicate route entry detected`);
     } else routes.push(route);

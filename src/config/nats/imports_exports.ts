@@ -4,8 +4,8 @@ import { unresolvedHashIn } from "../../protocol/subjects/subject_transform.ts";
 import {
   type AccountExport,
   type AccountImport,
-  importFault,
   type LatencyReports,
+  refusalOfImport,
 } from "../../protocol/accounts/imports_exports.ts";
 import { hasWildcard } from "../../protocol/subjects/subjects.ts";
 import type { NatsAccount } from "../nats_options.ts";
@@ -27,9 +27,9 @@ export function readExports(entry: Entry, account: NatsAccount, problems: NatsPr
   return itemsOf(entry, "Exports", problems).flatMap(({ place, map }) => {
     const read = readExport(map, problems);
     const result = read && exportWithHashes(read, account.name);
-    const fault = result && (unresolvedHashIn(result.subject) ?? exportFault(result));
-    if (fault !== undefined) problems.error(place, fault);
-    return result === undefined || fault !== undefined ? [] : [{ place, account, export: result }];
+    const refusal = result && (unresolvedHashIn(result.subject) ?? refusalOfExport(result));
+    if (refusal !== undefined) problems.error(place, refusal);
+    return result === undefined || refusal !== undefined ? [] : [{ place, account, export: result }];
   });
 }
 
@@ -64,10 +64,10 @@ export function checkImportsAndExports(
       continue;
     }
     const isValid = isValidSubject(one.subject) && isValidSubject(one.to);
-    const fault = unresolvedHashIn(one.subject) ?? unresolvedHashIn(one.to) ??
-      (isValid ? importFault(one, account, byName, account.imports) : "invalid subject");
-    if (fault === undefined) account.imports.push(one);
-    else problems.error(place, `Error adding ${one.kind} import ${quoted(one.subject)}: ${fault}`);
+    const refusal = unresolvedHashIn(one.subject) ?? unresolvedHashIn(one.to) ??
+      (isValid ? refusalOfImport(one, account, byName, account.imports) : "invalid subject");
+    if (refusal === undefined) account.imports.push(one);
+    else problems.error(place, `Error adding ${one.kind} import ${quoted(one.subject)}: ${refusal}`);
   }
 }
 
@@ -117,7 +117,7 @@ function readExport(map: ConfigMap, problems: NatsProblems): AccountExport | und
 }
 
 /** Returns nats-server's error for an export setting that would have no effect. */
-function exportFault({ kind, subject, manyReplies, threshold, latency, accountToken, allowsTrace }: AccountExport) {
+function refusalOfExport({ kind, subject, manyReplies, threshold, latency, accountToken, allowsTrace }: AccountExport) {
   if (kind === "stream") {
     if (manyReplies !== undefined || threshold !== undefined) return "Detected response directive on non-service";
     if (latency !== undefined) return "Detected latency directive on non-service";

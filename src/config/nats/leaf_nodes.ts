@@ -232,14 +232,14 @@ function readUrls(entry: Entry, problems: NatsProblems): string[] {
   return (Array.isArray(entry.value) ? entry.value : [entry]).flatMap((node) => {
     const url = problems.string(node)?.trim();
     if (url === undefined) return [];
-    const fault = urlFault(url);
-    if (fault === undefined) return [url];
-    problems.error(node, fault);
+    const refusal = refusalOfUrl(url);
+    if (refusal === undefined) return [url];
+    problems.error(node, refusal);
     return [];
   });
 }
 
-function urlFault(url: string): string | undefined {
+function refusalOfUrl(url: string): string | undefined {
   try {
     if (parseNatsUrl(url).host !== "") return undefined;
   } catch (cause) {

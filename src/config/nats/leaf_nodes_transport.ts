@@ -70,13 +70,13 @@ export function readProxy(entry: Entry, problems: NatsProblems): NonNullable<Nat
     else if (key === "tls") problems.error(part, `"tls" of "proxy" is not supported by this server: ${PLAIN_PROXY}`);
     else problems.unknownField(part);
   }
-  const fault = proxyFault(proxy);
-  if (fault !== undefined) problems.error(entry, fault);
+  const refusal = refusalOfProxy(proxy);
+  if (refusal !== undefined) problems.error(entry, refusal);
   return proxy;
 }
 
 /** The texts do not quote the URL, which may contain a password. An empty URL means no proxy. */
-function proxyFault({ url, username, password }: NonNullable<NatsLeafRemote["proxy"]>): string | undefined {
+function refusalOfProxy({ url, username, password }: NonNullable<NatsLeafRemote["proxy"]>): string | undefined {
   if (url === "") return undefined;
   const parsed = URL.canParse(url) ? new URL(url) : undefined;
   if (parsed?.protocol !== "http:") {

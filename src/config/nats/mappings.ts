@@ -2,7 +2,7 @@
 import { mappingWithHashes } from "../../protocol/accounts/account_hashes.ts";
 import {
   type MappingDestination,
-  mappingFault,
+  refusalOfMapping,
   type SubjectMapping,
 } from "../../protocol/subjects/subject_mappings.ts";
 import { isValidSubject } from "./permissions.ts";
@@ -25,8 +25,8 @@ export function readMappings(entry: Entry, problems: NatsProblems, account = "$G
       continue;
     }
     const mapping = mappingWithHashes({ subject: part.key, destinations: readDestinations(part, problems) }, account);
-    const fault = mappingFault(mapping);
-    if (fault !== undefined) problems.error(part, `Error adding mapping for ${quoted(part.key)} ${fault}`);
+    const refusal = refusalOfMapping(mapping);
+    if (refusal !== undefined) problems.error(part, `Error adding mapping for ${quoted(part.key)} ${refusal}`);
     else if (mapping.destinations.length > 0) mappings.push(mapping);
   }
   return mappings;

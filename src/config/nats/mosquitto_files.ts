@@ -1,6 +1,6 @@
 /** Parses Mosquitto's password file and access file. No problem quotes a secret. */
 import { parseFilter } from "../../protocol/mqtt/mod.ts";
-import { hashFault, isHash } from "../../protocol/accounts/password_hashes.ts";
+import { isHash, refusalOfHash } from "../../protocol/accounts/password_hashes.ts";
 import type { AccessFile, TopicRule } from "../../protocol/subjects/topic_rules.ts";
 import type { NatsProblems } from "./problems.ts";
 
@@ -28,7 +28,9 @@ export function parsePasswordFile(
     if (colon <= 0 || hash === "") warnings.push(`${place}: the line is ignored, because it is not "name:hash"`);
     else if (passwords.has(user)) errors.push(`${subject} is given twice: remove one line`);
     else if (isHash(hash)) passwords.set(user, hash);
-    else errors.push(`${subject} ${hashFault(hash) ?? 'is not a hash: convert the file with "mosquitto_passwd -U"'}`);
+    else {errors.push(
+        `${subject} ${refusalOfHash(hash) ?? 'is not a hash: convert the file with "mosquitto_passwd -U"'}`,
+      );}
   }
   return [...passwords].map(([user, password]) => ({ user, password }));
 }

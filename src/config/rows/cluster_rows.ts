@@ -162,11 +162,11 @@ const linkRows: readonly OptionRow[] = [
     section: "Streaming Server Clustering Options",
     more: "`host:port` or `:port`; port 0 picks a free port.",
     defaultText: "a free port on the interface that reaches NATS",
-    check: listenFault,
+    check: refusalOfListen,
   },
 ];
 
-function listenFault(value: string): string | undefined {
+function refusalOfListen(value: string): string | undefined {
   if (value === "") return undefined;
   try {
     parseListenAddress(value);

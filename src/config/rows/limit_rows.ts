@@ -85,7 +85,7 @@ export const limitRows: readonly OptionRow[] = [
     help: "Ack wait for each delivery attempt, e.g. 5s,1m,10m; the last value repeats",
     more: "Overrides the ack wait that clients request.",
     defaultText: "none",
-    check: waitsProblem,
+    check: refusalOfWaits,
   },
   {
     group: "streaming.store_limits",
@@ -164,7 +164,7 @@ export const channelLimitRows: readonly (OptionRow & { readonly entryField: Chan
     kind: "strings",
     keys: ["backoff"],
     help: "Ack wait for each delivery attempt; `[]` uses the client's ack wait",
-    check: waitsProblem,
+    check: refusalOfWaits,
   },
   {
     ...CHANNEL,
@@ -185,7 +185,7 @@ function ageNotNegative(name: string): (value: bigint) => string | undefined {
   return (value) => value < 0n ? `${name} limit cannot be negative (${goDuration(value)})` : undefined;
 }
 
-function waitsProblem(waits: readonly string[]): string | undefined {
+function refusalOfWaits(waits: readonly string[]): string | undefined {
   const wrong = waits.find((wait) => !isWait(wait));
   return wrong === undefined ? undefined : `backoff: ${JSON.stringify(wrong)} is no wait, e.g. 10s or 5m`;
 }

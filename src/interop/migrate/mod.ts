@@ -11,7 +11,7 @@ export { CopyFailed } from "./copy_failed.ts";
 export { Copying } from "./copying.ts";
 export { Handover } from "./handover.ts";
 export { Pace } from "./pace.ts";
-export { type ConsumerPlan, obstacleTo, type Plan, Planner, type StreamPlan } from "./plan.ts";
+export { type ConsumerPlan, type Plan, Planner, refusalToCopy, type StreamPlan } from "./plan.ts";
 export { planText, readPlan } from "./plan_file.ts";
 export type { Source } from "./source.ts";
 export { Target } from "./target.ts";

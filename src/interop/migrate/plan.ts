@@ -60,7 +60,9 @@ export class Planner {
 
   /** `channels`: all channels, because names must not collide. `wanted`: those to migrate. */
   plan(channels: readonly ChannelView[], { wanted = () => true, subscriptions = [] }: Wanted = {}): Plan {
-    const possible = channels.filter(({ name, stream }) => stream?.indexed !== true && obstacleTo(name) === undefined);
+    const possible = channels.filter(({ name, stream }) =>
+      stream?.indexed !== true && refusalToCopy(name) === undefined
+    );
     this.#names.add(possible.map(({ name }) => name));
     const isWanted = ({ name }: ChannelView) => wanted(name);
     return {
@@ -112,7 +114,7 @@ function placeOf({ client_id, durable_name, queue_name }: SubscriptionView): str
 }
 
 /** Returns why a channel's name cannot be a stream's subject, or `undefined` if it can. */
-export function obstacleTo(channel: string): string | undefined {
+export function refusalToCopy(channel: string): string | undefined {
   if (/\s/.test(channel)) return "its name has blanks";
   if (/^\$(JS|SYS)(\.|$)/.test(channel)) return "its name is reserved by NATS";
   return undefined;
@@ -123,7 +125,7 @@ function lossesOf(channels: readonly ChannelView[], subscriptions: readonly Subs
     if (stream?.indexed === true) {
       return [`Stream ${JSON.stringify(stream.name)} is copied once, as it is: stop its clients before the copy.`];
     }
-    const reason = obstacleTo(name);
+    const reason = refusalToCopy(name);
     return reason === undefined ? [] : [`Channel ${JSON.stringify(name)} cannot be a stream: ${reason}.`];
   });
   const idle = channels.filter(({ max_inactivity }) => max_inactivity !== "0s").length;

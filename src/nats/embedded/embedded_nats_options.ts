@@ -152,7 +152,7 @@ export interface RouteTlsOptions extends TlsOptions, TlsRules {
 export interface AccountOptions extends ImportingAccount {
   /** For users of an auth callout without permissions of their own. */
   readonly defaultPermissions?: PermissionRules;
-  /** Each must pass `mappingFault`. */
+  /** Each must pass `refusalOfMapping`. */
   readonly mappings?: readonly SubjectMapping[];
   readonly maxConnections?: number;
   /** Leaf connections also count towards `maxConnections`. */

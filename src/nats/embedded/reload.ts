@@ -4,7 +4,7 @@ import { clientLimitOf, type ClientTlsOptions, type EmbeddedNatsOptions } from "
 import type { Address } from "../../ports/network.ts";
 import { isLater } from "../../protocol/units.ts";
 import { effectiveCluster, fixedInCluster } from "./routes/mod.ts";
-import { ACCOUNT_EXPIRED, REVOCATION, tlsFault, USER_REVOKED } from "./security/mod.ts";
+import { ACCOUNT_EXPIRED, refusalOfTls, REVOCATION, USER_REVOKED } from "./security/mod.ts";
 
 /** Returns the names of the changed options that need a restart. */
 export function notReloadable(current: EmbeddedNatsOptions, next: EmbeddedNatsOptions): string[] {
@@ -67,10 +67,10 @@ export function reloadSessions(
       : session.type === "mqtt"
       ? after.mqtt
       : after;
-    const fault = tlsFaultNow(session, port?.tls);
-    if (fault !== undefined) {
-      host.log.error(`${session} - TLS handshake error: ${fault}`);
-      session.dismiss("TLS Handshake Failure", fault);
+    const refusal = refusalOfTlsNow(session, port?.tls);
+    if (refusal !== undefined) {
+      host.log.error(`${session} - TLS handshake error: ${refusal}`);
+      session.dismiss("TLS Handshake Failure", refusal);
     } else if (asBefore) session.applyLimits();
     else void reauthorize(session, host);
   }
@@ -105,8 +105,8 @@ function sameAuthorization(before: EmbeddedNatsOptions, after: EmbeddedNatsOptio
 }
 
 /** Returns why a client's TLS session is no longer acceptable, if it is not. */
-function tlsFaultNow({ connection }: Client, tls: ClientTlsOptions | undefined): string | undefined {
-  return tls === undefined || connection.tls === undefined ? undefined : tlsFault(connection.tls, tls);
+function refusalOfTlsNow({ connection }: Client, tls: ClientTlsOptions | undefined): string | undefined {
+  return tls === undefined || connection.tls === undefined ? undefined : refusalOfTls(connection.tls, tls);
 }
 
 /**

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { withEmbedded } from "../../../tests/support/nats/embedded_nats.ts";
 import { hubOptions, leafPort } from "../../../tests/support/nats/leaves.ts";
 import { bytesOf, quietConnect, RawNatsClient } from "../../../tests/support/nats/raw_nats_client.ts";
-import { mappingFault } from "../../protocol/subjects/subject_mappings.ts";
+import { refusalOfMapping } from "../../protocol/subjects/subject_mappings.ts";
 import { utf8 } from "../wire/frames.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "./mod.ts";
 
@@ -71,7 +71,7 @@ Deno.test("the in-process bus refuses whitespace in every subject that it is giv
 
 Deno.test("a mapping destination may contain spaces only inside a function", () => {
   const fault = (subject: string, to: string) =>
-    mappingFault({ subject, destinations: [{ subject: to, weight: 100, cluster: "" }] });
+    refusalOfMapping({ subject, destinations: [{ subject: to, weight: 100, cluster: "" }] });
   assert.equal(fault("a.*", "b.{{ wildcard(1) }}"), undefined);
   for (const [subject, to] of [["a", "b c"], ["a.*", "b\r\nc.$1"], ["a", "{{ wildcard(1) }}"]] as const) {
     assert.match(fault(subject, to)!, /cannot contain whitespace/);

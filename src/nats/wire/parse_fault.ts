@@ -26,11 +26,11 @@ const readers = new Map<Verb, string>([
 ]);
 
 /** Describes why the parser has stopped. */
-export function parseFault(parser: FrameParser, failure: Failure): string {
+export function refusalOfUnparsed(parser: FrameParser, failure: Failure): string {
   const { limits, failedAt, end } = parser;
   if (failure === Failure.Malformed) {
     const isMistaken = parser.verb === Verb.HeaderPublish && !parser.headers;
-    return isMistaken ? "message headers not supported" : argumentsFault(parser, malformation(parser));
+    return isMistaken ? "message headers not supported" : refusalOfArguments(parser, malformation(parser));
   }
   if (failure === Failure.MaxPayload) {
     return `maximum payload exceeded: ${argument(parser, parser.tokenCount - 1)} vs ${limits.maxPayload}`;
@@ -43,7 +43,7 @@ export function parseFault(parser: FrameParser, failure: Failure): string {
 }
 
 /** Describes a fault in the arguments of the last line. */
-export function argumentsFault({ buffer, verb, argumentsStart, argumentsEnd }: FrameParser, what: string): string {
+export function refusalOfArguments({ buffer, verb, argumentsStart, argumentsEnd }: FrameParser, what: string): string {
   const end = Math.min(argumentsEnd, argumentsStart + MAX_ARGUMENTS);
   const text = readable(quoted(textOf(buffer, argumentsStart, end)));
   return `${readers.get(verb)} ${what}: ${text}${end < argumentsEnd ? "..." : ""}`;

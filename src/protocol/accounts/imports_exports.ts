@@ -101,7 +101,7 @@ export function wantedThere({ here, outwards }: ImportNames, subscribed: ByteTex
 }
 
 /** Returns why an import is invalid, in the Go server's words. `before` are the account's earlier imports. */
-export function importFault(
+export function refusalOfImport(
   one: AccountImport,
   importer: ImportingAccount,
   accounts: ReadonlyMap<string, ImportingAccount>,

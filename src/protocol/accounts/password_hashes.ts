@@ -26,7 +26,7 @@ export function isHash(configured: string | undefined): boolean {
 }
 
 /** Returns why a configured secret is unusable: it is a hash that cannot be verified, whose text must not log in. */
-export function hashFault(configured: string): string | undefined {
+export function refusalOfHash(configured: string): string | undefined {
   const format = isHash(configured) ? undefined : ANY_HASH.exec(configured)?.[1];
   return format && `is a damaged or unsupported hash (${format}): use bcrypt, or "mosquitto_passwd -H sha512-pbkdf2"`;
 }

@@ -27,7 +27,7 @@ export {
 export { type RepublishRule, type SubjectRule } from "./streams/stream_additions.ts";
 export { readTtl } from "./publish/message_ttl.ts";
 export { recordedLimits, STREAM_KEY, streamLimits } from "./streams/stream_limits.ts";
-export { ScheduleErrors, scheduleProblem } from "./publish/schedule_admission.ts";
+export { refusalOfSchedule, ScheduleErrors } from "./publish/schedule_admission.ts";
 export { producedHeaders, PURGE, readScheduleHeaders, type ScheduleHeaders } from "./publish/schedule_headers.ts";
 export { firstDueTime, nextDueTime, parseSchedulePattern, parseScheduleTime } from "./publish/schedule_pattern.ts";
 export { formatInZone, UTC } from "./publish/time_zones.ts";

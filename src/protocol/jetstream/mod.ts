@@ -10,9 +10,9 @@ export { extendedSettingOf, pauseLeft, refusalToChangeConsumer, samplePercent } 
 export { ORDER_NEEDS_INDEX } from "./consumers/consumer_metadata.ts";
 export {
   changedByLimits,
-  consumerNamesProblem,
   readConsumerConfig,
   readStoredConsumerConfig,
+  refusalOfConsumerNames,
 } from "./consumers/consumer_request.ts";
 export { isSameConsumer, isSameStream, shownConsumerConfig, shownStreamConfig } from "./shown_config.ts";
 export {
@@ -22,7 +22,7 @@ export {
   readStreamConfigInSteps,
 } from "./streams/stream_request.ts";
 export { randomTransformOf, refusalToChange, settingOfNewerRelease } from "./streams/stream_update.ts";
-export { headersProblem, keywordRanges, sourceHeaderRanges } from "./publish/header_admission.ts";
+export { keywordRanges, refusalOfHeaders, sourceHeaderRanges } from "./publish/header_admission.ts";
 export { extendedPublishOption } from "./streams/publish_options.ts";
 export { isInRepublishCycle, timesRepublishedBy } from "./streams/republish_cycles.ts";
 export {

@@ -12,13 +12,13 @@ export class JsonLimitExceeded extends SyntaxError {
 
 /** `JSON.parse` for untrusted text. Throws SyntaxError, or its subclass JsonLimitExceeded. */
 export function parseClientJson(text: string, maxLength: number = JSON_LENGTH_MAX): unknown {
-  const problem = jsonLimitProblem(text, maxLength);
-  if (problem !== undefined) throw new JsonLimitExceeded(problem);
+  const refusal = refusalOfJsonSize(text, maxLength);
+  if (refusal !== undefined) throw new JsonLimitExceeded(refusal);
   return JSON.parse(text);
 }
 
 /** Describes the limit that the text exceeds, if any. The text need not be valid JSON. */
-export function jsonLimitProblem(text: string, maxLength: number = JSON_LENGTH_MAX): string | undefined {
+export function refusalOfJsonSize(text: string, maxLength: number = JSON_LENGTH_MAX): string | undefined {
   if (text.length > maxLength) return `it has ${text.length} characters, and the maximum is ${maxLength}`;
   let depth = 0;
   let isInString = false;

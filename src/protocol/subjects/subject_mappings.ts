@@ -30,7 +30,7 @@ export interface MappingDestination {
 }
 
 /** Returns why a mapping is invalid, or `undefined` if it is valid. */
-export function mappingFault({ subject, destinations }: SubjectMapping): string | undefined {
+export function refusalOfMapping({ subject, destinations }: SubjectMapping): string | undefined {
   const totals = new Map<string, number>();
   for (const { subject: to, weight, cluster } of destinations) {
     const unresolved = unresolvedHashIn(subject) ?? unresolvedHashIn(to);
@@ -69,7 +69,7 @@ export class SubjectMappings {
   readonly #rules: readonly Rule[];
   readonly #random: Draw;
 
-  /** The mappings must have no {@link mappingFault}. */
+  /** The mappings must have no {@link refusalOfMapping}. */
   constructor(mappings: readonly SubjectMapping[], random: Draw) {
     this.#rules = mappings.map((mapping) => {
       const subject = byteTextOf(mapping.subject);

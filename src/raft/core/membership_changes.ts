@@ -47,14 +47,14 @@ export class MembershipChanges {
     const wanted = change.kind === "add" ? this.#added(change) : this.#removed(change);
     if (wanted === "unchanged") return { kind: "unchanged" };
     if (typeof wanted === "string") return { kind: "refused", reason: wanted };
-    const obstacle = this.#obstacle();
-    if (obstacle !== undefined) return { kind: "refused", reason: obstacle };
+    const refusal = this.#refusalOfChange();
+    if (refusal !== undefined) return { kind: "refused", reason: refusal };
     return this.#leader.changeMembership(wanted);
   }
 
   /** Binds the incarnations of founders that have responded, and promotes learners that have caught up. */
   tick(): void {
-    if (this.#obstacle() !== undefined) return;
+    if (this.#refusalOfChange() !== undefined) return;
     const bound = this.#bindHeard();
     if (bound !== undefined) {
       this.#leader.changeMembership(bound);
@@ -93,7 +93,7 @@ export class MembershipChanges {
     return peer.heard && peer.isLive(now, timeouts.leaseTimeout);
   }
 
-  #obstacle(): ChangeRefusal | undefined {
+  #refusalOfChange(): ChangeRefusal | undefined {
     if (this.#leader.transferring) return "transferring";
     // Otherwise two leaders could each hold a majority of overlapping, uncommitted memberships.
     if (!this.#leader.termCommitted) return "term not committed";

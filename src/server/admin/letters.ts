@@ -7,7 +7,7 @@ import type { Operation, Publish } from "../../protocol/operations/operations.ts
 import { isRefusal, type Refusal, refused } from "../../protocol/operations/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { type Channel, isIndexed, rebuildProblem } from "../../streaming/mod.ts";
+import { type Channel, isIndexed, refusalDuringRebuild } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import { commit } from "../publish/mod.ts";
 import { findChannel } from "./channels.ts";
@@ -47,7 +47,7 @@ async function requeue(deps: AdminDependencies, request: AdminRequest): Promise<
   if ("kind" in letters) return letters;
   const [first] = letters;
   if (first === undefined) return { kind: "done", what: { requeued: 0, next: upTo + 1 } };
-  const problem = rebuildProblem(deps.machine.state.channels.get(first.to));
+  const problem = refusalDuringRebuild(deps.machine.state.channels.get(first.to));
   if (problem !== undefined) return refused(problem);
   const refusal = hasIndex(deps, channel.name, first.to)
     ? await requeueInTwoSteps(deps, channel, letters)
@@ -66,7 +66,7 @@ async function lettersOf(
   channel: Channel,
   upTo: Sequence,
 ): Promise<readonly Returning[] | Refusal> {
-  let problem = rebuildProblem(channel);
+  let problem = refusalDuringRebuild(channel);
   if (problem !== undefined) return refused(problem);
   const first = Math.max(
     deps.recorder.channels.get(channel.name)?.messages.first ?? 0,

@@ -31,7 +31,7 @@ async function move(deps: AdminDependencies, request: AdminRequest): Promise<Res
     const channel = findChannel(deps, request);
     if ("kind" in channel) return channel;
     const members = membersIn(channel, request);
-    const obstacle = obstacleToMove(members, consumer, request.flag("force"));
+    const obstacle = refusalToMove(members, consumer, request.flag("force"));
     if (obstacle !== undefined) return obstacle;
     if (isAt(members, consumer)) return { kind: "done", what: { subscription: subscriptionCopy(members) } };
     if (tries === TRIES) return refusal;
@@ -44,7 +44,7 @@ async function move(deps: AdminDependencies, request: AdminRequest): Promise<Res
 
 const BUSY: Result = { kind: "refused", text: "its clients come back at once: stop them first" };
 
-function obstacleToMove(members: readonly Subscription[], consumer: Destination, force: boolean): Result | undefined {
+function refusalToMove(members: readonly Subscription[], consumer: Destination, force: boolean): Result | undefined {
   const [one] = members;
   if (one === undefined) return { kind: "gone" };
   const sub = members.find(({ consumer }) => consumer !== undefined);

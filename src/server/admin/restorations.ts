@@ -10,7 +10,7 @@ import { isChannelName } from "../../protocol/subjects/subjects.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/bytes/varint.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
-import { type Channel, copyMark, rebuildProblem } from "../../streaming/mod.ts";
+import { type Channel, copyMark, refusalDuringRebuild } from "../../streaming/mod.ts";
 import { durableRestoration } from "../../streaming/inspection.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import { messagesIn } from "../../protocol/messages/copied_messages.ts";
@@ -60,7 +60,7 @@ async function create(deps: AdminDependencies, request: AdminRequest): Promise<R
   if (isAccountChannel(name) && creation.length === 0) {
     return { kind: "refused", text: `${JSON.stringify(name)} is the name of an account's stream` };
   }
-  const obstacle = state.channels.has(name) ? undefined : recorder.obstacleTo(name);
+  const obstacle = state.channels.has(name) ? undefined : recorder.refusalOfChannel(name);
   if (obstacle !== undefined) return { kind: "refused", text: obstacle };
   if (!state.channels.has(name)) {
     const outcomes = await commit(deps, [
@@ -104,7 +104,7 @@ async function append(deps: AdminDependencies, request: AdminRequest): Promise<R
   if ("kind" in channel) return channel;
   const after = request.whole("last_seq");
   const copied = copiedIn(request.bytes);
-  const problem = rebuildProblem(channel) ?? refusalToReplay(channel, copied);
+  const problem = refusalDuringRebuild(channel) ?? refusalToReplay(channel, copied);
   if (problem !== undefined) return { kind: "refused", text: problem };
   const present = channel.last - after;
   // An earlier attempt left the time of its last message, give or take a nanosecond per message. Lost messages have none.

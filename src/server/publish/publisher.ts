@@ -174,8 +174,8 @@ export class Publisher {
     // A channel that the store cannot create would stop every node once it was committed.
     const known = this.#machine.state.channels.get(channel);
     const isNew = known === undefined;
-    const obstacle = isNew ? this.#recorder.obstacleTo(channel) : undefined;
-    if (obstacle !== undefined) return this.#refuse(message, obstacle);
+    const refusal = isNew ? this.#recorder.refusalOfChannel(channel) : undefined;
+    if (refusal !== undefined) return this.#refuse(message, refusal);
     const overLimit = known?.stream && this.writes.rules?.refusalToGrow(known.stream, size);
     if (overLimit !== undefined) return this.#refuse(message, `stan: ${overLimit.description}`, "limit");
     this.inMessages++;

@@ -46,7 +46,7 @@ class Fixture {
     const journal = { commitsAtOnce: 1, mayServe: true, commit: (operations: Operation[]) => this.#commit(operations) };
     const parts = {
       machine,
-      recorder: { obstacleTo: (channel: string) => channel === "server.dat" ? "cannot be stored" : undefined },
+      recorder: { refusalOfChannel: (channel: string) => channel === "server.dat" ? "cannot be stored" : undefined },
       journal,
       bus,
       clock,

@@ -76,7 +76,7 @@ export class Recorder {
   }
 
   /** Returns why a channel of that name cannot be created, or `undefined` if it can. */
-  obstacleTo(channel: string): string | undefined {
+  refusalOfChannel(channel: string): string | undefined {
     return this.#store.obstacleTo?.(channel);
   }
 

@@ -19,7 +19,7 @@ import {
   isIndexed,
   type Machine,
   namesOf,
-  rebuildProblem,
+  refusalDuringRebuild,
   type Subscription,
 } from "../../streaming/mod.ts";
 import {
@@ -165,9 +165,9 @@ export class DeadLetters {
     const channel = this.#channelFor(letter);
     if (channel === undefined) return undefined;
     const target = machine.state.channels.get(channel);
-    const obstacle = target === undefined ? recorder.obstacleTo(channel) : rebuildProblem(target);
-    if (obstacle !== undefined) {
-      this.#failed(letter, obstacle);
+    const refusal = target === undefined ? recorder.refusalOfChannel(channel) : refusalDuringRebuild(target);
+    if (refusal !== undefined) {
+      this.#failed(letter, refusal);
       return undefined;
     }
     const original = { channel: source.name, incarnation: source.incarnation, sequence, subscriptionId };

@@ -21,7 +21,7 @@ function exhausted(journal: object) {
   const stored = MsgProto.encode({ sequence: 1, subject: "foo", data: new TextEncoder().encode("x"), timestamp: 1n });
   const parts = {
     ...{ machine: driver.machine, clock, log },
-    recorder: { obstacleTo: () => undefined },
+    recorder: { refusalOfChannel: () => undefined },
     reader: {
       read: (_name: string, _from: number, _to: number, _most: number, visit: (...of: unknown[]) => void) =>
         visit(1, stored, 0, stored.length),

@@ -145,7 +145,7 @@ export class Subscriptions {
     const subscribe = admitSubscribe(machine.state, request, context);
     if (isRefusal(subscribe)) return this.#refuseNow(refuse, subscribe.text);
     const { channel } = subscribe;
-    const obstacle = machine.state.channels.has(channel) ? undefined : recorder.obstacleTo(channel);
+    const obstacle = machine.state.channels.has(channel) ? undefined : recorder.refusalOfChannel(channel);
     if (obstacle !== undefined) return this.#refuseNow(refuse, obstacle);
     const told = log.debugging && request ? { ...subscribe, asked: askedStart(request, clock.wall()) } : subscribe;
     const outcomes = await this.#commit(channel, [{ kind: "create channel", channel }, told]);

@@ -4,7 +4,7 @@ import { StoreFailed } from "../../ports/store.ts";
 import { holdsChannel, listChannelFolders, readNameFile } from "./channel_folder.ts";
 import { join } from "./context.ts";
 import { diskFailure } from "./disk/mod.ts";
-import { channelOfFolder, escapedFolder, isHashedFolder, mayStayUnescaped, nameProblem } from "./folder_names.ts";
+import { channelOfFolder, escapedFolder, isHashedFolder, mayStayUnescaped, refusalOfName } from "./folder_names.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";
 
 /** Characters that some file systems refuse or normalize, also on Linux and macOS (SMB shares, exFAT, HFS+). */
@@ -56,10 +56,10 @@ export class ChannelDirectories {
   }
 
   /** Returns why a request for a new channel is refused, or `undefined`. */
-  obstacle(channel: string): string | undefined {
+  refusalOfChannel(channel: string): string | undefined {
     return refusalOf(channel, () => {
-      const problem = nameProblem(channel);
-      if (problem !== undefined) return problem;
+      const refusal = refusalOfName(channel);
+      if (refusal !== undefined) return refusal;
       if (this.#plainEntry(channel)?.isDirectory === false) return NAME_IS_TAKEN;
       return this.#holdsMessages(channel) ? NOT_RECOVERED : undefined;
     });
@@ -69,7 +69,7 @@ export class ChannelDirectories {
    * Returns why the channel cannot be created in the directory that was chosen for it, or `undefined`. Its name is
    * never the reason, so a cluster node stores whatever its leader has admitted.
    */
-  obstacleAt(channel: string, directory: string): string | undefined {
+  refusalAt(channel: string, directory: string): string | undefined {
     return refusalOf(channel, () => {
       const isPlain = directory === join(this.#root, channel);
       if (isPlain && (!this.#files.exists(directory) || this.#files.list(directory).length === 0)) return undefined;
@@ -115,7 +115,7 @@ export class ChannelDirectories {
 
   /** Returns the root's entry that has exactly the channel's name. */
   #plainEntry(channel: string): { readonly isDirectory: boolean } | undefined {
-    const isThere = nameProblem(channel) === undefined && this.#isAccepted(channel) &&
+    const isThere = refusalOfName(channel) === undefined && this.#isAccepted(channel) &&
       this.#files.exists(join(this.#root, channel));
     return isThere ? this.#files.list(this.#root).find(({ name }) => name === channel) : undefined;
   }

@@ -246,7 +246,7 @@ class FileStore implements Store {
 
   obstacleTo(channel: string): string | undefined {
     const isKnown = this.#channels.has(channel) || this.#removal.hasLeft(channel);
-    return isKnown ? undefined : this.#directories.obstacle(channel);
+    return isKnown ? undefined : this.#directories.refusalOfChannel(channel);
   }
 
   createChannel(name: string): Awaitable<ChannelStore> {
@@ -254,8 +254,8 @@ class FileStore implements Store {
     const { maxChannels } = this.#limits;
     if (maxChannels > 0 && this.#channels.size >= maxChannels) throw new StoreFailed("refused", "too many channels");
     // A cluster node must store every channel that its leader has admitted.
-    const obstacle = this.#context.options.replicated ? undefined : this.obstacleTo(name);
-    if (obstacle !== undefined) throw new StoreFailed("refused", obstacle);
+    const refusal = this.#context.options.replicated ? undefined : this.obstacleTo(name);
+    if (refusal !== undefined) throw new StoreFailed("refused", refusal);
     const directory = this.#directories.choose(name);
     const messages = new FileMessageLog(name, directory, this.limitsOf(name), this.#context);
     const subscriptions = new FileSubscriptionsLog(name, directory, this.#context);
@@ -277,8 +277,8 @@ class FileStore implements Store {
 
   *#make({ name, directory, subscriptions }: ChannelFiles): WriteSteps {
     this.#removal.finish({ name, directory });
-    const obstacle = this.#directories.obstacleAt(name, directory);
-    if (obstacle !== undefined) throw new StoreFailed("refused", obstacle);
+    const refusal = this.#directories.refusalAt(name, directory);
+    if (refusal !== undefined) throw new StoreFailed("refused", refusal);
     yield* makeChannelFolder({ name, directory }, subscriptions.handle, this.#context);
   }
 

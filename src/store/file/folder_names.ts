@@ -42,7 +42,7 @@ export function channelOfFolder(folder: string): string {
 /** Whether the store would read a directory of this name back as this channel, if the file system holds the name. */
 export function mayStayUnescaped(channel: string): boolean {
   // A decoder drops a leading byte order mark from the paths in the write-ahead log.
-  return nameProblem(channel) === undefined && channel.isWellFormed() && !/^[.\ufeff]/.test(channel) &&
+  return refusalOfName(channel) === undefined && channel.isWellFormed() && !/^[.\ufeff]/.test(channel) &&
     !channel.startsWith(ESCAPED) && !channel.startsWith(HASHED) && !TEMPORARY_FILE.test(channel);
 }
 
@@ -50,7 +50,7 @@ export function mayStayUnescaped(channel: string): boolean {
  * Returns why no new channel may have this name, or `undefined`. The rule is the same on all platforms. It is that of
  * released builds on Linux, which may be nodes of the same cluster.
  */
-export function nameProblem(channel: string): string | undefined {
+export function refusalOfName(channel: string): string | undefined {
   if (channel === "" || channel === "." || channel === ".." || /[/\0]/.test(channel)) {
     return "no folder can have that name";
   }

@@ -2,7 +2,7 @@
 import type { Database } from "../../ports/database.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { ClientInfo } from "../../protocol/messages/stored_records.ts";
-import { nameObstacle, recordObstacle } from "./column_limits.ts";
+import { refusalOfNameColumn, refusalOfRecordColumn } from "./column_limits.ts";
 import { REPLY_TIMEOUT, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 
@@ -26,10 +26,10 @@ export class ClientWriter {
    * failures the write is retried with the next change.
    */
   async put(client: ClientInfo): Promise<void> {
-    const obstacle = nameObstacle("client", client.id) ??
-      nameObstacle("heartbeat inbox", client.heartbeatInbox, Infinity) ??
-      recordObstacle("client", ClientInfo.encode(client));
-    if (obstacle !== undefined) throw new StoreFailed("refused", obstacle);
+    const refusal = refusalOfNameColumn("client", client.id) ??
+      refusalOfNameColumn("heartbeat inbox", client.heartbeatInbox, Infinity) ??
+      refusalOfRecordColumn("client", ClientInfo.encode(client));
+    if (refusal !== undefined) throw new StoreFailed("refused", refusal);
     this.#changed.set(client.id, client);
     await this.#flush();
   }

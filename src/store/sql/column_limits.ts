@@ -17,19 +17,19 @@ export function limitColumns({ maxMessages, maxBytes, maxAge }: ChannelLimits): 
 }
 
 /** Returns why `name` does not fit its column, or `undefined`. */
-export function nameObstacle(what: string, name: string, longest = LONGEST_NAME): string | undefined {
-  const problem = nameProblem(name, longest);
-  return problem === undefined ? undefined : `${what} ${JSON.stringify(name)} cannot be stored: ${problem}`;
+export function refusalOfNameColumn(what: string, name: string, longest = LONGEST_NAME): string | undefined {
+  const refusal = refusalOfName(name, longest);
+  return refusal === undefined ? undefined : `${what} ${JSON.stringify(name)} cannot be stored: ${refusal}`;
 }
 
-function nameProblem(name: string, longest: number): string | undefined {
+function refusalOfName(name: string, longest: number): string | undefined {
   if (name.includes("\0")) return "a database takes no name with a zero byte";
   const { length } = [...name];
   return length > longest ? `its name has ${length} characters, and the database holds ${longest}` : undefined;
 }
 
 /** Returns why an encoded record does not fit its column, or `undefined`. */
-export function recordObstacle(what: string, { length }: Uint8Array): string | undefined {
+export function refusalOfRecordColumn(what: string, { length }: Uint8Array): string | undefined {
   if (length <= LARGEST_RECORD) return undefined;
   return `${what} cannot be stored: its names take ${length} bytes, and the database holds ${LARGEST_RECORD}`;
 }

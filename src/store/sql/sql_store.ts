@@ -15,7 +15,7 @@ import type { Millis } from "../../protocol/units.ts";
 import { defaultLimits, type ResolvedLimits, resolveLimits, type StoreLimits } from "../limits.ts";
 import { removeChannelRows } from "./channel_removal.ts";
 import { ClientWriter } from "./client_writer.ts";
-import { limitColumns, nameObstacle } from "./column_limits.ts";
+import { limitColumns, refusalOfNameColumn } from "./column_limits.ts";
 import { ask, REPLY_TIMEOUT, type SqlContext, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 import { fenced } from "./fenced_database.ts";
@@ -136,7 +136,7 @@ class SqlStore implements Store {
   }
 
   obstacleTo(channel: string): string | undefined {
-    return nameObstacle("channel", channel);
+    return refusalOfNameColumn("channel", channel);
   }
 
   async reach(): Promise<void> {
@@ -154,8 +154,8 @@ class SqlStore implements Store {
     if (this.#channels.has(name)) throw new StoreFailed("refused", "already exists");
     const { maxChannels } = this.#limits;
     if (maxChannels > 0 && this.#channels.size >= maxChannels) throw new StoreFailed("refused", "too many channels");
-    const obstacle = this.obstacleTo(name);
-    if (obstacle !== undefined) throw new StoreFailed("refused", obstacle);
+    const refusal = this.obstacleTo(name);
+    if (refusal !== undefined) throw new StoreFailed("refused", refusal);
     // Recovery must not find two channels with this name.
     await this.#markDeleted();
     const { database, dialect } = this.#context;

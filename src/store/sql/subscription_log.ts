@@ -2,7 +2,7 @@
 import { type RecoveredSubscription, StoreFailed, type SubscriptionLog } from "../../ports/store.ts";
 import { SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
-import { recordObstacle } from "./column_limits.ts";
+import { refusalOfRecordColumn } from "./column_limits.ts";
 import type { PendingRow, SubscriptionRow } from "./dialect.ts";
 import { type PendingChanges, PendingRows } from "./pending_rows.ts";
 import type { SubscriptionWriter } from "./subscription_writer.ts";
@@ -62,8 +62,8 @@ export class SqlSubscriptionLog implements SubscriptionLog {
 
   /** Throws StoreFailed `refused` if the record does not fit its column. */
   update(state: SubscriptionState): void {
-    const obstacle = recordObstacle("subscription", SubscriptionState.encode(state));
-    if (obstacle !== undefined) throw new StoreFailed("refused", obstacle);
+    const refusal = refusalOfRecordColumn("subscription", SubscriptionState.encode(state));
+    if (refusal !== undefined) throw new StoreFailed("refused", refusal);
     let entry = this.#entries.get(state.id);
     if (entry === undefined) {
       const id = this.#writer.numberFor(state.id);

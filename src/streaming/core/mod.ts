@@ -80,7 +80,7 @@ export {
   indexOf,
   isIndexed,
   type QueueGroup,
-  rebuildProblem,
+  refusalDuringRebuild,
   removesAcked,
   type RestoreMark,
   type State,

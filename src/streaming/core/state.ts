@@ -203,7 +203,7 @@ export function isIndexed(channel: Pick<Channel, "stream"> | undefined): boolean
  * Returns why a stream takes no messages from other channels, if its index has not been rebuilt from the store. Its limits
  * would be checked against a part of its messages.
  */
-export function rebuildProblem(channel: Channel | undefined): string | undefined {
+export function refusalDuringRebuild(channel: Channel | undefined): string | undefined {
   const stream = channel?.stream;
   if (stream?.index?.isComplete !== false) return undefined;
   return `stream "${stream.config.name}" has not been read from the store since the start`;

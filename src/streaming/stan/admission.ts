@@ -51,7 +51,7 @@ export interface SubscribeContext {
 }
 
 /** The checks of a subscribe request that need no state. `undefined` when it passes. */
-function fieldProblem(request: SubscriptionRequest): Refusal | undefined {
+function refusalOfField(request: SubscriptionRequest): Refusal | undefined {
   if (request.clientId === "") return refused(Text.clientIdMissing);
   if (request.ackWaitInSecs < ACK_WAIT_MIN) return refused(Text.invalidAckWait);
   if (request.maxInFlight < 1) return refused(Text.invalidMaxInFlight);
@@ -71,7 +71,7 @@ export function admitSubscribe(
   context: SubscribeContext,
 ): Subscribe | Refusal {
   if (request === undefined) return refused(Text.invalidSubscribeRequest);
-  const problem = fieldProblem(request);
+  const problem = refusalOfField(request);
   if (problem !== undefined) return problem;
   const { clientId, subject: channel, queueGroup, inbox, maxInFlight, ackWaitInSecs, durableName } = request;
   if (!state.clients.has(clientId)) return refused(Text.unknownClientId);

@@ -12,7 +12,7 @@ import {
   type Channel,
   type Context,
   isExhausted,
-  rebuildProblem,
+  refusalDuringRebuild,
   removesAcked,
   repeatsOf,
   reserve,
@@ -40,7 +40,7 @@ export function endExhausted(context: Context, owner: Subscription, sequence: Se
   if (consumer !== undefined && awaitsFirstDelivery(consumer, sequence)) return false;
   const deliveries = deliveriesOf(owner, sequence);
   const isRetained = consumer !== undefined && proposesAcks(consumer);
-  if (isRetained && rebuildProblem(channel) !== undefined) setDeadline(owner, sequence, now + REBUILD_RETRY);
+  if (isRetained && refusalDuringRebuild(channel) !== undefined) setDeadline(owner, sequence, now + REBUILD_RETRY);
   else if (hasOwnDeadLetters(owner) || deadLetterChannelOf(channel) !== undefined) {
     if (consumer?.dispatch.keys !== undefined) {
       reserve(context, consumer, consumer.dispatch.keys.beginDeadLetter(sequence));

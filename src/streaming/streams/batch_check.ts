@@ -46,7 +46,7 @@ export function firstRefusalOfBatch(
   const earlier = check.all(members);
   if ("err_code" in earlier) return earlier;
   if (refused.conditions.expectedLastId === undefined && EARLY_ERRORS.has(error.err_code)) return error;
-  return check.headerProblem(refused) ?? error;
+  return check.refusalOfBatchHeader(refused) ?? error;
 }
 
 export class BatchCheck {
@@ -80,7 +80,7 @@ export class BatchCheck {
     const { conditions: { id }, arrival } = message;
     const name = arrival?.subject;
     const subject = name === undefined ? channel.name : decodeText(name.bytes, name.start, name.end);
-    const refusal = this.headerProblem(message) ?? this.#conditionProblem(message, subject) ??
+    const refusal = this.refusalOfBatchHeader(message) ?? this.#refusalOfCondition(message, subject) ??
       refusalToSchedule(stream, arrival);
     if (refusal !== undefined) return refusal;
     if (id !== undefined) this.#ids.add(id);
@@ -88,7 +88,7 @@ export class BatchCheck {
     this.#count++;
     this.#bytes += arrival?.size ?? 0;
     if (stream.config.allow_msg_counter !== true) {
-      return this.#limitProblem(message, subject) ?? { message, counter: undefined };
+      return this.#refusalOfLimit(message, subject) ?? { message, counter: undefined };
     }
     const counted = count(this.#position, message, this.#counters.get(subject) ?? counterOf(stream, message));
     if ("counter" in counted) this.#counters.set(subject, counted.counter);
@@ -96,7 +96,7 @@ export class BatchCheck {
   }
 
   /** The checks that precede those of the expected sequences. */
-  headerProblem(message: StagedMessage): ApiError | undefined {
+  refusalOfBatchHeader(message: StagedMessage): ApiError | undefined {
     const { stream: { config, ids } } = this.#position;
     const { id, ttl, increment, expectedLastId } = message.conditions;
     if (expectedLastId !== undefined) return PublishErrors.atomicWithLastId;
@@ -108,7 +108,7 @@ export class BatchCheck {
     return config.allow_msg_counter === true && increment === undefined ? PublishErrors.incrementMissing : undefined;
   }
 
-  #conditionProblem(message: StagedMessage, subject: string): ApiError | undefined {
+  #refusalOfCondition(message: StagedMessage, subject: string): ApiError | undefined {
     const { conditions } = message;
     const { expectedLast, expectedLastOfSubject, expectedSubject = subject, rollup } = conditions;
     const end = endFor(this.#position, message);
@@ -123,7 +123,7 @@ export class BatchCheck {
   }
 
   /** The whole batch must fit beside the present messages, even if it would replace some of them. */
-  #limitProblem({ arrival }: StagedMessage, subject: string): ApiError | undefined {
+  #refusalOfLimit({ arrival }: StagedMessage, subject: string): ApiError | undefined {
     const { config, contents } = this.#position.stream;
     if (config.discard !== "new" || arrival === undefined) return undefined;
     const { max_msgs: maxMessages, max_bytes: maxBytes, max_msgs_per_subject: maxPerSubject } = config;

@@ -69,7 +69,7 @@ function contentStart(der: Uint8Array, at: number): number {
 }
 
 /** Returns why a PEM certificate and key cannot be used for TLS, with Go's text where it has one. */
-export function keyPairFault(certificate: string, key: string): string | undefined {
+export function refusalOfKeyPair(certificate: string, key: string): string | undefined {
   let refusal: string;
   try {
     Deno.listenTls({ hostname: LOOPBACK, port: 0, cert: certificate, key }).close();

@@ -11,9 +11,9 @@ import {
   shortIdentity,
   version1Identity,
 } from "../../../tests/support/certificates.ts";
-import { certificatesIn, keyPairFault } from "./certificates.ts";
+import { certificatesIn, refusalOfKeyPair } from "./certificates.ts";
 
-const fault = ({ certificate, key }: Identity) => keyPairFault(certificate, key);
+const fault = ({ certificate, key }: Identity) => refusalOfKeyPair(certificate, key);
 
 Deno.test("a usable key and certificate have no fault, whether or not clients would trust them", () => {
   for (const identity of [serverIdentity, clientIdentity, version1Identity, expiredIdentity]) {

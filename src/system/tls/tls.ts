@@ -36,14 +36,14 @@ export async function secureAsServer(connection: Connection, options: TlsOptions
     server.once("tlsClientError", (cause) => failed(verify ? explained(cause) : cause));
     server.emit("connection", stream);
   });
-  const fault = verify ? clientFault(secured.socket, options.authorities ?? "") : undefined;
+  const fault = verify ? refusalOfClient(secured.socket, options.authorities ?? "") : undefined;
   if (fault === undefined) return secured;
   await dismiss(secured, options.refusal);
   throw new NetworkFailed("", `${ACTION}: ${fault}`);
 }
 
 /** Returns why a client's certificate is refused, if it is. */
-function clientFault(socket: tls.TLSSocket, authorities: string): string | undefined {
+function refusalOfClient(socket: tls.TLSSocket, authorities: string): string | undefined {
   const { raw } = socket.getPeerCertificate() as Partial<tls.PeerCertificate> ?? {};
   if (raw === undefined) return "the client has shown no certificate";
   const certificate = new X509Certificate(raw);

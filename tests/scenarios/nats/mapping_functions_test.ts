@@ -4,7 +4,7 @@ import { optionsFrom, withConfigured } from "../../support/nats/configured_nats.
 import { quietConnect, RawNatsClient } from "../../support/nats/raw_nats_client.ts";
 import { natsHash } from "../../../src/protocol/accounts/account_hashes.ts";
 import { byteTextOf } from "../../../src/protocol/bytes/byte_text.ts";
-import { mappingFault, SubjectMappings } from "../../../src/protocol/subjects/subject_mappings.ts";
+import { refusalOfMapping, SubjectMappings } from "../../../src/protocol/subjects/subject_mappings.ts";
 
 const MAPPINGS = [
   ["drop.*.*", "kept.{{wildcard(2)}}", "drop.a.b", "kept.b"],
@@ -40,7 +40,7 @@ Deno.test("the possible destinations include every random number", () => {
 });
 
 Deno.test("an invalid call is refused with its reason", () => {
-  const faultOf = (destination: string) => mappingFault(mappingTo(destination)) ?? "";
+  const faultOf = (destination: string) => refusalOfMapping(mappingTo(destination)) ?? "";
   assert.match(faultOf("{{random()}}"), /not enough arguments/);
   assert.match(faultOf("{{random(1,2)}}"), /random takes one argument/);
   assert.match(faultOf("{{random(2147483648)}}"), /argument is invalid/);

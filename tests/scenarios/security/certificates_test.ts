@@ -6,11 +6,11 @@ import { effectiveOptions } from "../../../src/config/mod.ts";
 import { parseCommandLine } from "../../../src/config/with_files.ts";
 import { embeddedNats } from "../../../src/compose/plugins/embedded_nats.ts";
 import type { System } from "../../../src/compose/registry.ts";
-import { keyPairFault, systemClock, systemFiles, systemNetwork, systemRandom } from "../../../src/system/mod.ts";
+import { refusalOfKeyPair, systemClock, systemFiles, systemNetwork, systemRandom } from "../../../src/system/mod.ts";
 
 function parsed(text: string, args: readonly string[] = []) {
   const read = (path: string) => path === "x.conf" ? text : Deno.readTextFileSync(path);
-  const io = { read, env: () => undefined, keyPairFault };
+  const io = { read, env: () => undefined, refusalOfKeyPair };
   return parseCommandLine(["-a", "127.0.0.1", "-p", "-1", "-c", "x.conf", ...args], io);
 }
 

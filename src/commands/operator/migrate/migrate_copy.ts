@@ -90,12 +90,12 @@ function watchHeaders(source: Source, found: (channel: string) => void): Source 
 /** Returns the non-empty channels that a command for all channels cannot copy. A plan omits channels on purpose. */
 export function leftBehind(
   call: Invocation,
-  { obstacleTo }: JetStreamModule,
+  { refusalToCopy }: JetStreamModule,
   channels: readonly ChannelView[],
 ): readonly { readonly channel: string; readonly reason: string }[] {
   if (call.words.length > 0 || call.option("plan") !== undefined) return [];
   return channels.flatMap(({ name, msgs, stream }) => {
-    const reason = stream?.indexed === true ? undefined : obstacleTo(name);
+    const reason = stream?.indexed === true ? undefined : refusalToCopy(name);
     return reason === undefined || msgs === 0 ? [] : [{ channel: name, reason: `it cannot be a stream, as ${reason}` }];
   });
 }

@@ -5,7 +5,7 @@ import type { NatsOptions, NatsTlsOptions } from "../../../config/mod.ts";
 const SUITES = /^TLS_ECDHE_(ECDSA|RSA)_WITH_(AES_128_GCM_SHA256|AES_256_GCM_SHA384|CHACHA20_POLY1305)$/;
 
 /** Returns why the streaming server's account has no JetStream. Configured accounts must each enable it. */
-export function obstacleToJetStream({ accounts, systemAccount }: NatsOptions, own: string): string | undefined {
+export function refusalOfJetStream({ accounts, systemAccount }: NatsOptions, own: string): string | undefined {
   const others = accounts.filter(({ name }) => name !== systemAccount);
   if (others.length === 0 || others.some(({ name, jetstream }) => name === own && jetstream)) return undefined;
   return `account "${own}", which streaming is in, does not have "jetstream: enabled"`;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { NatsOptions } from "../../../config/mod.ts";
 import { parseCommandLine } from "../../../config/with_files.ts";
-import { ineffectiveNats, obstacleToJetStream } from "./unsupported_nats.ts";
+import { ineffectiveNats, refusalOfJetStream } from "./unsupported_nats.ts";
 
 function natsOf(text: string): NatsOptions {
   const parsed = parseCommandLine(["-c", "x.conf"], { read: () => text, env: () => undefined });
@@ -13,7 +13,7 @@ const accounts = (more: string) =>
   `accounts { A { exports: [{ stream: "x.>" }] }, B { users: [{ user: b, password: b }], ${more} } }\n`;
 
 Deno.test("with accounts, the streaming server's account must enable JetStream", () => {
-  const has = (text: string) => obstacleToJetStream(natsOf(text), "B") === undefined;
+  const has = (text: string) => refusalOfJetStream(natsOf(text), "B") === undefined;
   assert.ok(has("port: 4222\n"));
   assert.ok(has(accounts("jetstream: enabled")) && has(accounts("jetstream { max_file: 1G }")));
   assert.ok(!has(accounts("")) && !has(accounts("jetstream: disabled")));

@@ -6,7 +6,7 @@ import type { Random } from "../../../ports/random.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import { type Awaitable, isLater, type Millis, type Nanos } from "../../../protocol/units.ts";
 import { infoFrame, PONG, quoted } from "../../wire/frames.ts";
-import { parseFault } from "../../wire/parse_fault.ts";
+import { refusalOfUnparsed } from "../../wire/parse_fault.ts";
 import { Failure } from "../../wire/parser.ts";
 import { clientVerbs } from "../../wire/verbs.ts";
 import type { Account, ClientLimits, Delivery } from "../delivery/mod.ts";
@@ -408,11 +408,11 @@ export abstract class Client extends Session<ClientHost> implements Target {
   }
 
   protected override parseFailed(failure: Failure): void {
-    const fault = parseFault(this.parser, failure);
+    const refusal = refusalOfUnparsed(this.parser, failure);
     if (failure === Failure.MaxPayload) {
-      this.fail("Maximum Payload Violation", "Maximum Message Payload Exceeded", fault);
+      this.fail("Maximum Payload Violation", "Maximum Message Payload Exceeded", refusal);
     } else if (failure === Failure.MaxControlLine) {
-      this.fail("maximum control line exceeded", "Maximum Control Line Exceeded", fault);
+      this.fail("maximum control line exceeded", "Maximum Control Line Exceeded", refusal);
     } else super.parseFailed(failure);
   }
 

@@ -110,8 +110,8 @@ export class AcceptedLeaf extends Leaf {
     const connect = readLeafConnect(json);
     if (connect === undefined) return this.closeForViolation("invalid CONNECT");
     if (this.#isKnown) return;
-    const fault = this.#faultOf(connect);
-    if (fault !== undefined) return this.fail(fault, "Incorrect Port");
+    const refusal = this.#refusalOfConnect(connect);
+    if (refusal !== undefined) return this.fail(refusal, "Incorrect Port");
     this.identified();
     const admission = this.#port.admission(this, connect);
     const go = (admission: Admission | undefined) => {
@@ -123,7 +123,7 @@ export class AcceptedLeaf extends Leaf {
     else go(admission);
   }
 
-  #faultOf({ lang, gateway, cluster, version }: LeafConnect): string | undefined {
+  #refusalOfConnect({ lang, gateway, cluster, version }: LeafConnect): string | undefined {
     if (lang !== "") return "attempted to connect to leaf node port";
     if (gateway !== "") return `Rejecting connection from gateway ${quoted(utf8(gateway))} on the leafnode port`;
     // The name becomes an argument of the lines that are sent on routes.

@@ -8,7 +8,7 @@ import { statusOf } from "../../../protocol/http_head.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { LeafProxyOptions, LeafRemoteOptions } from "../embedded_nats_options.ts";
 import { FirstLines } from "../peers/mod.ts";
-import { tlsFault } from "../security/mod.ts";
+import { refusalOfTls } from "../security/mod.ts";
 import { agreesOnS2, compressesAt, DEFAULT_COMPRESSION } from "./compression.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { compressionInfoLine, type HubInfo, type OwnLeafInfo, readHubInfo } from "./leaf_info.ts";
@@ -117,8 +117,8 @@ export class HubHandshake {
     const { serverName, options: { tls } } = this.#target;
     const options = { serverName, timeout: TLS_TIMEOUT, ...tls, verify: tls?.insecure !== true };
     const connection = this.#use(await this.#host.network.secureClient(plain, options));
-    const fault = tls === undefined ? undefined : tlsFault(connection.tls, tls);
-    if (fault !== undefined) throw new NetworkFailed("", `TLS handshake error: ${fault}`);
+    const refusal = tls === undefined ? undefined : refusalOfTls(connection.tls, tls);
+    if (refusal !== undefined) throw new NetworkFailed("", `TLS handshake error: ${refusal}`);
     return connection;
   }
 

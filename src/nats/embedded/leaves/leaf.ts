@@ -4,7 +4,7 @@ import { hostPort } from "../../../protocol/addresses.ts";
 import type { LeafDrop } from "../../../ports/leaf_links.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, PING, PONG, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
-import { argumentsFault } from "../../wire/parse_fault.ts";
+import { refusalOfArguments } from "../../wire/parse_fault.ts";
 import { Failure, type FrameLimits, type FrameParser, token } from "../../wire/parser.ts";
 import { leafVerbs, Verb } from "../../wire/verbs.ts";
 import type { Account, Relation, ServerLink } from "../delivery/mod.ts";
@@ -323,7 +323,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (account === undefined) return this.refuse();
     const message = this.#message;
     if (!message.read(parser, 0, parser.verb === Verb.LeafHeaderMessage)) {
-      return this.closeForViolation(argumentsFault(parser, "Bad or Missing Reply Indicator"));
+      return this.closeForViolation(refusalOfArguments(parser, "Bad or Missing Reply Indicator"));
     }
     this.published(message.payloadEnd - message.payloadStart);
     if (!this.mayHear(message)) return this.#violated(message.subjectText);
@@ -374,7 +374,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (parser.verb === Verb.LeafUnsubscribe) this.#wanted.remove(account, subject, queue);
     else {
       // A group without its weight is malformed.
-      if (parser.tokenCount === 2) return this.closeForViolation(argumentsFault(parser, "Parse Error"));
+      if (parser.tokenCount === 2) return this.closeForViolation(refusalOfArguments(parser, "Parse Error"));
       if (subject === this.board.markOf(account)) return this.foundLoop(account);
       if (!validSubject(subject)) return this.sendError("Invalid Subscription");
       const weight = queue === undefined ? 1 : Number.parseInt(token(parser, 2), 10) || 0;

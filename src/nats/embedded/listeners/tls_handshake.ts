@@ -11,7 +11,7 @@ import {
 } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { errorFrame } from "../../wire/frames.ts";
-import { tlsFault } from "../security/mod.ts";
+import { refusalOfTls } from "../security/mod.ts";
 
 /** The first byte of a TLS handshake. */
 const HANDSHAKE = 0x16;
@@ -70,7 +70,7 @@ export async function secure(
     ...{ ...tls, verify: demandsCertificates(tls) },
     ...(refusal === undefined ? {} : { refusal }),
   });
-  const fault = tlsFault(secured.tls, tls);
+  const fault = refusalOfTls(secured.tls, tls);
   if (fault === undefined) return secured;
   secured.close();
   throw new NetworkFailed("", `TLS handshake error: ${fault}`);

@@ -7,7 +7,7 @@ import { demandsCertificates, type EmbeddedNatsOptions, limitsOf } from "../embe
 import type { LoginHolder } from "../sessions/mod.ts";
 import { secure } from "./tls_handshake.ts";
 import { type LeafTable, MAX_WEB_SOCKET_MESSAGE, WEB_SOCKET_PATH } from "../leaves/mod.ts";
-import { type Authenticator, cookieCredentials, type Credentials, originFault } from "../security/mod.ts";
+import { type Authenticator, cookieCredentials, type Credentials, refusalOfOrigin } from "../security/mod.ts";
 
 const HANDSHAKE_TIMEOUT: Millis = 5_000;
 /**
@@ -117,7 +117,7 @@ export class WebSocketPort {
         isLeaf = !isMqtt && request.path.endsWith(WEB_SOCKET_PATH);
         if (isLeaf && this.#deps.leaves().address === undefined) return NO_LEAF_PORT;
         if (cookies !== undefined) shown = cookieCredentials(request.cookies, cookies);
-        return originFault(request, rules);
+        return refusalOfOrigin(request, rules);
       },
     }).finally(() => loginBuffers.release(holder));
     if (isLeaf) return void this.#deps.leaves().acceptWebSocket(inside);

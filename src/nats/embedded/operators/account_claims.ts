@@ -4,7 +4,7 @@ import { assert } from "../../../protocol/assert.ts";
 import { type Claims, type Jwt, parseJwt } from "../../../protocol/accounts/nats_jwt.ts";
 import { Fields, isObject } from "../../../protocol/json/unchecked_fields.ts";
 import type { AccountExport, AccountImport, LatencyReports } from "../../../protocol/accounts/imports_exports.ts";
-import { mappingFault, type SubjectMapping } from "../../../protocol/subjects/subject_mappings.ts";
+import { refusalOfMapping, type SubjectMapping } from "../../../protocol/subjects/subject_mappings.ts";
 import { covers, hasWildcard } from "../../../protocol/subjects/subjects.ts";
 import { ALL_TIERS, type TierLimits } from "../../../protocol/jetstream/account_limits.ts";
 import type { AccountOptions, PermissionRules } from "../embedded_nats_options.ts";
@@ -59,8 +59,8 @@ export interface AccountClaims {
 export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | string {
   const { subject: key, name, nats, expires } = jwt.claims;
   const claims = new Fields(nats);
-  const fault = ACCOUNT_CLAIMS(nats, "nats") ?? importExportLimitFault(claims) ?? mappingsFault(claims, key);
-  if (fault !== undefined) return `the account's JWT is invalid: ${fault}`;
+  const refusal = ACCOUNT_CLAIMS(nats, "nats") ?? refusalOfImportExportLimit(claims) ?? refusalOfMappings(claims, key);
+  if (refusal !== undefined) return `the account's JWT is invalid: ${refusal}`;
   const limits = claims.fields("limits");
   const signers = new Map<string, Fields | undefined>(isStrict ? [] : [[key, undefined]]);
   for (const signer of claims.list("signing_keys")) {
@@ -153,7 +153,7 @@ function tierOf(claims: Fields): TierLimits {
 }
 
 /** An account signs for its own imports and exports, within the limits that the operator has set. */
-function importExportLimitFault(claims: Fields): string | undefined {
+function refusalOfImportExportLimit(claims: Fields): string | undefined {
   const limits = claims.fields("limits");
   for (const name of ["imports", "exports"]) {
     const [count, limit] = [claims.list(name).length, limitOf(limits, name)];
@@ -169,10 +169,10 @@ function mappingsOf(claims: Fields, account: string): SubjectMapping[] {
   return claims.entries("mappings").map((entry) => mappingWithHashes(mappingOf(entry), account));
 }
 
-function mappingsFault(claims: Fields, account: string): string | undefined {
+function refusalOfMappings(claims: Fields, account: string): string | undefined {
   for (const mapping of mappingsOf(claims, account)) {
-    const fault = mappingFault(mapping);
-    if (fault !== undefined) return `the mapping of ${JSON.stringify(mapping.subject)} ${fault}`;
+    const refusal = refusalOfMapping(mapping);
+    if (refusal !== undefined) return `the mapping of ${JSON.stringify(mapping.subject)} ${refusal}`;
   }
   return undefined;
 }

@@ -73,7 +73,7 @@ export function calloutRights(
   if (invalid !== undefined) return `Error validating user JWT: ${invalid}`;
   const own = new Fields(claims.nats);
   const rights = scope?.rights ?? own;
-  const restriction = connectionFault(rights, attempt, connectionType);
+  const restriction = refusalOfConnection(rights, attempt, connectionType);
   if (restriction !== undefined) return restriction;
   const allowedTime = secondsLeft(rights, clock.wall());
   if (allowedTime <= 0) return "Authorized user is outside of valid connect times";
@@ -114,7 +114,7 @@ export function recalledRules(
 }
 
 /** Returns why a user's claims do not allow this connection, if they do not. */
-export function connectionFault(
+export function refusalOfConnection(
   rights: Fields,
   { address = "", isProxied }: LoginAttempt,
   type: ConnectionType,

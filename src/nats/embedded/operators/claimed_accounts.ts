@@ -1,7 +1,7 @@
 /** The accounts in operator mode. Each is fetched on first use and kept in line with its JWT. */
 import { type Cancel, type Clock, sleep } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
-import { type AccountImport, exportFor, importFault } from "../../../protocol/accounts/imports_exports.ts";
+import { type AccountImport, exportFor, refusalOfImport } from "../../../protocol/accounts/imports_exports.ts";
 import { BadJwt, type Jwt, parseJwt } from "../../../protocol/accounts/nats_jwt.ts";
 import type { AccountOptions, OperatorOptions } from "../embedded_nats_options.ts";
 import { loadVerifier, type Verifier } from "../security/mod.ts";
@@ -258,11 +258,11 @@ export class ClaimedAccounts {
       const options = this.#options.get(key)!;
       const possible: AccountImport[] = [];
       for (const { activation: _, ...one } of imports) {
-        const fault = this.#known.has(one.account)
-          ? importFault(one, options, this.#options, possible)
+        const refusal = this.#known.has(one.account)
+          ? refusalOfImport(one, options, this.#options, possible)
           : "no such account";
-        if (fault === undefined) possible.push(one);
-        else this.#host.log.error(`Account [${key}]: import of "${one.subject}" from [${one.account}]: ${fault}`);
+        if (refusal === undefined) possible.push(one);
+        else this.#host.log.error(`Account [${key}]: import of "${one.subject}" from [${one.account}]: ${refusal}`);
       }
       this.#options.set(key, { ...options, imports: possible });
     }

@@ -10,7 +10,7 @@ import type { Admission, Authenticator, ConnectionType, LoginAttempt, StoredLogi
 import { Permissions, REVOCATION, withoutReserved } from "../security/mod.ts";
 import { type AccountClaims, isCurrent, isRevoked, limitOf } from "./account_claims.ts";
 import type { ClaimedAccounts } from "./claimed_accounts.ts";
-import { calloutRights, type Callouts, connectionFault, inCalloutAccount, recalledRules } from "./callouts.ts";
+import { calloutRights, type Callouts, inCalloutAccount, recalledRules, refusalOfConnection } from "./callouts.ts";
 import { USER_CLAIMS } from "./claim_types.ts";
 import { secondsLeft } from "./times_of_day.ts";
 import { rulesOf } from "./user_rules.ts";
@@ -122,7 +122,7 @@ export class JwtAuthorization implements Authenticator {
       if (!verify(claims.subject, attempt.nonce, attempt.request.signature)) return "the nonce is not signed";
     } else if (!account.takesBearers) return "the account does not allow bearer tokens";
     if (isRevoked(account.revoked, claims.subject, claims.issuedAt)) return REVOCATION;
-    const restriction = connectionFault(rights, attempt, this.#deps.connectionType);
+    const restriction = refusalOfConnection(rights, attempt, this.#deps.connectionType);
     if (restriction !== undefined) return restriction;
     const allowedTime = secondsLeft(rights, clock.wall());
     if (allowedTime <= 0) return 'the time of day is outside the user\'s "times"';

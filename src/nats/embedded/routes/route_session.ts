@@ -3,7 +3,7 @@ import { accountFromRoute } from "./account_names.ts";
 import { NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import { type Account, MEMBER } from "../delivery/mod.ts";
 import { PeerMessage } from "../peers/mod.ts";
-import { argumentsFault } from "../../wire/parse_fault.ts";
+import { refusalOfArguments } from "../../wire/parse_fault.ts";
 import { Failure, type FrameParser, token } from "../../wire/parser.ts";
 import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import { isLater } from "../../../protocol/units.ts";
@@ -126,7 +126,7 @@ export class RouteSession extends Route {
     const account = this.#account(parser, first);
     const count = parser.tokenCount - first;
     // A group without its weight is malformed.
-    if (count === 3) return this.closeForViolation(argumentsFault(parser, "Parse Error"));
+    if (count === 3) return this.closeForViolation(refusalOfArguments(parser, "Parse Error"));
     const subject = token(parser, first + 1);
     const queue = count === 4 ? token(parser, first + 2) : undefined;
     const weight = queue === undefined ? 1 : Number.parseInt(token(parser, first + 3), 10) || 0;
@@ -163,7 +163,7 @@ export class RouteSession extends Route {
     const first = leafCluster === "" ? 0 : 1;
     const message = this.#message;
     if (!message.read(parser, first + 1, parser.verb !== Verb.RouteMessage)) {
-      return this.closeForViolation(argumentsFault(parser, "Bad or Missing Reply Indicator"));
+      return this.closeForViolation(refusalOfArguments(parser, "Bad or Missing Reply Indicator"));
     }
     const account = this.#account(parser, first);
     if (account === undefined || !this.mesh.permissions.mayImport(message)) return;

@@ -5,7 +5,7 @@ import { nameOf, type RouteUrl } from "./route_urls.ts";
 import type { RouteHost } from "./route_host.ts";
 import type { RouteTlsOptions } from "../embedded_nats_options.ts";
 import { errorFrame } from "../../wire/frames.ts";
-import { tlsFault } from "../security/mod.ts";
+import { refusalOfTls } from "../security/mod.ts";
 
 const DEFAULT_TIMEOUT: Millis = 2_000;
 /** Sent to a server whose certificate is refused. */
@@ -33,7 +33,7 @@ export async function securedRoute(
         ...options,
         verify: tls.insecure !== true,
       });
-    const fault = tlsFault(secured.tls, tls);
+    const fault = refusalOfTls(secured.tls, tls);
     if (fault === undefined) return secured;
     secured.close();
     throw new NetworkFailed("", fault);

@@ -16,7 +16,7 @@ import type { PasswordHasher } from "../../../ports/password_hasher.ts";
 import type { PeerCertificate } from "../../../ports/network.ts";
 import { isHash } from "../../../protocol/accounts/password_hashes.ts";
 import { samePassword } from "./passwords.ts";
-import { tlsFault } from "./tls_rules.ts";
+import { refusalOfTls } from "./tls_rules.ts";
 import { Permissions } from "./permissions.ts";
 import { bestName, commonNameOf } from "./distinguished_names.ts";
 import { signed } from "./nkeys.ts";
@@ -153,7 +153,9 @@ export class Authorization implements Authenticator {
   /** For a login without a secret. */
   #lacksCertificate({ peer, explain }: LoginAttempt): boolean {
     const rules = this.#options.certificateRules;
-    if (rules === undefined || (peer?.tls?.peer !== undefined && tlsFault(peer.tls, rules) === undefined)) return false;
+    if (rules === undefined || (peer?.tls?.peer !== undefined && refusalOfTls(peer.tls, rules) === undefined)) {
+      return false;
+    }
     explain?.(CERTIFICATE_NEEDED);
     return true;
   }

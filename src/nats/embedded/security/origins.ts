@@ -3,7 +3,7 @@ import type { OriginRules } from "../embedded_nats_options.ts";
 import type { WebSocketRequest } from "../../../ports/network.ts";
 
 /** Returns why the request's origin is refused, if it is. */
-export function originFault(
+export function refusalOfOrigin(
   { host, origin, isEncrypted }: Omit<WebSocketRequest, "cookies" | "path">,
   rules: OriginRules,
 ): string | undefined {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { OriginRules } from "../embedded_nats_options.ts";
-import { originFault } from "./origins.ts";
+import { refusalOfOrigin } from "./origins.ts";
 
 const same: OriginRules = { sameOrigin: true };
 const listed: OriginRules = { allowedOrigins: ["https://shop.example", "http://shop.example:8080"] };
@@ -39,6 +39,6 @@ const cases: readonly [rules: OriginRules, host: string, tls: boolean, origin: s
 for (const [rules, host, isEncrypted, origin, fault] of cases) {
   const server = `${isEncrypted ? "wss" : "ws"}://${host}`;
   Deno.test(`origins: ${JSON.stringify(rules)}, ${server}, page ${origin}: ${fault ?? "allowed"}`, () => {
-    assert.equal(originFault({ host, origin, isEncrypted }, rules), fault);
+    assert.equal(refusalOfOrigin({ host, origin, isEncrypted }, rules), fault);
   });
 }

@@ -6,7 +6,7 @@ import type { TlsRules } from "../embedded_nats_options.ts";
  * Returns what is wrong with a session, if anything. The runtime chooses the suite itself, so it can be checked only
  * afterwards. As in the Go server, the list of suites applies to TLS 1.2 only.
  */
-export function tlsFault(session: TlsInfo | undefined, rules: TlsRules): string | undefined {
+export function refusalOfTls(session: TlsInfo | undefined, rules: TlsRules): string | undefined {
   const pins = rules.pinnedCerts ?? [];
   const digest = session?.peer?.keyDigest;
   if (pins.length > 0 && digest === undefined) return "no certificate to compare with the pinned ones";

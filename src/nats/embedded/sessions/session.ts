@@ -4,7 +4,7 @@ import type { Connection } from "../../../ports/network.ts";
 import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
 import { errorFrame, PING, readable } from "../../wire/frames.ts";
-import { parseFault } from "../../wire/parse_fault.ts";
+import { refusalOfUnparsed } from "../../wire/parse_fault.ts";
 import { Failure, type FrameLimits, FrameParser, type FrameSink } from "../../wire/parser.ts";
 import type { VerbRule } from "../../wire/verbs.ts";
 import type { BufferSizes } from "./read_buffer.ts";
@@ -136,9 +136,9 @@ export abstract class Session<Host extends SessionHost = SessionHost> extends Tr
 
   /** Handles a parse error. */
   protected parseFailed(failure: Failure): void {
-    const fault = parseFault(this.parser, failure);
-    if (failure === Failure.UnknownOperation) this.fail("Unknown Protocol Operation", "Protocol Violation", fault);
-    else this.closeForViolation(fault);
+    const refusal = refusalOfUnparsed(this.parser, failure);
+    if (failure === Failure.UnknownOperation) this.fail("Unknown Protocol Operation", "Protocol Violation", refusal);
+    else this.closeForViolation(refusal);
   }
 
   protected get frameLength(): number {

@@ -11,7 +11,7 @@ function requires(err_code: number, what: string): ApiError {
   return { code: 400, err_code, description: `flow control ack policy requires ${what}` };
 }
 
-export function flowAcksProblem(config: ConsumerConfig): ApiError | undefined {
+export function refusalOfFlowAcks(config: ConsumerConfig): ApiError | undefined {
   if (config.ack_policy !== "flow_control") return undefined;
   if (config.deliver_subject === undefined) return requires(10218, "a push based consumer");
   if ((config.max_ack_pending ?? 0) <= 0) return requires(10220, "max ack pending");

@@ -21,9 +21,9 @@ export interface MetadataOptions {
 /** Returns the configuration with the options in its metadata, or the reason to refuse them. */
 export function withMetadataOptions(config: ConsumerConfig, stream?: StreamConfig): ConsumerConfig | ApiError {
   const { [ORDER_BY]: order = "", [DEAD_LETTER]: subject = "" } = config.metadata ?? {};
-  const problem = (order === "" ? undefined : orderProblem(order, config)) ??
-    (subject === "" ? undefined : deadLetterProblem(subject, config, stream));
-  return problem ?? {
+  const refusal = (order === "" ? undefined : refusalOfOrder(order, config)) ??
+    (subject === "" ? undefined : refusalOfDeadLetter(subject, config, stream));
+  return refusal ?? {
     ...config,
     ...(order === "" ? {} : { order_by: positionsOf(order) }),
     ...(subject === "" ? {} : { dead_letter: subject }),
@@ -34,7 +34,7 @@ function positionsOf(order: string): number[] {
   return order === "subject" ? [] : [...new Set(order.split(",").map(Number))].sort((a, b) => a - b);
 }
 
-function orderProblem(order: string, config: ConsumerConfig): ApiError | undefined {
+function refusalOfOrder(order: string, config: ConsumerConfig): ApiError | undefined {
   if (!/^(subject|[1-9]\d?(, ?[1-9]\d?){0,98})$/.test(order)) {
     return refusal(ORDER_BY, `is ${quoted(order)}: use "subject", or token positions from 1 to 99 such as "2,3"`);
   }
@@ -44,7 +44,7 @@ function orderProblem(order: string, config: ConsumerConfig): ApiError | undefin
     : undefined;
 }
 
-function deadLetterProblem(subject: string, config: ConsumerConfig, stream?: StreamConfig): ApiError | undefined {
+function refusalOfDeadLetter(subject: string, config: ConsumerConfig, stream?: StreamConfig): ApiError | undefined {
   if (!isLiteralSubject(subject) || isReservedDestination(subject)) {
     return refusal(DEAD_LETTER, `is ${quoted(subject)}: use a subject without wildcards that is not reserved`);
   }

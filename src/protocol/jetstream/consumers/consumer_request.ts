@@ -18,11 +18,11 @@ import {
   pedantic,
 } from "../api_error.ts";
 import type { ConsumerConfig } from "./consumer_config.ts";
-import { FLOW_ACK_SETTINGS, flowAcksProblem, missingFlowAckSetting } from "./consumer_flow_acks.ts";
+import { FLOW_ACK_SETTINGS, missingFlowAckSetting, refusalOfFlowAcks } from "./consumer_flow_acks.ts";
 import { withMetadataOptions } from "./consumer_metadata.ts";
 import { JsonFields, WrongField } from "../json_fields.ts";
 import { DESCRIPTION_MAX, isName, isSubject, MILLISECOND, NAME_MAX, SECOND, SUBJECTS_MAX } from "../names.ts";
-import { prioritiesProblem, readPriorities } from "./priority_groups.ts";
+import { readPriorities, refusalOfPriorities } from "./priority_groups.ts";
 import { isMetadataTooLarge, readMetadata } from "../streams/stream_additions.ts";
 import { type StreamConfig, takesIn } from "../streams/stream_config.ts";
 
@@ -57,10 +57,10 @@ export function readConsumerConfig(
   isClustered: boolean = stream.num_replicas > 1,
 ): ConsumerConfig | ApiError {
   const config = runAtOnce(readConsumerRequest(request, stream, isClustered));
-  return "err_code" in config ? config : workQueueProblem(config, stream) ?? config;
+  return "err_code" in config ? config : refusalOfWorkQueue(config, stream) ?? config;
 }
 
-/** As {@link readConsumerConfig} without {@link workQueueProblem}, which a request gets only for a new consumer. */
+/** As {@link readConsumerConfig} without {@link refusalOfWorkQueue}, which a request gets only for a new consumer. */
 export function* readConsumerRequest(
   request: unknown,
   stream: StreamConfig,
@@ -70,12 +70,12 @@ export function* readConsumerRequest(
   try {
     const fields = new JsonFields(request);
     const config = read(fields, stream.consumer_limits ?? {});
-    return identityProblem(config) ?? replicasProblem(config, stream, isClustered) ?? flowAcksProblem(config) ??
-      redeliveryProblem(config) ??
-      (config.deliver_subject === undefined ? pullProblem(config, stream) : pushProblem(config, stream)) ??
-      limitsProblem(config, stream) ?? (yield* filtersProblem(config)) ?? startProblem(config) ??
-      optionsProblem(config) ??
-      prioritiesProblem(config) ?? (isLenient ? undefined : unsupportedOption(fields)) ??
+    return refusalOfIdentity(config) ?? refusalOfReplicas(config, stream, isClustered) ?? refusalOfFlowAcks(config) ??
+      refusalOfRedelivery(config) ??
+      (config.deliver_subject === undefined ? refusalOfPull(config, stream) : refusalOfPush(config, stream)) ??
+      refusalOfLimits(config, stream) ?? (yield* refusalOfFilters(config)) ?? refusalOfStart(config) ??
+      refusalOfConsumerOptions(config) ??
+      refusalOfPriorities(config) ?? (isLenient ? undefined : unsupportedOption(fields)) ??
       withMetadataOptions(config, stream);
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);
@@ -97,7 +97,7 @@ export function readStoredConsumerConfig(stored: unknown): ConsumerConfig | ApiE
     const { order_by: order, dead_letter: deadLetter, ...rest } = (stored ?? {}) as Partial<ConsumerConfig>;
     const restored = { ...config, ...Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== null)) };
     // The options in the metadata apply only if they applied where the backup was made.
-    return runAtOnce(filtersProblem(config)) ??
+    return runAtOnce(refusalOfFilters(config)) ??
       ((order ?? deadLetter) === undefined ? restored : withMetadataOptions(restored));
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);
@@ -157,7 +157,7 @@ function pick<T>(names: readonly string[], read: (name: string) => T | undefined
  * Checks the configuration against the name and the filter in the request's subject, on which permissions rely. Either is
  * empty if the subject has none. Throws WrongField.
  */
-export function consumerNamesProblem(
+export function refusalOfConsumerNames(
   name: string,
   filter: string,
   config: JsonFields,
@@ -196,7 +196,7 @@ export function changedByLimits(
   return missingFlowAckSetting(new JsonFields(request));
 }
 
-function identityProblem(
+function refusalOfIdentity(
   { durable_name: durable, name, description = "", metadata }: ConsumerConfig,
 ): ApiError | undefined {
   if (description.length > DESCRIPTION_MAX) return consumerDescriptionTooLong(DESCRIPTION_MAX);
@@ -205,14 +205,14 @@ function identityProblem(
   return isMetadataTooLarge(metadata) ? ApiErrors.consumerMetadataTooLarge : undefined;
 }
 
-function replicasProblem(config: ConsumerConfig, stream: StreamConfig, isClustered: boolean): ApiError | undefined {
+function refusalOfReplicas(config: ConsumerConfig, stream: StreamConfig, isClustered: boolean): ApiError | undefined {
   const { num_replicas: wanted } = config;
   if (wanted < 0) return ApiErrors.replicasNegative;
   if (wanted <= stream.num_replicas) return undefined;
   return isClustered ? ApiErrors.consumerReplicasExceedStream : ApiErrors.replicasNotSupported;
 }
 
-function redeliveryProblem(
+function refusalOfRedelivery(
   { backoff = [], ack_wait: wait = 0, max_deliver: most }: ConsumerConfig,
 ): ApiError | undefined {
   if (backoff.length > BACKOFF_MAX) {
@@ -223,7 +223,7 @@ function redeliveryProblem(
   return most > 0 && most < backoff.length ? ApiErrors.consumerMaxDeliverBackoff : undefined;
 }
 
-function pullProblem(config: ConsumerConfig, stream: StreamConfig): ApiError | undefined {
+function refusalOfPull(config: ConsumerConfig, stream: StreamConfig): ApiError | undefined {
   if (config.ack_policy === "none" && stream.retention === "workqueue") return ApiErrors.consumerPullNeedsAcks;
   if (config.rate_limit_bps !== undefined) return ApiErrors.consumerPullWithRateLimit;
   if (config.idle_heartbeat !== undefined) return ApiErrors.consumerHeartbeatNeedsPush;
@@ -232,7 +232,7 @@ function pullProblem(config: ConsumerConfig, stream: StreamConfig): ApiError | u
   return config.direct === true ? ApiErrors.consumerDirectNeedsPush : undefined;
 }
 
-function pushProblem(config: ConsumerConfig, stream: StreamConfig): ApiError | undefined {
+function refusalOfPush(config: ConsumerConfig, stream: StreamConfig): ApiError | undefined {
   const { deliver_subject: subject = "", deliver_group: group = "", idle_heartbeat: heartbeat = Infinity } = config;
   if (hasWildcard(subject)) return ApiErrors.consumerDeliverToWildcards;
   if (!isSubject(subject)) return ApiErrors.consumerInvalidDeliverSubject;
@@ -251,7 +251,7 @@ function pushProblem(config: ConsumerConfig, stream: StreamConfig): ApiError | u
 }
 
 /** The consumer of a mirror or source cannot know the stream's limits, so they do not apply to it. */
-function limitsProblem(config: ConsumerConfig, { consumer_limits: limits = {} }: StreamConfig): ApiError | undefined {
+function refusalOfLimits(config: ConsumerConfig, { consumer_limits: limits = {} }: StreamConfig): ApiError | undefined {
   const { max_ack_pending: maxPending = Infinity, inactive_threshold: maxThreshold = Infinity } = limits;
   if (config.direct === true) return undefined;
   if ((config.max_ack_pending ?? 0) > maxPending) return consumerPendingAboveLimit(maxPending);
@@ -259,7 +259,7 @@ function limitsProblem(config: ConsumerConfig, { consumer_limits: limits = {} }:
 }
 
 /** A filter need not match a subject of the stream: the stream may get that subject later. */
-function* filtersProblem(
+function* refusalOfFilters(
   { filter_subject: one, filter_subjects: several = [] }: ConsumerConfig,
 ): Steps<ApiError | undefined> {
   if (one !== undefined && several.length > 0) return ApiErrors.consumerFiltersBoth;
@@ -283,7 +283,7 @@ function* filtersProblem(
 }
 
 /** Each deliver policy needs its own start position and allows no other. */
-function startProblem(config: ConsumerConfig): ApiError | undefined {
+function refusalOfStart(config: ConsumerConfig): ApiError | undefined {
   const { deliver_policy: policy, opt_start_seq: sequence, opt_start_time: time, filter_subject: filter } = config;
   const isBySequence = policy === "by_start_sequence";
   const isByTime = policy === "by_start_time";
@@ -297,7 +297,7 @@ function startProblem(config: ConsumerConfig): ApiError | undefined {
   return policy === "last_per_subject" && !hasFilter ? refuse("filter subject is not set") : undefined;
 }
 
-function optionsProblem(config: ConsumerConfig): ApiError | undefined {
+function refusalOfConsumerOptions(config: ConsumerConfig): ApiError | undefined {
   const { sample_freq: frequency = "0", priority_timeout: pinTimeout = 0 } = config;
   if (!/^\d+%?$/.test(frequency)) return invalidSampling(`${JSON.stringify(frequency)} is not a percentage`);
   if (config.flow_control === true && config.idle_heartbeat === undefined) {
@@ -307,7 +307,7 @@ function optionsProblem(config: ConsumerConfig): ApiError | undefined {
   return pinTimeout > 0 && !hasPriorities ? ApiErrors.consumerPinTimeoutWithoutPolicy : undefined;
 }
 
-export function workQueueProblem(config: ConsumerConfig, stream: StreamConfig): ApiError | undefined {
+export function refusalOfWorkQueue(config: ConsumerConfig, stream: StreamConfig): ApiError | undefined {
   if (stream.retention !== "workqueue" || config.direct === true) return undefined;
   if (config.ack_policy === "none" || config.ack_policy === "all") return ApiErrors.consumerWorkQueueNeedsAcks;
   return config.deliver_policy === "all" ? undefined : ApiErrors.consumerWorkQueueNeedsAll;

@@ -33,7 +33,7 @@ export function readPriorities(fields: JsonFields): Priorities {
   };
 }
 
-export function prioritiesProblem(
+export function refusalOfPriorities(
   { priority_groups: groups = [], priority_policy: policy, deliver_subject: push }: Priorities & {
     readonly deliver_subject?: string;
   },

@@ -19,19 +19,19 @@ export interface HeaderContext {
 }
 
 /** Returns the reason to refuse a message with this header block, if there is one. */
-export function headersProblem(headers: string, context: HeaderContext): ApiError | undefined {
+export function refusalOfHeaders(headers: string, context: HeaderContext): ApiError | undefined {
   const values = new Map<string, string>();
   for (const [, name, value] of headers.matchAll(/\r\n(Nats-(?:Incr|Rollup|Expected-[\w-]+)):([^\r]*)/g)) {
     if (value!.trim() !== "") values.set(name!, value!.trim());
   }
-  const refusal = incrementProblem(values, context);
+  const refusal = refusalOfIncrement(values, context);
   if (refusal !== undefined) return refusal;
   // A message for another stream is refused even if its id is a duplicate.
   if ((values.get("Nats-Expected-Stream") ?? context.stream) !== context.stream) return ApiErrors.streamNotMatch;
-  return conditionProblem(values, context);
+  return refusalOfCondition(values, context);
 }
 
-function incrementProblem(values: ReadonlyMap<string, string>, context: HeaderContext): ApiError | undefined {
+function refusalOfIncrement(values: ReadonlyMap<string, string>, context: HeaderContext): ApiError | undefined {
   const increment = values.get("Nats-Incr");
   // Staging would take a payload for a value that was stored before. Without one it refuses the message itself.
   if (increment === undefined) {
@@ -67,7 +67,7 @@ export function keywordRanges(headers: string): [start: number, end: number][] {
 }
 
 /** A sequence that is not a number matches no stream. */
-function conditionProblem(values: ReadonlyMap<string, string>, context: HeaderContext): ApiError | undefined {
+function refusalOfCondition(values: ReadonlyMap<string, string>, context: HeaderContext): ApiError | undefined {
   const isMalformed = (name: string) => !/^\d+$/.test(values.get(name) ?? "0");
   const pattern = values.get("Nats-Expected-Last-Subject-Sequence-Subject");
   if (pattern !== undefined) {

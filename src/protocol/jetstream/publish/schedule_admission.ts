@@ -33,7 +33,7 @@ export function readScheduleOption(fields: JsonFields) {
 }
 
 /** Returns why a stream with this configuration cannot have schedules. */
-export function scheduleOptionProblem(config: StreamConfig): ApiError | undefined {
+export function refusalOfScheduleOption(config: StreamConfig): ApiError | undefined {
   if (config.allow_msg_schedules !== true) return undefined;
   if (config.discard === "new" && !config.sealed) return invalidStream("message scheduling cannot use discard new");
   if (config.mirror !== undefined) return ScheduleErrors.mirror;
@@ -44,7 +44,7 @@ export function scheduleOptionProblem(config: StreamConfig): ApiError | undefine
  * Checks the header block of a message. `subjectOf` returns the subject under which it would be stored. Returns the reason
  * to refuse the message, if there is one.
  */
-export function scheduleProblem(
+export function refusalOfSchedule(
   config: StreamConfig,
   block: Uint8Array,
   subjectOf: () => Uint8Array,
@@ -55,12 +55,12 @@ export function scheduleProblem(
   const { rollup, ttl } = readPublishConditions(block, 0, block.length) ?? {};
   // Staging checks this too, but nats-server reports it before the problems of a schedule.
   if (ttl !== undefined && config.allow_msg_ttl !== true) return ApiErrors.ttlDisabled;
-  return definitionProblem(config, subject, headers) ??
+  return refusalOfDefinition(config, subject, headers) ??
     (headers.pattern && (rollup ?? "sub").toLowerCase() !== "sub" ? ScheduleErrors.rollup : undefined) ??
-    cancellationProblem(config, subject, headers);
+    refusalOfCancellation(config, subject, headers);
 }
 
-function definitionProblem(
+function refusalOfDefinition(
   config: StreamConfig,
   subject: string,
   { pattern: text = "", timeZone, target = "", source = "", ttl = "", rollup = "" }: ScheduleHeaders,
@@ -83,7 +83,7 @@ function definitionProblem(
 }
 
 /** Only the server may advance a schedule. A client may cancel one, with a message on another subject. */
-function cancellationProblem(config: StreamConfig, subject: string, headers: ScheduleHeaders): ApiError | undefined {
+function refusalOfCancellation(config: StreamConfig, subject: string, headers: ScheduleHeaders): ApiError | undefined {
   const { next = "" } = headers;
   const scheduler = decoder.decode(headers.scheduler);
   if (next === "" && scheduler === "") return undefined;

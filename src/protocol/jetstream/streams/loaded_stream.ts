@@ -2,7 +2,7 @@
 import type { Nanos, Sequence } from "../../units.ts";
 import { type ApiError, ApiErrors, invalidJson } from "../api_error.ts";
 import type { ConsumerConfig } from "../consumers/consumer_config.ts";
-import { consumerNamesProblem, readConsumerConfig } from "../consumers/consumer_request.ts";
+import { readConsumerConfig, refusalOfConsumerNames } from "../consumers/consumer_request.ts";
 import { JsonFields, WrongField } from "../json_fields.ts";
 import type { StreamConfig } from "./stream_config.ts";
 import { readStreamConfig } from "./stream_request.ts";
@@ -117,8 +117,8 @@ function readConsumer(
 ): ConsumerConfig | ApiError {
   let reset: Sequence | undefined;
   try {
-    const problem = consumerNamesProblem(name || ".", "", new JsonFields(given), false);
-    if (problem !== undefined) return problem;
+    const refusal = refusalOfConsumerNames(name || ".", "", new JsonFields(given), false);
+    if (refusal !== undefined) return refusal;
     reset = new JsonFields(given).sequence("reset_seq");
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);

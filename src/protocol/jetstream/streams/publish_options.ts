@@ -27,11 +27,11 @@ export function readPublishOptions(fields: JsonFields): PublishOptions {
 }
 
 /** Returns why the options contradict the rest of the configuration. */
-export function publishOptionsProblem(config: StreamConfig): ApiError | undefined {
-  return counterProblem(config) ?? persistModeProblem(config) ?? mirrorProblem(config);
+export function refusalOfPublishOptions(config: StreamConfig): ApiError | undefined {
+  return refusalOfCounter(config) ?? refusalOfPersistMode(config) ?? refusalOfMirror(config);
 }
 
-function counterProblem(config: StreamConfig): ApiError | undefined {
+function refusalOfCounter(config: StreamConfig): ApiError | undefined {
   if (config.allow_msg_counter !== true) return undefined;
   if (config.discard === "new" && !config.sealed) return invalidStream("counter stream cannot use discard new");
   if (config.allow_msg_ttl === true) return invalidStream("counter stream cannot use message TTLs");
@@ -39,7 +39,7 @@ function counterProblem(config: StreamConfig): ApiError | undefined {
   return config.retention === "limits" ? undefined : invalidStream("counter stream can only use limits retention");
 }
 
-function persistModeProblem(config: StreamConfig): ApiError | undefined {
+function refusalOfPersistMode(config: StreamConfig): ApiError | undefined {
   if (config.persist_mode === undefined) return undefined;
   const refuse = (reason: string) => invalidStream(`async persist mode is ${reason}`);
   if (config.storage !== "file") return refuse("only supported on file storage");
@@ -47,7 +47,7 @@ function persistModeProblem(config: StreamConfig): ApiError | undefined {
   return config.allow_atomic === true ? refuse("not supported with atomic batch publish") : undefined;
 }
 
-function mirrorProblem(config: StreamConfig): ApiError | undefined {
+function refusalOfMirror(config: StreamConfig): ApiError | undefined {
   if (config.mirror === undefined) return undefined;
   if (config.allow_msg_counter === true) return PublishErrors.mirrorWithCounters;
   if (config.allow_atomic === true) return PublishErrors.mirrorWithAtomic;

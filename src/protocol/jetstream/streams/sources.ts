@@ -5,7 +5,7 @@ import { covers, overlap } from "../../subjects/subjects.ts";
 import { type ApiError, ApiErrors, invalidStream } from "../api_error.ts";
 import { JsonFields, WrongField } from "../json_fields.ts";
 import { isLiteralSubject, isName, isSubject } from "../names.ts";
-import { readRule, ruleProblem, type SubjectRule } from "./stream_additions.ts";
+import { readRule, refusalOfRule, type SubjectRule } from "./stream_additions.ts";
 import { fnv1a } from "../../bytes/text.ts";
 
 const SOURCES_MAX = 10_000;
@@ -43,21 +43,21 @@ export function* readOrigins(fields: JsonFields, isLenient: boolean = false): St
   const refusal = read.find((each) => "err_code" in each);
   if (refusal !== undefined) return refusal as ApiError;
   const origins = read as StreamSource[];
-  if (mirror === undefined) return origins.length === 0 ? {} : sourcesProblem(origins) ?? { sources: origins };
+  if (mirror === undefined) return origins.length === 0 ? {} : refusalOfSources(origins) ?? { sources: origins };
   if (sources.length > 0) return ApiErrors.mirrorWithSources;
   if ((fields.whole("first_seq") ?? 0) > 0) {
     return badRequest(10143, "stream mirrors can not have first sequence configured");
   }
-  return mirrorProblem(origins[0]!) ?? { mirror: origins[0]! };
+  return refusalOfMirror(origins[0]!) ?? { mirror: origins[0]! };
 }
 
-function mirrorProblem(mirror: StreamSource): ApiError | undefined {
+function refusalOfMirror(mirror: StreamSource): ApiError | undefined {
   const invalid = invalidFilter(mirror);
   if (invalid !== undefined) return badRequest(10151, `mirror transform source: invalid subject ${invalid}`);
   return hasPair(mirror, overlap) ? badRequest(10152, "mirror subject filters can not overlap") : undefined;
 }
 
-function sourcesProblem(sources: readonly StreamSource[]): ApiError | undefined {
+function refusalOfSources(sources: readonly StreamSource[]): ApiError | undefined {
   if (new Set(sources.map(sourceKey)).size < sources.length) {
     return badRequest(10140, "duplicate source configuration detected");
   }
@@ -93,7 +93,7 @@ function hasPair(
 }
 
 /** The server writes both prefixes into protocol lines, so they must be literal subjects. */
-export function externalProblem(
+export function refusalOfExternalApi(
   { api = "", deliver = "" }: Partial<NonNullable<StreamSource["external"]>>,
 ): ApiError | undefined {
   if (api === "" && deliver === "") return undefined;
@@ -144,9 +144,9 @@ function readOrigin(value: unknown, kind: "mirror" | "source", isLenient: boolea
     const reason = `${kind} with multiple subject transforms cannot also have a single subject filter`;
     return badRequest(kind === "mirror" ? 10150 : 10144, reason);
   }
-  const problem = transforms.map((rule) => ruleProblem(kind, rule)).find(Boolean) ??
-    externalProblem({ api, deliver });
-  if (problem !== undefined) return problem;
+  const refusal = transforms.map((rule) => refusalOfRule(kind, rule)).find(Boolean) ??
+    refusalOfExternalApi({ api, deliver });
+  if (refusal !== undefined) return refusal;
   return {
     name,
     ...(sequence > 0 ? { opt_start_seq: sequence } : {}),

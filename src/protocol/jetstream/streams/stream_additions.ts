@@ -114,7 +114,7 @@ function transformOf({ src, dest }: SubjectRule): SubjectTransform {
 }
 
 /** Validates a subject transform. A rule without a destination is valid: it leaves subjects unchanged. */
-export function ruleProblem(owner: TransformOwner | string, rule: SubjectRule | undefined): ApiError | undefined {
+export function refusalOfRule(owner: TransformOwner | string, rule: SubjectRule | undefined): ApiError | undefined {
   if (rule === undefined) return undefined;
   const { src, dest } = rule;
   const refuse = (part: "source" | "destination", reason: string): ApiError =>

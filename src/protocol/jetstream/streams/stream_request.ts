@@ -6,10 +6,10 @@ import { covers, overlap } from "../../subjects/subjects.ts";
 import { type ApiError, ApiErrors, invalidJson, invalidStream, pedantic } from "../api_error.ts";
 import { JsonFields, WrongField } from "../json_fields.ts";
 import { DESCRIPTION_MAX, isName, isSubject, METADATA_MAX, NAME_MAX, SECOND, SUBJECTS_MAX } from "../names.ts";
-import { publishOptionsProblem, readPublishOptions } from "./publish_options.ts";
-import { readScheduleOption, scheduleOptionProblem } from "../publish/schedule_admission.ts";
+import { readPublishOptions, refusalOfPublishOptions } from "./publish_options.ts";
+import { readScheduleOption, refusalOfScheduleOption } from "../publish/schedule_admission.ts";
 import { type Origins, readOrigins } from "./sources.ts";
-import { isMetadataTooLarge, readAdditions, ruleProblem } from "./stream_additions.ts";
+import { isMetadataTooLarge, readAdditions, refusalOfRule } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig, takesIn } from "./stream_config.ts";
 
 export interface StreamSurroundings {
@@ -51,12 +51,13 @@ export function* readStreamConfigInSteps(
     const config = read(fields, origins);
     // Go clients decode this field as a 32-bit integer.
     if (config.max_msg_size >= 2 ** 31) throw new WrongField("max_msg_size");
-    return identityProblem(config) ?? replicasProblem(config, surroundings) ??
-      (isPedantic ? pedanticProblem(new JsonFields(request), config) : undefined) ??
-      retentionProblem(config) ?? publishOptionsProblem(config) ?? scheduleOptionProblem(config) ??
-      mirrorProblem(config) ?? (surroundings.isLenient ? undefined : unsupportedOption(fields)) ??
-      (yield* subjectsProblem(config, surroundings)) ??
-      transformProblem(config) ?? republishProblem(config) ?? placementProblem(request, config, surroundings) ?? config;
+    return refusalOfIdentity(config) ?? refusalOfReplicas(config, surroundings) ??
+      (isPedantic ? refusalIfPedantic(new JsonFields(request), config) : undefined) ??
+      refusalOfRetention(config) ?? refusalOfPublishOptions(config) ?? refusalOfScheduleOption(config) ??
+      refusalOfMirror(config) ?? (surroundings.isLenient ? undefined : unsupportedOption(fields)) ??
+      (yield* refusalOfSubjects(config, surroundings)) ??
+      refusalOfTransform(config) ?? refusalOfRepublish(config) ?? refusalOfPlacement(request, config, surroundings) ??
+      config;
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);
     throw error;
@@ -120,7 +121,7 @@ function read(fields: JsonFields, origins: Origins): StreamConfig {
   };
 }
 
-function identityProblem({ name, description = "", metadata }: StreamConfig): ApiError | undefined {
+function refusalOfIdentity({ name, description = "", metadata }: StreamConfig): ApiError | undefined {
   if (/[/\\]/.test(name)) return ApiErrors.streamNameHasSeparators;
   if (!isName(name)) return invalidStream("stream name is required and can not contain '.', '*', '>', '\\', '/'");
   if (name.length > NAME_MAX) return invalidStream(`stream name is too long, maximum allowed is ${NAME_MAX}`);
@@ -133,7 +134,7 @@ function identityProblem({ name, description = "", metadata }: StreamConfig): Ap
   return undefined;
 }
 
-function replicasProblem(
+function refusalOfReplicas(
   { num_replicas: wanted }: StreamConfig,
   { replicas, isClustered = replicas > 1, present }: StreamSurroundings,
 ): ApiError | undefined {
@@ -150,7 +151,7 @@ function tooFewPeers(wanted: number, voters: number): ApiError {
 }
 
 /** In pedantic mode the server refuses a configuration that it would otherwise adjust. */
-function pedanticProblem(given: JsonFields, config: StreamConfig): ApiError | undefined {
+function refusalIfPedantic(given: JsonFields, config: StreamConfig): ApiError | undefined {
   const negative = LIMITS.find((name) => (given.whole(name) ?? 0) < -1);
   if (negative !== undefined) return pedantic(`${negative} must be set to -1`);
   const hasOrigin = config.mirror !== undefined || config.sources !== undefined;
@@ -171,7 +172,7 @@ function pedanticProblem(given: JsonFields, config: StreamConfig): ApiError | un
   return config.republish?.src === "" ? pedantic("republish source can not be empty") : undefined;
 }
 
-function retentionProblem(config: StreamConfig): ApiError | undefined {
+function refusalOfRetention(config: StreamConfig): ApiError | undefined {
   const { max_age: age, duplicate_window: window, subject_delete_marker_ttl: markerTtl = SECOND } = config;
   if (age < 0) return invalidStream("max age can not be negative");
   if (age !== 0 && age < SHORTEST_DURATION) return invalidStream("max age needs to be >= 100ms");
@@ -192,7 +193,7 @@ function retentionProblem(config: StreamConfig): ApiError | undefined {
   return undefined;
 }
 
-function mirrorProblem(config: StreamConfig): ApiError | undefined {
+function refusalOfMirror(config: StreamConfig): ApiError | undefined {
   if (config.mirror === undefined) return undefined;
   if (config.subjects.length > 0) return ApiErrors.mirrorWithSubjects;
   if (config.subject_delete_marker_ttl !== undefined) {
@@ -209,7 +210,7 @@ function unsupportedOption(fields: JsonFields): ApiError | undefined {
     : invalidStream(`this server does not support the stream option "${unknown}"`);
 }
 
-function* subjectsProblem(config: StreamConfig, { present }: StreamSurroundings): Steps<ApiError | undefined> {
+function* refusalOfSubjects(config: StreamConfig, { present }: StreamSurroundings): Steps<ApiError | undefined> {
   const { subjects } = config;
   if (subjects.length > SUBJECTS_MAX) {
     return invalidStream(`stream has ${subjects.length} subjects, maximum allowed is ${SUBJECTS_MAX}`);
@@ -217,11 +218,11 @@ function* subjectsProblem(config: StreamConfig, { present }: StreamSurroundings)
   if (!subjects.every(isSubject)) return invalidStream("invalid subject");
   const kept = new Set(config.no_ack === present?.no_ack ? present?.subjects : []);
   const pair = yield* firstOverlap(subjects);
-  const problem = yield* findInSteps(
+  const refusal = yield* findInSteps(
     pair === undefined ? subjects : subjects.slice(0, pair[0] + 1),
-    (subject) => kept.has(subject) ? undefined : namespaceProblem(subject, config),
+    (subject) => kept.has(subject) ? undefined : refusalOfNamespace(subject, config),
   );
-  if (problem !== undefined || pair === undefined) return problem;
+  if (refusal !== undefined || pair === undefined) return refusal;
   const [first, second] = pair.map((i) => subjects[i]);
   return invalidStream(
     first === second ? "duplicate subjects detected" : `subject "${first}" overlaps with "${second}"`,
@@ -251,7 +252,7 @@ function* firstOverlap(subjects: readonly string[]): Steps<readonly [number, num
 }
 
 /** A stream that acks the requests of an API would compete with the real replies. */
-function namespaceProblem(subject: string, { no_ack: noAck, num_replicas }: StreamConfig): ApiError | undefined {
+function refusalOfNamespace(subject: string, { no_ack: noAck, num_replicas }: StreamConfig): ApiError | undefined {
   if (!/^[$*>_]/.test(subject)) return undefined;
   if (isPrivatePattern(subject)) return invalidStream(`subject "${subject}" is reserved for admin commands or Raft`);
   if (subject === ">" && noAck !== true) return invalidStream("capturing all subjects requires no-ack to be true");
@@ -262,12 +263,12 @@ function namespaceProblem(subject: string, { no_ack: noAck, num_replicas }: Stre
   return overlap("$SYS.>", subject) ? refuse("system") : undefined;
 }
 
-function transformProblem({ subject_transform: rule }: StreamConfig): ApiError | undefined {
+function refusalOfTransform({ subject_transform: rule }: StreamConfig): ApiError | undefined {
   if (rule?.dest === "") return invalidStream('stream configuration for subject transform needs a "dest"');
-  return ruleProblem("stream", rule);
+  return refusalOfRule("stream", rule);
 }
 
-function republishProblem(config: StreamConfig): ApiError | undefined {
+function refusalOfRepublish(config: StreamConfig): ApiError | undefined {
   const rule = config.republish;
   if (rule === undefined) return undefined;
   if (rule.dest === "") return invalidStream('stream configuration for republish needs a "dest"');
@@ -281,10 +282,10 @@ function republishProblem(config: StreamConfig): ApiError | undefined {
   if (takesIn(config, isImplicit ? transform!.dest : rule.dest)) {
     return invalidStream("stream configuration for republish destination forms a cycle");
   }
-  return ruleProblem("republish", rule);
+  return refusalOfRule("republish", rule);
 }
 
-function placementProblem(
+function refusalOfPlacement(
   request: unknown,
   { placement }: StreamConfig,
   { clusterName = "" }: StreamSurroundings,

@@ -12,7 +12,7 @@ import type { Log } from "../../../ports/log.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { latin1 } from "../../../protocol/bytes/bytes.ts";
-import { JSON_LENGTH_MAX, jsonLimitProblem } from "../../../protocol/json/client_json.ts";
+import { JSON_LENGTH_MAX, refusalOfJsonSize } from "../../../protocol/json/client_json.ts";
 import {
   type ApiError,
   ApiErrors,
@@ -384,12 +384,12 @@ export class Api {
 }
 
 function payloadRejection(size: number, text: string): Rejection | undefined {
-  const problem = size > JSON_LENGTH_MAX
+  const refusal = size > JSON_LENGTH_MAX
     ? `it has ${size} bytes, and the maximum is ${JSON_LENGTH_MAX}`
-    : jsonLimitProblem(text);
-  return problem === undefined
+    : refusalOfJsonSize(text);
+  return refusal === undefined
     ? undefined
-    : { error: invalidJson(new SyntaxError(problem)), status: "400 Bad Request" };
+    : { error: invalidJson(new SyntaxError(refusal)), status: "400 Bad Request" };
 }
 
 /** A nats-server asks for its own API level when it creates the consumer of a mirror or source, which this server can feed. */

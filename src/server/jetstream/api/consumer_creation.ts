@@ -1,11 +1,10 @@
 /** The requests that create or update a consumer. */
-import { readConsumerRequest, workQueueProblem } from "../../../protocol/jetstream/consumers/consumer_request.ts";
+import { readConsumerRequest, refusalOfWorkQueue } from "../../../protocol/jetstream/consumers/consumer_request.ts";
 import {
   type ApiError,
   ApiErrors,
   changedByLimits,
   type ConsumerConfig,
-  consumerNamesProblem,
   extendedSettingOf,
   invalidConsumer,
   isCopying,
@@ -14,6 +13,7 @@ import {
   ORDER_NEEDS_INDEX,
   parseApiTime,
   pauseLeft,
+  refusalOfConsumerNames,
   refusalToChangeConsumer,
 } from "../../../protocol/jetstream/mod.ts";
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
@@ -68,8 +68,8 @@ export function createConsumer(
   if (fields.text("stream_name") !== stream) return ApiErrors.streamMismatch;
   const unknown = request.isLenient ? undefined : fields.unknown;
   if (unknown !== undefined) return invalidConsumer(`this server does not support "${unknown}"`);
-  const problem = consumerNamesProblem(name, filter.join("."), new JsonFields(given), durably);
-  return problem ?? onStream(deps, request, (channel) => {
+  const refusal = refusalOfConsumerNames(name, filter.join("."), new JsonFields(given), durably);
+  return refusal ?? onStream(deps, request, (channel) => {
     const changed = isPedantic ? changedByLimits(given, channel.stream.config) : undefined;
     if (changed !== undefined) return changed;
     // As on nats-server, the subject's name replaces that of a durable's configuration.
@@ -113,14 +113,14 @@ function createOn(deps: ConsumerDependencies, channel: StreamChannel, asked: Ask
   const config = sourcingConfig(asked.config, given, stream, given === "" ? unusedName : uniqueId);
   const { name } = config;
   // The request is checked, not the stored form: a `direct` consumer may start anywhere in a work queue.
-  const problem = isDurableSourcing(config) ? workQueueProblem(asked.config, stream) : undefined;
+  const refusal = isDurableSourcing(config) ? refusalOfWorkQueue(asked.config, stream) : undefined;
   const create = () =>
     isDurableSourcing(config)
       ? createOrReset(deps, channel, config)
       : createOrUpdate(deps, channel, { ...asked, name, config });
   const resumedAt = asked.config.direct === true ? asked.config.opt_start_seq : undefined;
   const run = resumedAt === undefined ? create : () => withHistory(deps, channel, resumedAt, create);
-  return problem ?? deps.mutations.run(keyOf(stream.name, name), run);
+  return refusal ?? deps.mutations.run(keyOf(stream.name, name), run);
 }
 
 /** Tells a mirror or source what it needs to recognize a recreated stream, because it may not read the stream's info. */
@@ -299,10 +299,10 @@ function refusalOfQueue(
   { stream: { config: stream }, consumers }: StreamChannel,
   config: ConsumerConfig,
 ): ApiError | undefined {
-  const problem = workQueueProblem(config, stream);
-  if (problem === undefined || stream.max_consumers <= 0) return problem;
+  const refusal = refusalOfWorkQueue(config, stream);
+  if (refusal === undefined || stream.max_consumers <= 0) return refusal;
   const count = [...consumers.values()].filter(({ config }) => !isCopying(config)).length;
-  return count >= stream.max_consumers ? ApiErrors.maximumConsumers : problem;
+  return count >= stream.max_consumers ? ApiErrors.maximumConsumers : refusal;
 }
 
 interface QueueDependencies {

@@ -85,14 +85,15 @@ export async function admitStream(
     await sleep(clock, VOTERS_POLL_INTERVAL);
   }
   const unwanted = action === "update"
-    ? await retentionProblem(config, machine.state.streams.get(name), pauses)
+    ? await refusalOfRetention(config, machine.state.streams.get(name), pauses)
     : undefined;
   const hasOldNodes = !allSupport(journal, Feature.unrestrictedConfigs);
   const setting = hasOldNodes ? settingOfNewerRelease(config, configOf(name)) : undefined;
   const option = extendedPublishOption(config);
   const random = randomTransformOf(config);
-  const problem = (action === "create" ? creationProblem(config) : undefined) ?? messageSizeProblem(config, configOf) ??
-    unwanted ?? (action === "update" ? consumerLimitsProblem(config, machine.state.streams.get(name)) : undefined) ??
+  const problem = (action === "create" ? refusalOfCreation(config) : undefined) ??
+    refusalOfMessageSize(config, configOf) ??
+    unwanted ?? (action === "update" ? refusalOfConsumerLimits(config, machine.state.streams.get(name)) : undefined) ??
     (setting === undefined ? undefined : refusalByVersion(journal, Feature.unrestrictedConfigs, setting)) ??
     (random === undefined ? undefined : refusalByVersion(journal, Feature.randomTransforms, random)) ??
     (option === undefined ? undefined : refusalByVersion(journal, Feature.publishOptions, option));
@@ -102,7 +103,7 @@ export async function admitStream(
   return origin === undefined ? config : { ...config, mirror_direct: origin.allow_direct };
 }
 
-function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConfig): ApiError | undefined {
+function refusalOfCreation({ sealed, mirror, mirror_direct: isDirect }: StreamConfig): ApiError | undefined {
   if (sealed) return invalidStream("stream configuration for create can not be sealed");
   return isDirect && mirror === undefined
     ? invalidStream("stream has no mirror but does have mirror direct")
@@ -110,7 +111,7 @@ function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConf
 }
 
 /** A changed limit must hold for the present consumers. */
-function consumerLimitsProblem(wanted: StreamConfig, channel: StreamChannel | undefined): ApiError | undefined {
+function refusalOfConsumerLimits(wanted: StreamConfig, channel: StreamChannel | undefined): ApiError | undefined {
   const exceeds = (config: ConsumerConfig) =>
     (["max_ack_pending", "inactive_threshold"] as const).some((key) => {
       const limit = wanted.consumer_limits?.[key] ?? Infinity;
@@ -123,7 +124,7 @@ function consumerLimitsProblem(wanted: StreamConfig, channel: StreamChannel | un
 }
 
 /** Interest retention would delete the messages that no consumer's filter matches, although nobody has read them. */
-async function retentionProblem(
+async function refusalOfRetention(
   { retention }: StreamConfig,
   channel: StreamChannel | undefined,
   pauses: Pauses,
@@ -154,7 +155,7 @@ function subjectsOf({ index, contents }: Stream): Iterable<Pick<Subject, "name" 
 }
 
 /** A stream must accept the largest message that an origin on this server accepts. */
-function messageSizeProblem(
+function refusalOfMessageSize(
   { max_msg_size: most, mirror, sources = [] }: StreamConfig,
   configOf: (name: string) => StreamConfig | undefined,
 ): ApiError | undefined {

@@ -210,7 +210,7 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
   const overlapping = isLater(checked) ? await checked : checked;
   if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
   const channel = state.channels.get(place);
-  const obstacle = channel === undefined ? recorder.obstacleTo(place) : undefined;
+  const obstacle = channel === undefined ? recorder.refusalOfChannel(place) : undefined;
   if (obstacle !== undefined) return invalidStream(obstacle);
   const refusal = await set(deps, config, place, channel === undefined);
   if (refusal !== undefined) {

@@ -5,7 +5,13 @@
 import { AtTurnEnd, type Cancel, sleep } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
 import type { Awaitable, Millis, Sequence } from "../../../protocol/units.ts";
-import { type Channel, type Consumer, type Machine, rebuildProblem, removesAcked } from "../../../streaming/mod.ts";
+import {
+  type Channel,
+  type Consumer,
+  type Machine,
+  refusalDuringRebuild,
+  removesAcked,
+} from "../../../streaming/mod.ts";
 import type { Outbound } from "../../replica/mod.ts";
 import { commit, commitBarrier, type CommitDependencies } from "../../publish/mod.ts";
 
@@ -106,7 +112,7 @@ export class AckProposer {
     const { machine, outbound } = this.#deps;
     const { leaderEpoch } = outbound;
     if (machine.state.channels.get(channel.name) !== channel) return void this.#delayed.delete(channel);
-    if (rebuildProblem(channel) !== undefined) return this.#delay(channel, batch);
+    if (refusalDuringRebuild(channel) !== undefined) return this.#delay(channel, batch);
     const finished = new Map(
       [...batch.finished].map((
         [id, each],

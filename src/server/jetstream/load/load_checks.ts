@@ -20,7 +20,7 @@ const SUBJECT_BYTES_MAX = 0xffff;
 const MESSAGE_BYTES_MAX = 32 * 1024 * 1024;
 
 /** Returns why the message cannot be loaded after the sequence `last`. */
-export function problemOf(
+export function refusalOfMessage(
   { sequence, subject, headers, payload, reply }: LoadedMessage,
   last: Sequence,
 ): string | undefined {

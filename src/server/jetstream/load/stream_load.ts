@@ -32,7 +32,7 @@ import { setUntimedPosition, type StreamChannel } from "../../../streaming/mod.t
 import { withPresumedAcks } from "../../../streaming/inspection.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
 import { errorOf } from "../errors.ts";
-import { admittedConsumers, problemOf, storedConsumers } from "./load_checks.ts";
+import { admittedConsumers, refusalOfMessage, storedConsumers } from "./load_checks.ts";
 import { consumerRecordOf, withoutExactFields } from "./loaded_consumers.ts";
 import { removals, unexpired } from "./loaded_removals.ts";
 import { inheritedOrigins, SourcePositions } from "../mirror/source_positions.ts";
@@ -145,8 +145,8 @@ export class StreamLoad {
   /** Copies the message. Returns a promise if the caller has to wait before it adds the next one. */
   add(message: LoadedMessage): Promise<void> | undefined {
     const { sequence, subject } = message;
-    const problem = problemOf(message, this.#last);
-    if (problem !== undefined) return Promise.reject(new LoadRefused(restoreFailed(problem)));
+    const refusal = refusalOfMessage(message, this.#last);
+    if (refusal !== undefined) return Promise.reject(new LoadRefused(restoreFailed(refusal)));
     const own = this.#subject;
     const fits = own === undefined ||
       (sequence === this.#last + 1 && sameBytes(own, 0, own.length, subject, 0, subject.length));

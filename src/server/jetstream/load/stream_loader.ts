@@ -69,8 +69,8 @@ export class StreamLoader {
     if (channel !== undefined && !this.#isUnused(channel)) {
       return restoreFailed(`${channelLabel(name)} has messages or subscriptions: remove it, or name other subjects`);
     }
-    const obstacle = channel === undefined ? recorder.obstacleTo(name) : undefined;
-    if (obstacle !== undefined) return invalidStream(obstacle);
+    const refusal = channel === undefined ? recorder.refusalOfChannel(name) : undefined;
+    if (refusal !== undefined) return invalidStream(refusal);
     return isTrusted ? undefined : refusalToReserve(this.#deps, config);
   }
 

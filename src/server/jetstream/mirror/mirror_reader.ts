@@ -10,7 +10,7 @@
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
-import { externalProblem } from "../../../protocol/jetstream/streams/sources.ts";
+import { refusalOfExternalApi } from "../../../protocol/jetstream/streams/sources.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { type Micros, microsFromNanos } from "../../../streaming/mod.ts";
@@ -156,7 +156,7 @@ export class MirrorReader {
   async #connect(): Promise<void> {
     this.stop();
     // The first release stored prefixes without validating them.
-    this.error = externalProblem(this.#origin.external ?? {}) ?? this.error;
+    this.error = refusalOfExternalApi(this.#origin.external ?? {}) ?? this.error;
     if (!this.#isAddressable) return;
     const epoch = this.#epoch;
     const { bus, clock, nuid } = this.#deps;
@@ -309,7 +309,7 @@ export class MirrorReader {
   }
 
   get #isAddressable(): boolean {
-    return externalProblem(this.#origin.external ?? {}) === undefined;
+    return refusalOfExternalApi(this.#origin.external ?? {}) === undefined;
   }
 
   #watch(session: Session): void {

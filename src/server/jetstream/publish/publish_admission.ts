@@ -2,11 +2,11 @@
 import type { Inbound } from "../../../ports/message_bus.ts";
 import {
   type ApiError,
-  headersProblem,
   isInRepublishCycle,
   keywordRanges,
   PublishErrors,
-  scheduleProblem,
+  refusalOfHeaders,
+  refusalOfSchedule,
   sourceHeaderRanges,
   timesRepublishedBy,
 } from "../../../protocol/jetstream/mod.ts";
@@ -48,9 +48,9 @@ export function admitPublish(
       buffer.subarray(subjectStart, subjectEnd),
       appliesTo(machine, channel.stream, Feature.byteTransforms),
     );
-  const problem = headersProblem(decoder.decode(block), context) ??
-    scheduleProblem(config, block, storedSubject);
-  if (problem !== undefined) return problem;
+  const refusal = refusalOfHeaders(decoder.decode(block), context) ??
+    refusalOfSchedule(config, block, storedSubject);
+  if (refusal !== undefined) return refusal;
   const text = byteDecoder.decode(block);
   const keywords = [...keywordRanges(text), ...sourceHeaderRanges(text)];
   if (keywords.length === 0) return message;

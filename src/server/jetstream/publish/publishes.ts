@@ -306,7 +306,7 @@ export class StreamPublishes implements PlainReplies {
       return;
     }
     if ("err_code" in batch) return this.#refuse(stream, endpoint, received, batch);
-    const refusal = this.#problemOf(channel, batch) ??
+    const refusal = this.#refusalOfBatch(channel, batch) ??
       refusalToGrow(this.#deps, stream, batch.bytes + batch.messages.length * RECORD_OVERHEAD_BYTES);
     if (refusal === undefined && this.#deps.publisher.handleAtomic(name, batch.messages)) return;
     if (batch.messages.length > 1) this.#abandoned(batch, undefined);
@@ -314,7 +314,7 @@ export class StreamPublishes implements PlainReplies {
   }
 
   /** An earlier message may fail a condition, but that is certain only while no other publish is in flight. */
-  #problemOf(channel: StreamChannel, { messages, problem }: OpenBatch): ApiError | undefined {
+  #refusalOfBatch(channel: StreamChannel, { messages, problem }: OpenBatch): ApiError | undefined {
     const { publisher, clock } = this.#deps;
     if (problem === undefined || publisher.unstoredByChannel().has(channel.name)) return problem?.error;
     const prefix = new PublishBatch(0);
