@@ -51,7 +51,7 @@ export function presenceOf(
     time: running?.time.announced ?? 0,
     lastIndex: wal.lastIndex,
     lastTerm: wal.lastTerm,
-    distrusted: raft?.mayLackEntries ?? member.distrusted,
+    distrusted: raft?.mayLackEntries ?? member.isLogDistrusted,
     waiting: member.removedAt > 0 || (known && !isMember),
     ...(running?.digests.marks ?? NO_MARKS),
     toStop: running?.divergence.memberToStop ?? "",

@@ -163,9 +163,9 @@ function readLatency(part: Entry, problems: NatsProblems): LatencyReports | unde
   }
   const subject = textOf(part.value.find("subject"));
   if (subject === "") problems.error(part, "Latency subject required, but missing");
-  const said = part.value.find("sampling")?.value ?? 100n;
-  const isByHeaders = typeof said === "string" && said.trim().toLowerCase() === "headers";
-  const sampling = isByHeaders ? 0 : Number(typeof said === "string" ? said.replace(/%$/, "") : said);
+  const given = part.value.find("sampling")?.value ?? 100n;
+  const isByHeaders = typeof given === "string" && given.trim().toLowerCase() === "headers";
+  const sampling = isByHeaders ? 0 : Number(typeof given === "string" ? given.replace(/%$/, "") : given);
   if (!isByHeaders && !(Number.isInteger(sampling) && sampling >= 1 && sampling <= 100)) {
     problems.error(part, "bad sampling percentage, should be 1-100");
     return undefined;

@@ -18,19 +18,19 @@ export function readOperators(entry: Entry, nats: NatsOptions, problems: NatsPro
     }
     try {
       const claims = claimsIn(node.value, io);
-      const said = new Fields(claims.nats);
-      const needed = said.text("assert_server_version");
+      const fields = new Fields(claims.nats);
+      const needed = fields.text("assert_server_version");
       if (isOlderVersion(JETSTREAM_NATS_VERSION, needed)) {
         throw new BadJwt(
           `"assert_server_version" requires ${needed}, and this server implements ${JETSTREAM_NATS_VERSION}`,
         );
       }
-      const isStrict = said.isSet("strict_signing_key_usage");
-      const keys = [...(isStrict ? [] : [claims.subject]), ...said.texts("signing_keys")];
+      const isStrict = fields.isSet("strict_signing_key_usage");
+      const keys = [...(isStrict ? [] : [claims.subject]), ...fields.texts("signing_keys")];
       operators.keys.push(...keys);
       if (isStrict) operators.strictKeys.push(...keys);
-      operators.systemAccounts.push(said.text("system_account"));
-      const url = said.text("account_server_url");
+      operators.systemAccounts.push(fields.text("system_account"));
+      const url = fields.text("account_server_url");
       if (/^https?:/.test(url)) {
         operators.resolver ??= { ...emptyResolver("url"), url: `${url.replace(/\/$/, "")}/accounts` };
       }

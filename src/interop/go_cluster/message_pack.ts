@@ -21,7 +21,7 @@ export class PackReader {
     const head = this.#byte();
     if (head >= 0x80 && head <= 0x8f) return head & 0x0f;
     if (head === 0xde) return this.#number(2);
-    if (head === 0xdf) return this.#deps(this.#number(4));
+    if (head === 0xdf) return this.#checkedCount(this.#number(4));
     throw this.#unexpected(head, "a map");
   }
 
@@ -31,7 +31,7 @@ export class PackReader {
     if (head === 0xc0) return 0;
     if (head >= 0x90 && head <= 0x9f) return head & 0x0f;
     if (head === 0xdc) return this.#number(2);
-    if (head === 0xdd) return this.#deps(this.#number(4));
+    if (head === 0xdd) return this.#checkedCount(this.#number(4));
     throw this.#unexpected(head, "an array");
   }
 
@@ -102,7 +102,7 @@ export class PackReader {
     return value;
   }
 
-  #deps(count: number): number {
+  #checkedCount(count: number): number {
     if (count > MAX_PARTS) throw new Malformed(`${count} parts`, this.at);
     return count;
   }

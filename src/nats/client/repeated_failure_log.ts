@@ -4,17 +4,17 @@
 const MAX_LINES = 100;
 
 export class RepeatedFailureLog {
-  readonly #said = new Set<string>();
+  readonly #logged = new Set<string>();
 
   /** Whether `line` should be logged. */
   isNews(line: string): boolean {
-    if (this.#said.has(line) || this.#said.size >= MAX_LINES) return false;
-    this.#said.add(line);
+    if (this.#logged.has(line) || this.#logged.size >= MAX_LINES) return false;
+    this.#logged.add(line);
     return true;
   }
 
   /** Ends the current failure, so that its lines can be logged again. */
   end(): void {
-    this.#said.clear();
+    this.#logged.clear();
   }
 }

@@ -131,8 +131,8 @@ export class LocalBuses extends ServerComponent implements BusHost {
     if (this.#isShared || this.jetStream.mayIncludeOthers) this.#share();
     for (const bus of this.all) bus.enterAccount();
     this.jetStream.changed();
-    const { name, said } = this.own.account;
-    const isWithheld = said?.options.jwt !== undefined && name !== this.options.systemAccount &&
+    const { name, configured } = this.own.account;
+    const isWithheld = configured?.options.jwt !== undefined && name !== this.options.systemAccount &&
       this.options.isJetStreamOff !== true && this.lacksJetStream(this.own.account);
     const warning = isWithheld
       ? `JetStream is off for account "${name}", because its JWT grants no storage: ` +

@@ -100,7 +100,7 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
   accountOfPeer(name: string): Account | undefined {
     const known = this.accounts.get(name);
     const { authority } = this.#deps;
-    if (known?.said !== undefined || !authority.mayExist(name)) return known;
+    if (known?.configured !== undefined || !authority.mayExist(name)) return known;
     authority.load(name);
     return this.accountOf(name);
   }

@@ -95,13 +95,13 @@ export function expireAll(sessions: Iterable<Client>, account: string): void {
 
 /** Whether the users and their rights are unchanged. */
 function sameAuthorization(before: EmbeddedNatsOptions, after: EmbeddedNatsOptions): boolean {
-  const said = ({ authorization, accounts, tls, webSocket, mqtt }: EmbeddedNatsOptions) => {
+  const loginSettings = ({ authorization, accounts, tls, webSocket, mqtt }: EmbeddedNatsOptions) => {
     const overWebSocket = [webSocket?.authorization ?? {}, webSocket?.tls?.verifyAndMap === true];
     const overMqtt = mqtt &&
       [mqtt.authorization, mqtt.webSocketAuthorization, mqtt.tlsPort, mqtt.accessFile, mqtt.tls?.verifyAndMap];
     return JSON.stringify([authorization ?? {}, accounts ?? [], tls?.verifyAndMap === true, overWebSocket, overMqtt]);
   };
-  return said(before) === said(after);
+  return loginSettings(before) === loginSettings(after);
 }
 
 /** Returns why a client's TLS session is no longer acceptable, if it is not. */

@@ -23,7 +23,7 @@ export interface Tracer {
 
 /** Whether a client's message with headers must go through the {@link Tracer}. */
 export function mayBeTraced(message: Message, account: Account): boolean {
-  return account.said?.options.trace !== undefined || hasTraceHeaders(message);
+  return account.configured?.options.trace !== undefined || hasTraceHeaders(message);
 }
 
 export class TraceLoader {

@@ -41,8 +41,8 @@ export function parseJwt(text: string): Jwt {
   }
   const { alg } = objectIn(head);
   if (alg !== "ed25519-nkey" && alg !== "ed25519") throw new BadJwt("the JWT is not signed by an nkey");
-  const said = objectIn(body);
-  const nats = isObject(said["nats"]) ? said["nats"] : {};
+  const fields = objectIn(body);
+  const nats = isObject(fields["nats"]) ? fields["nats"] : {};
   const word = (value: unknown) => typeof value === "string" ? value : "";
   const seconds = (value: unknown): number => {
     if (typeof value !== "number" && value !== undefined && value !== null) {
@@ -53,15 +53,15 @@ export function parseJwt(text: string): Jwt {
   // A newer format may restrict in ways that are unknown here.
   if (Number(nats["version"]) > 2) throw new BadJwt("the JWT has a newer format than version 2");
   const claims: Claims = {
-    issuer: word(said["iss"]),
-    subject: word(said["sub"]),
-    audience: word(said["aud"]),
-    name: word(said["name"]),
-    issuedAt: seconds(said["iat"]),
-    expires: seconds(said["exp"]),
-    notBefore: seconds(said["nbf"]),
-    kind: word(nats["type"] ?? said["type"]),
-    version: word(said["type"]) === "" ? 2 : 1,
+    issuer: word(fields["iss"]),
+    subject: word(fields["sub"]),
+    audience: word(fields["aud"]),
+    name: word(fields["name"]),
+    issuedAt: seconds(fields["iat"]),
+    expires: seconds(fields["exp"]),
+    notBefore: seconds(fields["nbf"]),
+    kind: word(nats["type"] ?? fields["type"]),
+    version: word(fields["type"]) === "" ? 2 : 1,
     nats,
   };
   // Version 1 signs the claims without the header.

@@ -24,7 +24,7 @@ export class Outbox {
   #membership: MembershipAt | undefined;
   #identity: string | undefined;
   #notices: Notice[] = [];
-  readonly #said = new Set<string>();
+  readonly #noticed = new Set<string>();
   #reportedCommit = 0;
 
   constructor(commit: number) {
@@ -88,8 +88,8 @@ export class Outbox {
 
   /** Raises a notice once per `subject`. */
   noticeOnce(subject: string, notice: Notice): void {
-    if (this.#said.has(subject) || this.#said.size >= REMEMBERED_NOTICES) return;
-    this.#said.add(subject);
+    if (this.#noticed.has(subject) || this.#noticed.size >= REMEMBERED_NOTICES) return;
+    this.#noticed.add(subject);
     this.#notices.push(notice);
   }
 

@@ -193,15 +193,17 @@ export class RaftDirectory {
       copyMemberFile(files, this.path);
     }
     const { clusterId, nodeId, renewal } = this.#member;
-    const doubtful = this.#options.store.recovered && renewal === undefined;
+    const isStoreUnverified = this.#options.store.recovered && renewal === undefined;
     const record = { ...newMember(clusterId, nodeId, incarnation), former: this.#formerWith(identity) };
     this.updateMember({
-      ...{ ...record, machineBoot: this.#machineBoot, stopped: false, identity, doubtful, settingAside: true },
+      ...{ ...record, machineBoot: this.#machineBoot, stopped: false, identity, isStoreUnverified, settingAside: true },
       renewal: renewal === undefined ? undefined : "begun",
     });
     if (hadState) this.report.done(`the former state was moved to ${quarantinePath(this.path)}`);
     this.report.done(`this node starts empty as incarnation ${incarnation}, without a vote until it has caught up`);
-    if (doubtful) this.report.done("messages in the store are kept where they agree with those of other nodes");
+    if (isStoreUnverified) {
+      this.report.done("messages in the store are kept where they agree with those of other nodes");
+    }
     this.#finishRenewal();
     this.#stateLoss = undefined;
     this.#openEmpty();
@@ -284,14 +286,14 @@ export class RaftDirectory {
   }
 
   #openState(known: MemberRecord | undefined): void {
-    const distrusted = this.#member.distrusted || lostPower(this.#member, this.#options);
+    const isLogDistrusted = this.#member.isLogDistrusted || lostPower(this.#member, this.#options);
     if (known?.settingAside === true) {
       this.#finishRenewal();
       this.report.done("the state of the former incarnation was set aside; that had been interrupted");
     }
-    const lostSynced = this.#member.distrusted ? this.#member.lostSynced : undefined;
-    this.updateMember({ machineBoot: this.#machineBoot, stopped: false, distrusted, lostSynced });
-    const expectsLog = this.#member.identity !== "" && !distrusted && known?.settingAside !== true;
+    const lostSynced = this.#member.isLogDistrusted ? this.#member.lostSynced : undefined;
+    this.updateMember({ machineBoot: this.#machineBoot, stopped: false, isLogDistrusted, lostSynced });
+    const expectsLog = this.#member.identity !== "" && !isLogDistrusted && known?.settingAside !== true;
     const hasLostLog = expectsLog && !holdsLog(this.#files, this.path);
     if (known?.renewal === "due") {
       this.#stateLoss = {
@@ -312,10 +314,10 @@ export class RaftDirectory {
     }
     this.#adoptIdentity();
     const loss = this.wal.loss ?? (hasLostLog ? `${this.wal.directory} holds no segment` : undefined);
-    if (loss !== undefined) this.updateMember({ distrusted: true, lostSynced: true });
+    if (loss !== undefined) this.updateMember({ isLogDistrusted: true, lostSynced: true });
     // Without fsync, a truncated tail may have been acknowledged.
     const mayBeCut = this.wal.torn > 0 || this.wal.endedInZeros;
-    if (mayBeCut && !this.#options.sync) this.updateMember({ distrusted: true });
+    if (mayBeCut && !this.#options.sync) this.updateMember({ isLogDistrusted: true });
     this.#reportState(loss);
   }
 
@@ -352,7 +354,7 @@ export class RaftDirectory {
 
   #reportState(loss: string | undefined): void {
     const { wal, snapshot, vote, report } = this;
-    const { nodeId, identity, incarnation, distrusted } = this.#member;
+    const { nodeId, identity, incarnation, isLogDistrusted } = this.#member;
     if (this.#predecessor !== undefined) {
       const { term, last, members } = this.#predecessor;
       return report.read(
@@ -375,10 +377,10 @@ export class RaftDirectory {
     if (loss !== undefined) report.disagreed(`the log may have lost synced entries: ${loss}`);
     else if (wal.torn > 0) {
       report.disagreed(`the log ended in an unfinished write of ${wal.torn} bytes`);
-      const harmless = distrusted ? "" : ": it was never acknowledged";
+      const harmless = isLogDistrusted ? "" : ": it was never acknowledged";
       report.done(`cut ${wal.torn} bytes of an unfinished write off the log${harmless}`);
     }
-    if (distrusted) {
+    if (isLogDistrusted) {
       report.disagreed("the log may lack what this node had acknowledged");
       report.done("this node does not vote before a leader has brought it in step");
     }

@@ -26,8 +26,8 @@ export interface MemberRecord {
   /** Whether the last shutdown was clean. */
   readonly stopped: boolean;
   /** The log may lack acknowledged entries and no leader has repaired it yet, so this node does not vote. */
-  readonly distrusted: boolean;
-  /** Meaningful while `distrusted`: the lost entries were fsynced, so absent members are awaited without a timeout. */
+  readonly isLogDistrusted: boolean;
+  /** Meaningful while `isLogDistrusted`: the lost entries were fsynced, so absent members are awaited without a timeout. */
   readonly lostSynced?: true | undefined;
   /**
    * `due`: the state has diverged, and the next start discards it. `begun`: the Raft state is discarded, and the store
@@ -38,7 +38,7 @@ export interface MemberRecord {
    * The store is unverified: the log is newer than the store, or the installation of a snapshot was interrupted. Its
    * messages are kept only if other nodes hold the same.
    */
-  readonly doubtful: boolean;
+  readonly isStoreUnverified: boolean;
   /** This record belongs to a new incarnation, and the old log, vote and snapshots still have to be quarantined. */
   readonly settingAside: boolean;
   /** The cluster's identities before its membership was forced. A store with one of them belongs to this cluster. */
@@ -53,8 +53,11 @@ export interface MemberRecord {
 }
 
 const FORMAT = 1;
+/** The fields whose names in the file, which earlier releases read too, differ from those in the record. */
+const STORED_NAMES = new Map([["isLogDistrusted", "distrusted"], ["isStoreUnverified", "doubtful"]]);
+const RECORD_NAMES = new Map([...STORED_NAMES].map(([name, stored]) => [stored, name]));
 /** Defaults for the fields that records of earlier releases lack. */
-const LATER_FIELDS = { doubtful: false, settingAside: false, former: [], forcing: false } as const;
+const LATER_FIELDS = { isStoreUnverified: false, settingAside: false, former: [], forcing: false } as const;
 
 /** Returns the record of a node without state. */
 export function newMember(clusterId: string, nodeId: string, incarnation: string): MemberRecord {
@@ -67,7 +70,7 @@ export function newMember(clusterId: string, nodeId: string, incarnation: string
     removedAt: 0,
     machineBoot: "",
     stopped: true,
-    distrusted: false,
+    isLogDistrusted: false,
     ...LATER_FIELDS,
   };
 }
@@ -88,7 +91,7 @@ export function readMember(files: Files, path: string): MemberRecord | undefined
   if (end < 0 || text.slice(end + 10).trim() !== crc32c(new TextEncoder().encode(body)).toString(16)) {
     throw new FileFailed("other", path, `${path} is corrupt or was edited: its checksum does not fit`);
   }
-  const { format, ...record } = JSON.parse(body) as MemberRecord & { format: number };
+  const { format, ...record } = renamed(JSON.parse(body), RECORD_NAMES) as MemberRecord & { format: number };
   if (format !== FORMAT) {
     throw new FileFailed("other", path, `${path} has format ${format}, this server reads ${FORMAT}`);
   }
@@ -97,8 +100,12 @@ export function readMember(files: Files, path: string): MemberRecord | undefined
 
 /** Writes the record durably. Throws FileFailed, after which the old record is intact. */
 export function writeMember(files: Files, path: string, record: MemberRecord): void {
-  const body = JSON.stringify({ format: FORMAT, ...record }, undefined, 2) + "\n";
+  const body = JSON.stringify({ format: FORMAT, ...renamed(record, STORED_NAMES) }, undefined, 2) + "\n";
   const bytes = new TextEncoder().encode(body);
   const all = new TextEncoder().encode(`${body}# crc32c ${crc32c(bytes).toString(16)}\n`);
   replaceFile(files, path, (file) => file.writeAt(all, 0));
+}
+
+function renamed(fields: object, names: ReadonlyMap<string, string>): object {
+  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [names.get(name) ?? name, value]));
 }

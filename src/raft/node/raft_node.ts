@@ -153,7 +153,7 @@ export class RaftNode {
       hardState: directory.vote.state,
       log: deps.summary,
       applied: deps.summary.snapshot?.index ?? 0,
-      distrustLog: directory.member.distrusted,
+      distrustLog: directory.member.isLogDistrusted,
       random: deps.random,
       now: ticksAt(clock.now()),
     });
@@ -394,10 +394,10 @@ export class RaftNode {
   /** Persists the distrust, so that it survives a restart. */
   #persistTrust(): void {
     const { directory, options } = this.#deps;
-    const distrusted = this.raft.mayLackEntries;
-    if (distrusted === directory.member.distrusted) return;
-    if (distrusted) directory.updateMember({ distrusted, lostSynced: options.sync ? true : undefined });
-    else this.#postponable.attempt(() => directory.updateMember({ distrusted, lostSynced: undefined }));
+    const isLogDistrusted = this.raft.mayLackEntries;
+    if (isLogDistrusted === directory.member.isLogDistrusted) return;
+    if (isLogDistrusted) directory.updateMember({ isLogDistrusted, lostSynced: options.sync ? true : undefined });
+    else this.#postponable.attempt(() => directory.updateMember({ isLogDistrusted, lostSynced: undefined }));
   }
 
   #perform(ready: Ready): void {

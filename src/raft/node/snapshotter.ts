@@ -98,7 +98,7 @@ export class Snapshotter {
    */
   get ownSource(): MessageSource {
     const { backfill, isDeleted, directory, replica } = this.#deps;
-    if (directory.member.doubtful || replica.damages.length > 0) return backfill;
+    if (directory.member.isStoreUnverified || replica.damages.length > 0) return backfill;
     return {
       fetch: (channel, incarnation, from, to, take) => backfill.fetch(channel, incarnation, from, to, take, isDeleted),
       agrees: (channel, incarnation, first, last) => backfill.agrees(channel, incarnation, first, last),
@@ -114,13 +114,13 @@ export class Snapshotter {
       if (!await this.#untilDone(() => replica.empty())) return false;
       if (!await this.#whenWritable(() => directory.updateMember({ renewal: undefined }))) return false;
     }
-    if (directory.member.doubtful) replica.doubt();
+    if (directory.member.isStoreUnverified) replica.doubt();
     if (snapshot === undefined) return true;
     node.update((raft) => raft.setElectable(false));
     this.wantedIndex = snapshot.mark.index;
     if (!await this.#untilDone(() => replica.restore(snapshot.state, this.ownSource))) return false;
     this.#recordDigest(snapshot.mark);
-    return !directory.member.doubtful || await this.#untilDone(() => this.#markVerified());
+    return !directory.member.isStoreUnverified || await this.#untilDone(() => this.#markVerified());
   }
 
   /** The state now equals a snapshot or the empty state, so entries may be applied to it. */
@@ -149,7 +149,7 @@ export class Snapshotter {
     this.#isVerifying = true;
     await this.#exclusively(async () => {
       const { applier, replica, directory } = this.#deps;
-      if (!this.#isUsable || !directory.member.doubtful) return;
+      if (!this.#isUsable || !directory.member.isStoreUnverified) return;
       await applier.hold();
       await this.#untilDone(() => replica.endDoubt());
       await this.#untilDone(() => this.#markVerified());
@@ -161,7 +161,7 @@ export class Snapshotter {
   /** Durably records that the store matches this node's state. */
   async #markVerified(): Promise<void> {
     await this.#deps.replica.settle();
-    this.#deps.directory.updateMember({ doubtful: false });
+    this.#deps.directory.updateMember({ isStoreUnverified: false });
   }
 
   /** Counts applied entries, and takes a snapshot when a threshold is reached. */
@@ -207,7 +207,7 @@ export class Snapshotter {
       const trailingAfter = mayTrail && this.#urgent.allowsTrailingLog ? this.#trailingAfter() : index;
       node.update((raft) => raft.snapshotTaken(mark, trailingAfter));
       // A state that this node built from the log contains no unverified channel.
-      if (directory.member.doubtful) void this.dropUnverified();
+      if (directory.member.isStoreUnverified) void this.dropUnverified();
     } catch (error) {
       node.lowSpace.spend(error as Error);
       const { isLow } = node.lowSpace;
@@ -265,14 +265,14 @@ export class Snapshotter {
     await applier.hold();
     if (!node.update((raft) => raft.mayInstall(announced.mark))) return this.#resume();
     // An interruption leaves a store with parts of both states.
-    if (!await this.#whenWritable(() => directory.updateMember({ doubtful: true }))) return;
+    if (!await this.#whenWritable(() => directory.updateMember({ isStoreUnverified: true }))) return;
     const snapshot = await this.#restoreNewest(announced);
     if (snapshot === undefined) return this.#giveUp();
     const { mark } = snapshot;
     transfer.finish();
     // A stopped node must not write its log. The next start resumes from the snapshot.
     if (!await this.#whenWritable(() => directory.snapshots.write(snapshot, this.#deps.pinned, this.#pause))) return;
-    if (!await this.#whenWritable(() => directory.updateMember({ doubtful: false }))) return;
+    if (!await this.#whenWritable(() => directory.updateMember({ isStoreUnverified: false }))) return;
     this.#lastIndex = mark.index;
     this.#urgent.written(snapshot.state.length);
     this.#recordDigest(mark);

@@ -16,7 +16,7 @@ function snapshotOf(index: number): Snapshot {
 function node() {
   const events: string[] = [];
   const waiting = new Map<string, PromiseWithResolvers<void>>();
-  const member = { doubtful: false };
+  const member = { isStoreUnverified: false };
   const state = { stopped: false };
   const raft = {
     setElectable: (may: boolean) => events.push(`electable ${may}`),
@@ -123,26 +123,29 @@ Deno.test("verification does not end while the state is being replaced", async (
   const { events, waiting, member, snapshotter, settle } = await recovered();
   void snapshotter.install("b", snapshotOf(50).mark);
   await settle();
-  assert.equal(member.doubtful, true);
+  assert.equal(member.isStoreUnverified, true);
   void snapshotter.dropUnverified();
   await settle();
   assert.ok(!events.includes("end of doubt"));
   waiting.get("state 50")!.resolve();
   await settle();
-  assert.equal(member.doubtful, false);
+  assert.equal(member.isStoreUnverified, false);
   assert.ok(!events.includes("end of doubt"));
-  member.doubtful = true;
+  member.isStoreUnverified = true;
   void snapshotter.dropUnverified();
   await settle();
-  assert.deepEqual([events.slice(-2), member.doubtful], [["end of doubt", "release"], false]);
+  assert.deepEqual([events.slice(-2), member.isStoreUnverified], [["end of doubt", "release"], false]);
 });
 
 Deno.test("a node's own snapshot ends the verification of its store", async () => {
   const { events, member, snapshotter, settle } = await recovered();
-  member.doubtful = true;
+  member.isStoreUnverified = true;
   await snapshotter.take(20);
   await settle();
-  assert.deepEqual([events.slice(-4), member.doubtful], [["wrote 20", "took 20", "end of doubt", "release"], false]);
+  assert.deepEqual([events.slice(-4), member.isStoreUnverified], [
+    ["wrote 20", "took 20", "end of doubt", "release"],
+    false,
+  ]);
 });
 
 Deno.test("a node that stops during an installation no longer writes its log", async () => {

@@ -82,7 +82,7 @@ export class MembershipWatch {
     if (stopped()) return;
     if (looksAround) this.#checkPlace(found);
     this.#recordLoss(found);
-    if (directory.member.doubtful && this.#hasCaughtUp()) void this.#deps.dropUnverified();
+    if (directory.member.isStoreUnverified && this.#hasCaughtUp()) void this.#deps.dropUnverified();
     this.#growReserve();
     this.#warnWithoutLeader();
     this.#logComparison.endWaiting();

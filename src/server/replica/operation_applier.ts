@@ -155,7 +155,10 @@ export class OperationApplier {
     }
   }
 
-  /** Work in steps happens only between runs: the preparation of an operation, and the cursor moves after a purge. */
+  /**
+   * A run is applied without a pause. Therefore an operation that needs preparation begins a run, and a filtered purge
+   * ends one: the preparation, and moving the cursors after the purge, may both pause.
+   */
   #shareRun(previous: Operation, next: Operation): boolean {
     return isPublishing(previous) === isPublishing(next) && purgeFilterOf(previous) === undefined &&
       !this.#machine.needsPreparation(next) && moveOf(previous) === moveOf(next);

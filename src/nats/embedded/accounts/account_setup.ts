@@ -48,7 +48,7 @@ export class AccountSetup {
       account.domainPrefix = utf8(domain ? `$JS.${domain}.API.` : "");
       account.sharesJetStream = defaultDomain === "";
       account.limits = options;
-      account.said = { options, since: this.#host.clock.wall() };
+      account.configured = { options, since: this.#host.clock.wall() };
       const rules = new SubjectMappings(mappings, (bound) => this.#host.random.below(bound));
       account.map = mappings.length === 0 ? undefined : (subject) => rules.apply(subject, this.#host.clusterName());
       account.destinationsOf = (subject) => rules.destinationsOf(subject, this.#host.clusterName());

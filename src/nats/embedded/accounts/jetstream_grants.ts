@@ -40,7 +40,7 @@ export class JetStreamGrants implements JetStreamAccounts {
   limitsOf(name: string): AccountLimits | undefined {
     const { jetstream, isJetStreamOff, systemAccount, operators, accounts = [] } = this.#host.options();
     if (jetstream !== true || isJetStreamOff === true) return undefined;
-    const granted = this.#host.accounts.get(name)?.said?.options.jetStream;
+    const granted = this.#host.accounts.get(name)?.configured?.options.jetStream;
     if (name !== this.streaming) return name === systemAccount ? undefined : granted;
     // Once accounts are configured, each must enable JetStream.
     const isAlone = operators === undefined &&

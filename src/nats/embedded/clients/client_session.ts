@@ -251,7 +251,7 @@ export class ClientSession extends Client {
 
   /** An account that imports a part of the API uses JetStream, and its clients expect "no responders" for the rest. */
   get #importsJetStream(): boolean {
-    return this.account.said?.options.imports?.some(({ subject }) => subject.startsWith(JETSTREAM_API)) === true;
+    return this.account.configured?.options.imports?.some(({ subject }) => subject.startsWith(JETSTREAM_API)) === true;
   }
 
   /** Fills this connection's reusable message from the current frame. */

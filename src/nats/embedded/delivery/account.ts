@@ -70,7 +70,7 @@ export class Account {
   /** The account's own limits. The server's limits apply too. */
   limits: Pick<AccountOptions, "maxConnections" | "maxLeafNodes" | "maxSubscriptions" | "maxPayload"> = {};
   /** The account's options, and when they were set. */
-  said: { readonly options: AccountOptions; readonly since: Nanos } | undefined = undefined;
+  configured: { readonly options: AccountOptions; readonly since: Nanos } | undefined = undefined;
   /** Returns the mapped subject; `undefined` if the account has no mappings. */
   map: ((subject: ByteText) => ByteText) | undefined = undefined;
   /** Returns every subject that {@link map} may choose. */

@@ -12,7 +12,7 @@ export interface ImportHost extends ServiceHost {
 /** The active imports of one account. */
 interface InEffect {
   /** The options that they were built from, as text for comparison. */
-  readonly said: string;
+  readonly optionsText: string;
   readonly streams: StreamImports | undefined;
   readonly services: readonly ServiceImport[];
 }
@@ -40,9 +40,9 @@ export class AccountImports {
       const exporter = find(one.account);
       return [one, exporter && exportFor(one, exporter)];
     }));
-    const said = JSON.stringify([imports, [...relied.values()]]);
+    const optionsText = JSON.stringify([imports, [...relied.values()]]);
     const before = this.#inEffect.get(name);
-    if ((before?.said ?? "[[],[]]") === said) return;
+    if ((before?.optionsText ?? "[[],[]]") === optionsText) return;
     const importer = this.#host.account(name);
     before?.streams?.close();
     for (const service of before?.services ?? []) service.close();
@@ -58,7 +58,7 @@ export class AccountImports {
       ? undefined
       : new StreamImports(importer, streams, relied, (other) => this.#host.account(other));
     importer.streams = own;
-    this.#inEffect.set(name, { said, streams: own, services });
+    this.#inEffect.set(name, { optionsText, streams: own, services });
     if (own === undefined) return;
     const present: Interest[] = [];
     importer.tree.forEach((interest: Interest) => {

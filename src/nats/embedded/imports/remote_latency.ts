@@ -107,8 +107,8 @@ export class RemoteLatency implements Target {
 
   /** Handles a measurement from another server. */
   heard(text: string): void {
-    const said = fieldsIn(text);
-    const [request, m2] = [said.text("req_id"), said.fields("m2")];
+    const fields = fieldsIn(text);
+    const [request, m2] = [fields.text("req_id"), fields.fields("m2")];
     const responder = Object.fromEntries(m2.entries("responder"));
     const measure = { responder, service: m2.number("service") };
     const waiting = this.#awaited.get(request);

@@ -130,8 +130,8 @@ function jetStreamOf(limits: Fields): Pick<AccountOptions, "jetStream"> {
   return tiers.some(([, tier]) => stores(tier)) ? { jetStream: new Map(tiers) } : {};
 }
 
-function traceOf(said: Fields): Pick<AccountOptions, "trace"> {
-  const [destination, sampling] = [said.text("dest"), said.number("sampling")];
+function traceOf(fields: Fields): Pick<AccountOptions, "trace"> {
+  const [destination, sampling] = [fields.text("dest"), fields.number("sampling")];
   // Released builds ignore this claim, so it must not make them refuse a publish after an upgrade.
   return destination === ""
     ? {}
@@ -177,8 +177,8 @@ function refusalOfMappings(claims: Fields, account: string): string | undefined 
   return undefined;
 }
 
-function timesOf(said: Fields, name: string): Map<string, number> {
-  return new Map(said.entries(name).map(([key, time]) => [key, Number(time)]));
+function timesOf(fields: Fields, name: string): Map<string, number> {
+  return new Map(fields.entries(name).map(([key, time]) => [key, Number(time)]));
 }
 
 /** Whether a JWT that was issued at this time is revoked. */
@@ -186,48 +186,48 @@ export function isRevoked(revoked: ReadonlyMap<string, number>, key: string, iss
   return [revoked.get(key), revoked.get("*")].some((time) => time !== undefined && issuedAt <= time);
 }
 
-function importOf(said: Fields): ClaimedImport {
-  const kind = said.text("type") === "service" ? "service" : "stream";
-  const subject = said.text("subject");
+function importOf(fields: Fields): ClaimedImport {
+  const kind = fields.text("type") === "service" ? "service" : "stream";
+  const subject = fields.text("subject");
   // The deprecated `to` is a prefix for streams. For services it is the remote subject, and `subject` the local one.
-  const old = said.text("to");
+  const old = fields.text("to");
   const names = kind === "service"
     ? {
-      subject: said.text("local_subject") === "" && old !== "" ? old : subject,
-      to: said.text("local_subject") || subject,
+      subject: fields.text("local_subject") === "" && old !== "" ? old : subject,
+      to: fields.text("local_subject") || subject,
     }
-    : { subject, to: said.text("local_subject") || (old === "" ? subject : `${old.replace(/\.$/, "")}.${subject}`) };
+    : { subject, to: fields.text("local_subject") || (old === "" ? subject : `${old.replace(/\.$/, "")}.${subject}`) };
   return {
-    ...{ kind, account: said.text("account"), ...names, share: said.isSet("share") },
-    ...(said.isSet("allow_trace") ? { allowsTrace: true } : {}),
-    activation: said.text("token"),
+    ...{ kind, account: fields.text("account"), ...names, share: fields.isSet("share") },
+    ...(fields.isSet("allow_trace") ? { allowsTrace: true } : {}),
+    activation: fields.text("token"),
   };
 }
 
-function exportOf(said: Fields): ClaimedExport {
-  const threshold = said.number("response_threshold") / 1e6;
-  const accountToken = said.number("account_token_position");
+function exportOf(fields: Fields): ClaimedExport {
+  const threshold = fields.number("response_threshold") / 1e6;
+  const accountToken = fields.number("account_token_position");
   return {
-    kind: said.text("type") === "service" ? "service" : "stream",
-    subject: said.text("subject"),
-    manyReplies: ["Stream", "Chunked"].includes(said.text("response_type")),
+    kind: fields.text("type") === "service" ? "service" : "stream",
+    subject: fields.text("subject"),
+    manyReplies: ["Stream", "Chunked"].includes(fields.text("response_type")),
     ...(threshold > 0 ? { threshold } : {}),
     ...(accountToken > 0 ? { accountToken } : {}),
-    ...(said.has("service_latency") ? { latency: latencyOf(said.fields("service_latency")) } : {}),
-    ...(said.isSet("allow_trace") ? { allowsTrace: true } : {}),
-    isPrivate: said.isSet("token_req"),
-    revoked: timesOf(said, "revocations"),
+    ...(fields.has("service_latency") ? { latency: latencyOf(fields.fields("service_latency")) } : {}),
+    ...(fields.isSet("allow_trace") ? { allowsTrace: true } : {}),
+    isPrivate: fields.isSet("token_req"),
+    revoked: timesOf(fields, "revocations"),
   };
 }
 
-function latencyOf(said: Fields): LatencyReports {
-  return { subject: said.text("results"), sampling: Math.max(0, said.number("sampling")) };
+function latencyOf(fields: Fields): LatencyReports {
+  return { subject: fields.text("results"), sampling: Math.max(0, fields.number("sampling")) };
 }
 
 function mappingOf([subject, list]: [string, unknown]): SubjectMapping {
   const destinations = (Array.isArray(list) ? list : []).map((each) => {
-    const said = new Fields(each);
-    return { subject: said.text("subject"), weight: said.number("weight") || 100, cluster: said.text("cluster") };
+    const fields = new Fields(each);
+    return { subject: fields.text("subject"), weight: fields.number("weight") || 100, cluster: fields.text("cluster") };
   });
   return { subject, destinations };
 }
@@ -268,11 +268,11 @@ function isActivation(
   try {
     const jwt = parseJwt(activation);
     const { claims } = jwt;
-    const said = new Fields(claims.nats);
+    const fields = new Fields(claims.nats);
     if (claims.kind !== "activation") return false;
-    const isSigners = claims.issuer === key || (said.text("issuer_account") === key && signers.has(claims.issuer));
-    return isSigners && claims.subject === importer && said.text("kind") === kind &&
-      covers(said.text("subject"), subject) && isCurrent(claims, now) &&
+    const isSigners = claims.issuer === key || (fields.text("issuer_account") === key && signers.has(claims.issuer));
+    return isSigners && claims.subject === importer && fields.text("kind") === kind &&
+      covers(fields.text("subject"), subject) && isCurrent(claims, now) &&
       !isRevoked(revoked, importer, claims.issuedAt) && verifies(jwt);
   } catch {
     return false;

@@ -80,11 +80,11 @@ export class AccountExchange {
 
   async #update(text: string): Promise<string> {
     const account = await this.#deps.accounts.read(text);
-    if (typeof account === "string") return this.#said("n/a", 500, `jwt update resulted in error - ${account}`);
+    if (typeof account === "string") return this.#reply("n/a", 500, `jwt update resulted in error - ${account}`);
     const isNews = this.#store?.isCache !== true || this.#deps.accounts.get(account.key) !== undefined;
     const fault = isNews ? await this.#keep(text) : undefined;
-    if (fault !== undefined) return this.#said(account.key, 500, `jwt update resulted in error - ${fault}`);
-    return this.#said(account.key, 200, "jwt updated");
+    if (fault !== undefined) return this.#reply(account.key, 500, `jwt update resulted in error - ${fault}`);
+    return this.#reply(account.key, 200, "jwt updated");
   }
 
   /** Stores a JWT unless the stored one is newer. Returns an error text, if any. */
@@ -106,7 +106,7 @@ export class AccountExchange {
   /** Deletes the accounts that a JWT signed by an operator lists. */
   async #delete(text: string): Promise<string> {
     const { accounts, operators, systemAccount } = this.#deps;
-    const failed = (why: string) => this.#said(undefined, 500, `delete accounts request failed - ${why}`);
+    const failed = (why: string) => this.#reply(undefined, 500, `delete accounts request failed - ${why}`);
     if (this.#store?.allowsDelete !== true) return failed("delete must be enabled in server config");
     let jwt: Jwt;
     try {
@@ -126,10 +126,10 @@ export class AccountExchange {
       this.#store.remove(key);
       accounts.forget(key, stored);
     }
-    return this.#said(undefined, 200, `deleted ${keys.length} accounts`);
+    return this.#reply(undefined, 200, `deleted ${keys.length} accounts`);
   }
 
-  #said(account: string | undefined, code: number, text: string): string {
+  #reply(account: string | undefined, code: number, text: string): string {
     const about = account === undefined ? {} : { account };
     if (code === 200) return this.#deps.board.enveloped(JSON.stringify({ ...about, code, message: text }), "data");
     return this.#deps.board.enveloped(JSON.stringify({ ...about, code, description: text }), "error");

@@ -41,8 +41,8 @@ export function mappingsView(mappings: readonly SubjectMapping[]) {
 export function tokenView(jwt: string) {
   const { claims } = parseJwt(jwt);
   const { issuer, subject, name, issuedAt, expires, nats } = claims;
-  const said = new Fields(nats);
-  const [tags, revoked] = [said.texts("tags"), said.entries("revocations")];
+  const fields = new Fields(nats);
+  const [tags, revoked] = [fields.texts("tags"), fields.entries("revocations")];
   const times = revoked.map(([user, time]) => [user, timeText(BigInt(Math.trunc(Number(time))) * 1_000_000_000n)]);
   return {
     ...{ jwt, issuer_key: issuer, name_tag: name },

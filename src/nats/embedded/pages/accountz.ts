@@ -26,9 +26,9 @@ export function accountz(server: ShownServer, query: URLSearchParams): unknown {
 }
 
 function detail(server: ShownServer, account: Account) {
-  const { name, said } = account;
+  const { name, configured } = account;
   const { systemAccount } = server.options;
-  const { exports = [], imports = [], mappings = [], jwt } = said?.options ?? { name };
+  const { exports = [], imports = [], mappings = [], jwt } = configured?.options ?? { name };
   const isSystem = name === systemAccount;
   const all = [
     ...(systemAccount === undefined || isSystem ? [] : systemImports(name, systemAccount, imports)),
@@ -36,7 +36,7 @@ function detail(server: ShownServer, account: Account) {
   ];
   return {
     account_name: name,
-    update_time: timeText(said?.since ?? server.started),
+    update_time: timeText(configured?.since ?? server.started),
     ...(isSystem ? { is_system: true } : {}),
     expired: false,
     complete: true,
@@ -48,7 +48,7 @@ function detail(server: ShownServer, account: Account) {
     ...(exports.length === 0 ? {} : { exports: exports.map(exportView) }),
     ...(all.length === 0
       ? {}
-      : { imports: all.map((one) => importView(one, server.accounts.get(one.account)?.said?.options)) }),
+      : { imports: all.map((one) => importView(one, server.accounts.get(one.account)?.configured?.options)) }),
     ...(jwt === undefined ? {} : tokenView(jwt)),
     sublist_stats: statistics([account]),
   };

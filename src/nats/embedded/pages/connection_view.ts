@@ -93,7 +93,7 @@ function viewWith(session: Client, subscriptions: ConnectionView["subscriptions"
     user: session.user,
     account: session.account.name,
     jwt: session.user === "" ? "" : request.jwt,
-    accountJwt: session.account.said?.options.jwt,
+    accountJwt: session.account.configured?.options.jwt,
     tlsVersion: connection.tls?.version ?? "",
     tlsCipher: connection.tls?.cipher ?? "",
     proxyKey: session.proxyKey,

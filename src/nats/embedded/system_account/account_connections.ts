@@ -58,13 +58,13 @@ export class AccountConnections {
   }
 
   /** Handles the counts of another server. */
-  heard(said: Fields): void {
-    const [name, server] = [said.text("acc"), said.fields("server").text("id")];
+  heard(fields: Fields): void {
+    const [name, server] = [fields.text("acc"), fields.fields("server").text("id")];
     // Only loaded accounts matter. The counts of another are requested when it is first used.
     if (server === this.#board.serverId || !this.#board.accounts.has(name)) return;
     const counts = this.#elsewhere.get(name) ?? new Map<string, ConnectionCounts>();
-    const leafNodes = said.number("leafnodes");
-    const connections = said.number("conns") + leafNodes;
+    const leafNodes = fields.number("leafnodes");
+    const connections = fields.number("conns") + leafNodes;
     if (connections === 0) counts.delete(server);
     else counts.set(server, { connections, leafNodes, heard: this.#board.clock.now() });
     this.#elsewhere.set(name, counts);

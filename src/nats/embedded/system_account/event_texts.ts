@@ -47,8 +47,8 @@ export function leafView(leaf: LeafView, isShared: boolean, server: ShownServer)
 
 /** Describes a client in an event. `name_tag` names its account here, and its user in a request. */
 export function clientView(client: Client) {
-  const { name, said } = client.account;
-  return { ...loginView(client), ...accountTagView(name, said?.options.jwt) };
+  const { name, configured } = client.account;
+  return { ...loginView(client), ...accountTagView(name, configured?.options.jwt) };
 }
 
 function loginView(client: Client) {
@@ -81,9 +81,9 @@ export function userView({ user, account, permissions, until, request, review }:
   };
   return {
     ...{ user, account: account.name },
-    ...given({ account_name: claimsIn(account.said?.options.jwt ?? "")?.name || account.name }),
+    ...given({ account_name: claimsIn(account.configured?.options.jwt ?? "")?.name || account.name }),
     ...given({
-      user_name: account.said?.options.jwt === undefined || review !== undefined
+      user_name: account.configured?.options.jwt === undefined || review !== undefined
         ? ""
         : claimsIn(request.jwt)?.name ?? "",
     }),

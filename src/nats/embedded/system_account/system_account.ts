@@ -46,7 +46,7 @@ const decoder = new TextDecoder();
 export class SystemAccount {
   readonly #server: SystemHost;
   readonly #bus: InProcessBus;
-  #said = 0;
+  #sequence = 0;
   #servesJetStream = false;
   #next: Cancel | undefined;
   readonly #connections: AccountConnections;
@@ -116,7 +116,7 @@ export class SystemAccount {
       this.respond(`$SYS.REQ.SERVER.${serverId}.${name}`, async (request) => {
         const error = await command(server, request);
         return error === undefined
-          ? JSON.stringify({ server: serverView(server, ++this.#said) })
+          ? JSON.stringify({ server: serverView(server, ++this.#sequence) })
           : this.#refused(error);
       });
     }
@@ -237,7 +237,10 @@ export class SystemAccount {
     this.#next?.();
     this.#connections.close();
     const subject = `$SYS.SERVER.${this.#server.serverId}.${how}`;
-    this.#bus.publish(encoder.encode(subject), encoder.encode(JSON.stringify(serverView(this.#server, ++this.#said))));
+    this.#bus.publish(
+      encoder.encode(subject),
+      encoder.encode(JSON.stringify(serverView(this.#server, ++this.#sequence))),
+    );
   }
 
   #tellStatistics(): void {
@@ -266,7 +269,7 @@ export class SystemAccount {
   }
 
   #ask(subject: string, inbox: string, what: object): void {
-    const text = JSON.stringify({ server: serverView(this.#server, ++this.#said), ...what });
+    const text = JSON.stringify({ server: serverView(this.#server, ++this.#sequence), ...what });
     this.#bus.publishRequest(encoder.encode(subject), encoder.encode(inbox), encoder.encode(text));
   }
 
@@ -283,7 +286,7 @@ export class SystemAccount {
     const { clock } = this.#server;
     return {
       ...{ type: TYPE_PREFIX + type, id: this.#server.uniqueId(), timestamp: timeText(clock.wall()) },
-      server: serverView(this.#server, ++this.#said),
+      server: serverView(this.#server, ++this.#sequence),
       ...more,
     };
   }
@@ -314,7 +317,7 @@ export class SystemAccount {
 
   /** Wraps JSON in the envelope of system replies. */
   enveloped(json: string, name: "data" | "error"): string {
-    return `{"server":${JSON.stringify(serverView(this.#server, ++this.#said))},"${name}":${json}}`;
+    return `{"server":${JSON.stringify(serverView(this.#server, ++this.#sequence))},"${name}":${json}}`;
   }
 
   #isMeant(options: Fields): boolean {
@@ -331,7 +334,7 @@ export class SystemAccount {
     const server = this.#server;
     const jsz = server.options.jetstream === true ? server.pages("/jsz", new URLSearchParams()) : undefined;
     const text = (page: Page | undefined) =>
-      JSON.stringify({ server: serverView(server, ++this.#said), statsz: statistics(server, page) });
+      JSON.stringify({ server: serverView(server, ++this.#sequence), statsz: statistics(server, page) });
     return isLater(jsz) ? jsz.then(text) : text(jsz);
   }
 }

@@ -46,7 +46,7 @@ export class MessageTracer implements Tracer {
   fromClient(client: TracedClient, message: Message, size = message.size): TracedPublish {
     const { account, permissions } = client;
     const request = traceRequestOf(message);
-    const own = account.said?.options.trace;
+    const own = account.configured?.options.trace;
     const isSampled = request !== undefined &&
       (request.destination !== undefined || this.#host.random.below(100) < (own?.sampling ?? 0));
     const destination = isSampled ? destinationOf(request, account) : undefined;
@@ -128,6 +128,6 @@ export class MessageTracer implements Tracer {
 
 /** Returns `undefined` if there is no valid destination. */
 function destinationOf(request: TraceRequest, account: Account): ByteText | undefined {
-  const destination = request.destination ?? utf8(account.said?.options.trace?.destination ?? "");
+  const destination = request.destination ?? utf8(account.configured?.options.trace?.destination ?? "");
   return publishable(latin1Bytes(destination)) ? destination : undefined;
 }

@@ -227,7 +227,8 @@ export class StreamPublishes implements PlainReplies {
   }
 
   #receive(channel: string, endpoint: Endpoint, message: Inbound): void {
-    // The ledger no longer counts decisions, so it would take a publish on a remaining subscription for undecided.
+    // A closed subscription can still deliver. This follower records no decisions now, so after a leader change it
+    // would replay a buffered publish even if the log has decided it.
     if (this.#isUnsubscribed) return;
     if (hasHeader(message, REQUEST_INFO)) {
       if (endpoint.dropsRequestInfo) message = withoutRequestInfo(message);
