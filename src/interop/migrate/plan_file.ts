@@ -54,8 +54,8 @@ function lineOf({ subscription, client, consumer, ackWait, maxPending }: Consume
 /** Throws CopyFailed with the position of the mistake. */
 export function readPlan(path: string, io: ConfigIo): readonly StreamPlan[] {
   try {
-    const fields = new Fields(parseFile(path, io), path);
-    const streams = fields.list("streams").map((node) => streamOf(Fields.of(node)));
+    const fields = new PlanEntries(parseFile(path, io), path);
+    const streams = fields.list("streams").map((node) => streamOf(PlanEntries.of(node)));
     fields.end();
     checkNames(streams, path);
     return streams;
@@ -67,7 +67,7 @@ export function readPlan(path: string, io: ConfigIo): readonly StreamPlan[] {
 
 const NAME = /^[^\s.*>/\\]{1,255}$/;
 
-function streamOf(fields: Fields): StreamPlan {
+function streamOf(fields: PlanEntries): StreamPlan {
   const stream: StreamPlan = {
     channel: fields.text("channel"),
     stream: fields.text(
@@ -81,13 +81,13 @@ function streamOf(fields: Fields): StreamPlan {
     maxBytes: fields.whole("max_bytes"),
     maxAge: fields.duration("max_age"),
     maxConsumers: fields.whole("max_consumers"),
-    consumers: fields.list("consumers").map((node) => consumerOf(Fields.of(node))),
+    consumers: fields.list("consumers").map((node) => consumerOf(PlanEntries.of(node))),
   };
   fields.end();
   return stream;
 }
 
-function consumerOf(fields: Fields): ConsumerPlan {
+function consumerOf(fields: PlanEntries): ConsumerPlan {
   const consumer: ConsumerPlan = {
     subscription: fields.text("subscription"),
     client: fields.has("client") ? fields.text("client") : "",
@@ -110,7 +110,7 @@ function checkNames(streams: readonly StreamPlan[], path: string): void {
 }
 
 /** Reads the fields of one map, and tracks which were read. */
-class Fields {
+class PlanEntries {
   readonly #map: ConfigMap;
   readonly #place: string;
   readonly #asked = new Set<string>();
@@ -120,8 +120,8 @@ class Fields {
     this.#place = place;
   }
 
-  static of(node: Node): Fields {
-    if (node.value instanceof ConfigMap) return new Fields(node.value, placeOf(node));
+  static of(node: Node): PlanEntries {
+    if (node.value instanceof ConfigMap) return new PlanEntries(node.value, placeOf(node));
     throw new ConfigError(`${placeOf(node)}: { … } is expected here`);
   }
 

@@ -4,7 +4,7 @@ import { HighwayHash } from "../../protocol/bytes/highway_hash.ts";
 import { CHUNK_HEADER_SIZE, chunkSize, CorruptStream, decodeChunk } from "../../protocol/bytes/s2_stream.ts";
 import { fromHalves, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { CHECKSUM_SIZE, checksumKey } from "./checksum.ts";
-import { CorruptFile, Fields } from "./fields.ts";
+import { BinaryFields, CorruptFile } from "./fields.ts";
 
 export interface StoredMessage {
   readonly sequence: Sequence;
@@ -132,7 +132,7 @@ export function decompressBlock(
   allocate: (size: number) => Uint8Array = (size) => new Uint8Array(size),
 ): Uint8Array {
   if (!sameBytes(bytes, 0, Math.min(bytes.length, COMPRESSED.length), COMPRESSED, 0, COMPRESSED.length)) return bytes;
-  const fields = new Fields(bytes.subarray(COMPRESSED.length));
+  const fields = new BinaryFields(bytes.subarray(COMPRESSED.length));
   const size = fields.unsigned();
   const rest = fields.rest();
   // The length of one plain record has the same four bytes as the mark. An S2 stream begins with its identifier.

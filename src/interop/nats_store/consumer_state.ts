@@ -1,6 +1,6 @@
 /** Reads `o.dat`, a consumer's position and its unacknowledged messages. */
 import type { Nanos, Sequence } from "../../protocol/units.ts";
-import { CorruptFile, Fields } from "./fields.ts";
+import { BinaryFields, CorruptFile } from "./fields.ts";
 
 export interface SequencePair {
   readonly consumer: Sequence;
@@ -22,7 +22,7 @@ const SECOND = 1_000_000_000n;
 
 /** Takes the plain content. Throws CorruptFile. */
 export function readConsumerState(content: Uint8Array): ConsumerState {
-  const fields = new Fields(content);
+  const fields = new BinaryFields(content);
   if (fields.version(MAGIC, VERSION) !== VERSION) throw new CorruptFile("its format is older than nats-server 2.2");
   const ackFloor = { consumer: fields.unsigned(), stream: fields.unsigned() };
   const delivered = { consumer: fields.unsigned(), stream: fields.unsigned() };

@@ -7,7 +7,7 @@ export class CorruptFile extends Error {
 }
 
 /** Every method throws CorruptFile. */
-export class Fields {
+export class BinaryFields {
   readonly #bytes: Uint8Array;
   readonly #reader = new VarintReader();
 

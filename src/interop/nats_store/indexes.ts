@@ -4,7 +4,7 @@
  */
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { CHECKSUM_SIZE } from "./checksum.ts";
-import { CorruptFile, Fields } from "./fields.ts";
+import { BinaryFields, CorruptFile } from "./fields.ts";
 import { readSequenceSet, SequenceSet } from "./sequence_set.ts";
 
 export interface IndexedBlock {
@@ -28,7 +28,7 @@ const STREAM_MAGIC = 0x0b;
 const BLOCK_MAGIC = 0x16;
 
 export function readStreamIndex(content: Uint8Array): StreamIndex {
-  const fields = new Fields(content);
+  const fields = new BinaryFields(content);
   const version = fields.version(STREAM_MAGIC, 4);
   // The counts of messages and bytes.
   skip(fields, 2);
@@ -57,7 +57,7 @@ export function readStreamIndex(content: Uint8Array): StreamIndex {
 
 /** `tail`: the block's last eight bytes when the index was written. */
 export function readBlockIndex(content: Uint8Array): IndexedBlock & { readonly tail: Uint8Array } {
-  const fields = new Fields(content);
+  const fields = new BinaryFields(content);
   const version = fields.version(BLOCK_MAGIC, 2);
   const messages = fields.unsigned();
   skip(fields, 1);
@@ -73,7 +73,7 @@ export function readBlockIndex(content: Uint8Array): IndexedBlock & { readonly t
   return { ...range, messages, tail, deleted };
 }
 
-function readRange(fields: Fields) {
+function readRange(fields: BinaryFields) {
   return {
     first: fields.unsigned(),
     firstTimestamp: fields.signed(),
@@ -82,6 +82,6 @@ function readRange(fields: Fields) {
   };
 }
 
-function skip(fields: Fields, count: number): void {
+function skip(fields: BinaryFields, count: number): void {
   for (let i = 0; i < count; i++) fields.difference();
 }

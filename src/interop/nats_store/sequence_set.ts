@@ -1,7 +1,7 @@
 /** A sparse bitmap of sequences, and nats-server's encoding of one. */
 import { fromHalves, type Sequence } from "../../protocol/units.ts";
 import { viewOf } from "../../protocol/bytes/bytes.ts";
-import { CorruptFile, type Fields } from "./fields.ts";
+import { type BinaryFields, CorruptFile } from "./fields.ts";
 
 const PAGE_BITS = 1024;
 const MAGIC = 0x16;
@@ -25,7 +25,7 @@ export class SequenceSet {
 }
 
 /** The encoding is a list of bitmaps, each with the sequence of its first bit. Throws CorruptFile. */
-export function readSequenceSet(fields: Fields): SequenceSet {
+export function readSequenceSet(fields: BinaryFields): SequenceSet {
   const bitmapSize = fields.version(MAGIC, 2) === 1 ? 512 : 256;
   const set = new SequenceSet();
   for (let nodes = viewOf(fields.bytes(8)).getUint32(0, true); nodes > 0; nodes--) {

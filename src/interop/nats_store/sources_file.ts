@@ -6,7 +6,7 @@
 import { joined, viewOf } from "../../protocol/bytes/bytes.ts";
 import type { SourcesState } from "../../protocol/jetstream/mod.ts";
 import { varintLength, writeVarint } from "../../protocol/bytes/varint.ts";
-import { CorruptFile, Fields } from "./fields.ts";
+import { BinaryFields, CorruptFile } from "./fields.ts";
 
 export const SOURCES_FILE = "sources.db";
 const VERSION = 1;
@@ -14,7 +14,7 @@ const HEAD = 17;
 
 /** Throws CorruptFile. */
 export function readSourcesState(bytes: Uint8Array): SourcesState {
-  const fields = new Fields(bytes);
+  const fields = new BinaryFields(bytes);
   const head = viewOf(fields.bytes(HEAD));
   if (head.getUint8(0) !== VERSION) throw new CorruptFile(`its format version ${head.getUint8(0)} is unknown`);
   const positions: [string, number][] = [];

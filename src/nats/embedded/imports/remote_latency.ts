@@ -3,9 +3,8 @@
  * took.
  */
 import { type ByteText, byteText, NO_BYTES, splitBytes } from "../../../protocol/bytes/byte_text.ts";
-import { parseClientJson } from "../../../protocol/json/client_json.ts";
 import type { Cancel, Clock } from "../../../ports/clock.ts";
-import { Fields } from "../../../protocol/json/unchecked_fields.ts";
+import { Fields, readFields } from "../../../protocol/json/unchecked_fields.ts";
 import { type Millis, nanosFromMillis } from "../../../protocol/units.ts";
 import { readable, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
@@ -107,7 +106,7 @@ export class RemoteLatency implements Target {
 
   /** Handles a measurement from another server. */
   heard(text: string): void {
-    const fields = fieldsIn(text);
+    const fields = readFields(text) ?? new Fields({});
     const [request, m2] = [fields.text("req_id"), fields.fields("m2")];
     const responder = Object.fromEntries(m2.entries("responder"));
     const measure = { responder, service: m2.number("service") };
@@ -146,13 +145,5 @@ export class RemoteLatency implements Target {
     const { account, place } = this.#expected.get(reply)!;
     this.#expected.delete(reply);
     account.tree.remove(place);
-  }
-}
-
-function fieldsIn(text: string): Fields {
-  try {
-    return new Fields(parseClientJson(text));
-  } catch {
-    return new Fields({});
   }
 }

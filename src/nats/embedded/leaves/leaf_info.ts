@@ -2,8 +2,8 @@
  * INFO and CONNECT between a hub and its leaves. The hub sends INFO first; the leaf replies with CONNECT, and learns from a second
  * INFO what it may do. `compression.ts` describes the INFO that may come in between.
  */
+import { Fields, readFields } from "../../../protocol/json/unchecked_fields.ts";
 import type { PermissionRules, SubjectRules } from "../embedded_nats_options.ts";
-import { type JsonFields, readFields, text, texts } from "../peers/mod.ts";
 import { TRACING_PROTOCOL } from "../messages/trace_headers.ts";
 
 /** A hub's INFO. */
@@ -133,23 +133,23 @@ export function hubInfoLine(
 
 /** Parses INFO. Returns `undefined` if it is not a JSON object. */
 export function readHubInfo(json: Uint8Array): HubInfo | undefined {
-  const raw = readFields(json);
-  if (raw === undefined) return undefined;
-  const maxPayload = Number(raw["max_payload"]);
+  const fields = readFields(json);
+  if (fields === undefined) return undefined;
+  const maxPayload = fields.number("max_payload");
   return {
-    serverName: text(raw["server_name"]) || text(raw["server_id"]),
-    headers: raw["headers"] === true,
-    traces: Number(raw["proto"]) >= TRACING_PROTOCOL,
-    tlsRequired: raw["tls_required"] === true,
-    compression: text(raw["compression"]),
-    nonce: text(raw["nonce"]),
+    serverName: fields.text("server_name") || fields.text("server_id"),
+    headers: fields.isSet("headers"),
+    traces: fields.number("proto") >= TRACING_PROTOCOL,
+    tlsRequired: fields.isSet("tls_required"),
+    compression: fields.text("compression"),
+    nonce: fields.text("nonce"),
     maxPayload: maxPayload > 0 ? maxPayload : Infinity,
-    leafUrls: texts(raw["leafnode_urls"]),
-    forLeaves: typeof raw["client_id"] === "number" && Array.isArray(raw["leafnode_urls"]),
-    isWelcome: raw["connect_info"] === true,
-    willWelcome: raw["info_on_connect"] === true,
-    publish: rulesIn(raw["export"]),
-    subscribe: rulesIn(raw["import"]),
+    leafUrls: fields.textList("leafnode_urls"),
+    forLeaves: typeof fields.value("client_id") === "number" && Array.isArray(fields.value("leafnode_urls")),
+    isWelcome: fields.isSet("connect_info"),
+    willWelcome: fields.isSet("info_on_connect"),
+    publish: rulesIn(fields.value("export")),
+    subscribe: rulesIn(fields.value("import")),
   };
 }
 
@@ -164,7 +164,7 @@ export interface LeafRequest {
   readonly isHub: boolean;
   readonly wantsIsolation: boolean;
   readonly denied: readonly string[];
-  readonly credentials: JsonFields;
+  readonly credentials: Readonly<Record<string, unknown>>;
   /** The local account. */
   readonly account: string;
 }
@@ -193,33 +193,33 @@ export function leafConnectLine(own: OwnLeafInfo, request: LeafRequest): Uint8Ar
 
 /** Parses CONNECT. Returns `undefined` if it is not a JSON object. */
 export function readLeafConnect(json: Uint8Array): LeafConnect | undefined {
-  const raw = readFields(json);
-  if (raw === undefined) return undefined;
+  const fields = readFields(json);
+  if (fields === undefined) return undefined;
   return {
-    user: text(raw["user"]),
-    password: text(raw["pass"]),
-    token: text(raw["auth_token"]),
-    nkey: text(raw["nkey"]),
-    signature: text(raw["sig"]),
-    proxySignature: text(raw["proxy_sig"]),
-    jwt: text(raw["jwt"]),
-    serverName: text(raw["name"]) || text(raw["server_id"]),
-    domain: text(raw["domain"]),
-    version: text(raw["version"]),
-    headers: raw["headers"] === true,
-    traces: Number(raw["protocol"]) >= TRACING_PROTOCOL,
-    isHub: raw["is_hub"] === true,
-    wantsIsolation: raw["isolate"] === true,
-    cluster: text(raw["cluster"]),
-    remoteAccount: text(raw["remote_account"]),
-    denied: texts(raw["deny_pub"]),
-    lang: text(raw["lang"]),
-    gateway: text(raw["gateway"]),
+    user: fields.text("user"),
+    password: fields.text("pass"),
+    token: fields.text("auth_token"),
+    nkey: fields.text("nkey"),
+    signature: fields.text("sig"),
+    proxySignature: fields.text("proxy_sig"),
+    jwt: fields.text("jwt"),
+    serverName: fields.text("name") || fields.text("server_id"),
+    domain: fields.text("domain"),
+    version: fields.text("version"),
+    headers: fields.isSet("headers"),
+    traces: fields.number("protocol") >= TRACING_PROTOCOL,
+    isHub: fields.isSet("is_hub"),
+    wantsIsolation: fields.isSet("isolate"),
+    cluster: fields.text("cluster"),
+    remoteAccount: fields.text("remote_account"),
+    denied: fields.textList("deny_pub"),
+    lang: fields.text("lang"),
+    gateway: fields.text("gateway"),
   };
 }
 
 function rulesIn(value: unknown): SubjectRules {
   if (typeof value !== "object" || value === null) return {};
-  const { allow, deny } = value as JsonFields;
-  return { allow: texts(allow), deny: texts(deny) };
+  const rules = new Fields(value);
+  return { allow: rules.textList("allow"), deny: rules.textList("deny") };
 }

@@ -4,7 +4,6 @@
  * Must not know how servers discover each other, or their roles.
  */
 export { FirstLines } from "./first_lines.ts";
-export { type JsonFields, readFields, text, texts } from "./json_fields.ts";
 export { type MessageVerbs, writePeerMessage } from "./message_writer.ts";
 export { PeerInterests } from "./peer_interests.ts";
 export { PeerMessage } from "./peer_message.ts";

@@ -2,7 +2,7 @@
  * INFO and CONNECT on routes. Newer servers use connection pools, per-account routes and compression unless INFO lacks
  * `route_pool_size` and `compression`, so this server's INFO must never have them.
  */
-import { type JsonFields, readFields, text, texts } from "../peers/mod.ts";
+import { type Fields, readFields } from "../../../protocol/json/unchecked_fields.ts";
 import { TRACING_PROTOCOL } from "../messages/trace_headers.ts";
 
 /** A server's INFO on a route, about itself or as gossip about another. */
@@ -175,56 +175,58 @@ export function receivedLine(count: number): Uint8Array {
 
 /** Parses INFO. Returns `undefined` if it is not a JSON object. */
 export function readPeerInfo(json: Uint8Array): PeerInfo | undefined {
-  const raw = readFields(json);
-  if (raw === undefined) return undefined;
+  const fields = readFields(json);
+  if (fields === undefined) return undefined;
   return {
-    serverId: text(raw["server_id"]),
-    serverName: text(raw["server_name"]),
-    host: text(raw["host"]),
-    port: Number.isInteger(raw["port"]) && Number(raw["port"]) < 65_536 ? Math.max(Number(raw["port"]), 0) : 0,
-    headers: raw["headers"] === true,
-    traces: Number(raw["proto"]) >= TRACING_PROTOCOL,
-    authRequired: raw["auth_required"] === true,
-    cluster: typeof raw["cluster"] === "string" ? raw["cluster"] : undefined,
-    clusterDynamic: raw["cluster_dynamic"] === true,
-    connectUrls: texts(raw["connect_urls"]),
-    webSocketUrls: texts(raw["ws_connect_urls"]),
-    ip: text(raw["ip"]),
-    lameDuck: raw["ldm"] === true,
-    dedicated: text(raw["route_account"]) !== "",
-    sameKind: raw["go"] === RUNTIME,
-    leafUrls: texts(raw["leafnode_urls"]),
-    knowsLeafClusters: raw["lnoc"] === true,
-    namesLeafClusters: raw["lnocu"] === true,
-    resumable: raw["resumable"] === true,
-    forClients: "client_id" in raw,
-    known: knownOf(raw),
+    serverId: fields.text("server_id"),
+    serverName: fields.text("server_name"),
+    host: fields.text("host"),
+    port: Number.isInteger(fields.value("port")) && fields.number("port") < 65_536
+      ? Math.max(fields.number("port"), 0)
+      : 0,
+    headers: fields.isSet("headers"),
+    traces: fields.number("proto") >= TRACING_PROTOCOL,
+    authRequired: fields.isSet("auth_required"),
+    cluster: typeof fields.value("cluster") === "string" ? fields.text("cluster") : undefined,
+    clusterDynamic: fields.isSet("cluster_dynamic"),
+    connectUrls: fields.textList("connect_urls"),
+    webSocketUrls: fields.textList("ws_connect_urls"),
+    ip: fields.text("ip"),
+    lameDuck: fields.isSet("ldm"),
+    dedicated: fields.text("route_account") !== "",
+    sameKind: fields.value("go") === RUNTIME,
+    leafUrls: fields.textList("leafnode_urls"),
+    knowsLeafClusters: fields.isSet("lnoc"),
+    namesLeafClusters: fields.isSet("lnocu"),
+    resumable: fields.isSet("resumable"),
+    forClients: fields.value("client_id") !== undefined,
+    known: knownOf(fields),
   };
 }
 
 /** Parses CONNECT. Returns `undefined` if it is not a JSON object. */
 export function readPeerConnect(json: Uint8Array): PeerConnect | undefined {
-  const raw = readFields(json);
-  if (raw === undefined) return undefined;
+  const fields = readFields(json);
+  if (fields === undefined) return undefined;
   return {
-    user: text(raw["user"]),
-    password: text(raw["pass"]),
-    name: text(raw["name"]),
-    cluster: text(raw["cluster"]),
-    clusterDynamic: raw["cluster_dynamic"] === true,
-    verbose: raw["verbose"] === true,
-    lang: text(raw["lang"]),
-    gateway: text(raw["gateway"]),
-    received: typeof raw["received"] === "number" ? raw["received"] : undefined,
+    user: fields.text("user"),
+    password: fields.text("pass"),
+    name: fields.text("name"),
+    cluster: fields.text("cluster"),
+    clusterDynamic: fields.isSet("cluster_dynamic"),
+    verbose: fields.isSet("verbose"),
+    lang: fields.text("lang"),
+    gateway: fields.text("gateway"),
+    received: typeof fields.value("received") === "number" ? fields.number("received") : undefined,
   };
 }
 
 /** Returns the fields that may be gossiped: known keys with values of the right type. */
-function knownOf(raw: JsonFields): Record<string, unknown> {
+function knownOf(fields: Fields): Record<string, unknown> {
   const isKnown = (value: unknown) => {
     const isList = Array.isArray(value) && value.every((part) => typeof part === "string");
     return isList || ["string", "number", "boolean"].includes(typeof value);
   };
-  const keys = FORWARDED.filter((key) => Object.hasOwn(raw, key) && isKnown(raw[key]));
-  return Object.fromEntries(keys.map((key) => [key, raw[key]]));
+  const keys = FORWARDED.filter((key) => isKnown(fields.value(key)));
+  return Object.fromEntries(keys.map((key) => [key, fields.value(key)]));
 }
