@@ -2,17 +2,17 @@
 import { type Options, parentFolder } from "../config/mod.ts";
 import { parseCommandLine } from "../config/with_files.ts";
 import { writeGoNode } from "../interop/go_cluster/mod.ts";
+import { type ChannelLimits, limitsOf, type ResolvedLimits } from "../protocol/limits.ts";
 import type { StoppedNode } from "../raft/mod.ts";
 import { FileFailed, type Files } from "../ports/files.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { choiceOf, loadPlugins, machineLimits, type System } from "../compose/mod.ts";
 import { inspectServer } from "../store/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import type { InheritedState } from "../ports/predecessor.ts";
+import type { InheritedChannel, InheritedState } from "../ports/predecessor.ts";
 import { type Command, CommandFailed } from "./command.ts";
 import { OverlayFiles } from "./overlay_files.ts";
 import { readServer } from "./read_server.ts";
-import { streamsAtRisk } from "./streams_at_risk.ts";
 import { optionIn } from "./typed_options.ts";
 
 const DISCARD = "discard-streams";
@@ -215,4 +215,28 @@ function lostMessages(files: Files, store: string, channels: readonly string[]):
 
 function text(lines: readonly string[]): string {
   return `${lines.join("\n")}\n`;
+}
+
+/**
+ * The Go server treats a stream as a plain channel. Returns one line for each stream whose messages a channel limit
+ * would delete although the stream keeps them.
+ */
+function streamsAtRisk(channels: readonly InheritedChannel[], limits: ResolvedLimits): string[] {
+  return channels.flatMap(({ name, stream }) => {
+    const limit = stream && stream.messages > 0 ? tighterLimit(stream, limitsOf(name, limits)) : undefined;
+    return limit === undefined ? [] : [`stream ${JSON.stringify(stream!.config.name)} (channel ${name}): ${limit}`];
+  });
+}
+
+/** An indexed stream stops growing, because STAN clients do not publish to it. A channel-backed one may go on. */
+function tighterLimit(
+  { config, indexed, messages, bytes }: NonNullable<InheritedChannel["stream"]>,
+  { maxMessages, maxBytes, maxAge, maxInactivity }: ChannelLimits,
+): string | undefined {
+  const reach = (held: number, own: number) => indexed ? held : own > 0 ? Math.max(held, own) : Infinity;
+  if (maxMessages > 0 && reach(messages, config.max_msgs) > maxMessages) return "max_msgs";
+  if (maxBytes > 0 && reach(bytes, config.max_bytes) > maxBytes) return "max_bytes";
+  const keepsLonger = config.max_age === 0 || config.allow_msg_ttl === true || BigInt(config.max_age) > maxAge;
+  if (maxAge > 0n && keepsLonger) return "max_age";
+  return maxInactivity > 0n ? "max_inactivity" : undefined;
 }

@@ -2,15 +2,14 @@
  * The part of a cluster node that uses the disk. During a disk stall it is paused and other nodes take over, while the
  * host's NATS server and monitoring pages keep running.
  */
-import type { Clock } from "../ports/clock.ts";
+import type { Cancel, Clock } from "../ports/clock.ts";
 import type { FileFailed, Files } from "../ports/files.ts";
 import type { Log } from "../ports/log.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Network } from "../ports/network.ts";
-import type { Millis } from "../protocol/units.ts";
+import type { Millis, Nanos } from "../protocol/units.ts";
 import { StallTolerantFiles } from "./stall_tolerant_files.ts";
 import { PausableBus } from "./pausable_bus.ts";
-import { PausableClock } from "./pausable_clock.ts";
 import { pausableNetwork } from "./pausable_network.ts";
 import { DiskStall } from "./disk_stall.ts";
 
@@ -78,5 +77,41 @@ export class PausablePart {
     this.#isLogged = false;
     const took = (this.#machine.clock.now() - since) / 1000;
     this.#machine.log.notice(`the disk responds again, after ${took.toFixed(1)} s`);
+  }
+}
+
+/** The clock of the pausable part. During a stall it still tells the time, but fires no timers. */
+class PausableClock implements Clock {
+  readonly #inner: Clock;
+  readonly #stall: DiskStall;
+
+  constructor(inner: Clock, stall: DiskStall) {
+    this.#inner = inner;
+    this.#stall = stall;
+  }
+
+  now(): Millis {
+    return this.#inner.now();
+  }
+
+  wall(): Nanos {
+    return this.#inner.wall();
+  }
+
+  wakeAt(at: Millis, wake: () => void): Cancel {
+    let isCancelled = false;
+    const cancel = this.#inner.wakeAt(at, () => {
+      this.#stall.enter(() => {
+        if (!isCancelled) wake();
+      });
+    });
+    return () => {
+      isCancelled = true;
+      cancel();
+    };
+  }
+
+  soon(run: () => void): void {
+    this.#inner.soon(() => this.#stall.enter(run));
   }
 }

@@ -16,7 +16,6 @@ import { type Registry, type RunningServer, serve, STORES } from "../compose/mod
 import { builtIns } from "../compose/built_ins.ts";
 import { environment, readText } from "../system/mod.ts";
 import { argumentsOf } from "./flag_arguments.ts";
-import { withRemedy } from "./remedies.ts";
 import type { ServerFlags } from "./server_flags.ts";
 
 /** Settings that have no flag. */
@@ -175,4 +174,38 @@ async function openLog(options: Options, logger: Log | undefined): Promise<Logs>
   }
   const log = logger ?? silentLog;
   return { streaming: log, nats: log, close: () => Promise.resolve() };
+}
+
+const remedies: readonly [refusal: RegExp, remedy: (options: Options) => string][] = [
+  [
+    /invalid subject$/,
+    ({ streaming }) => `"cluster_id" is "${streaming.clusterId}"; give one without blanks and wildcards`,
+  ],
+  [/^malformed url/, () => 'give "nats_server" as "nats://host:port"'],
+  [
+    /no servers available/,
+    ({ streaming }) => `start one at ${withoutSecret(streaming.natsServer)} or correct "nats_server"`,
+  ],
+  [/root directory must be specified$/, () => 'give it as "dir"'],
+  [/not supported with \w+ store type$/, () => 'give "store" as "file", and "dir"'],
+  [/stores supported in FT mode$/, () => 'give "store" as "file", and "dir"'],
+  [/certificate must be present/, () => 'give its file as "tlscert"'],
+  [/private key must be present/, () => 'give its file as "tlskey"'],
+  [/key required$/, () => 'give "encryption_key"'],
+  [
+    /cipher not supported$/,
+    ({ streaming }) => `"encryption_cipher" is "${streaming.encryptionCipher}"; give AES or CHACHA`,
+  ],
+  [/out of range/, () => "give a port between 1 and 65535, or 0 for a free one"],
+  [/address already in use/, () => "give another port, or 0 for a free one"],
+];
+
+/** Appends a remedy in the library's terms to a start-up error whose text has none, if one is known. */
+function withRemedy(refusal: string, options: Options): string {
+  const found = remedies.find(([pattern]) => pattern.test(refusal));
+  return found === undefined ? refusal : `${refusal}: ${found[1](options)}`;
+}
+
+function withoutSecret(urls: string): string {
+  return urls.replaceAll(/\/\/[^/@,]*@/g, "//");
 }

@@ -4,7 +4,6 @@ import { checkFiles, checkStart, type Options, type RunRequest } from "../config
 import { StartFailed } from "../protocol/errors.ts";
 import { isCurrentRuntime, needsCurrentRuntime, systemFiles } from "../system/mod.ts";
 import { systemWith } from "./host.ts";
-import { portConflicts } from "./port_conflicts.ts";
 import { settingsForCurrentRuntime } from "./runtime_needs.ts";
 
 /**
@@ -49,4 +48,27 @@ async function refusalsOf(options: Options, read: (path: string) => string): Pro
   const { refusedDeclarations } = await loadDeclarationTrial();
   const system = systemWith(systemFiles());
   return await refusedDeclarations(options, system).finally(() => system.passwords.close());
+}
+
+/** Hosts that include every other host. `::` usually includes IPv4 too. */
+const WILDCARDS = ["", "0.0.0.0", "::", "[::]"];
+
+/** Finds listeners that are configured on the same port, which a start reports only when it opens the second one. */
+function portConflicts({ nats, streaming }: Options): string[] {
+  if (streaming.natsServer !== "") return [];
+  const { cluster, leafNodes, webSocket, mqtt } = nats;
+  const listeners = [
+    { name: "clients", host: nats.host, port: nats.port },
+    { name: "monitoring", host: nats.httpHost || nats.host, port: nats.httpsPort || nats.httpPort },
+    { name: "routes", host: cluster.host, port: cluster.port },
+    { name: "leaf nodes", host: leafNodes.host, port: leafNodes.port },
+    { name: "WebSocket", host: webSocket.host, port: webSocket.port },
+    { name: "MQTT", host: mqtt?.host ?? "", port: mqtt?.port ?? 0 },
+  ].filter(({ port }) => port > 0);
+  return listeners.flatMap(({ name, host, port }, index) => {
+    const first = listeners.slice(0, index).find((other) =>
+      other.port === port && (other.host === host || WILDCARDS.includes(host) || WILDCARDS.includes(other.host))
+    );
+    return first === undefined ? [] : [`port ${port} is set for both ${first.name} and ${name}: change one of them`];
+  });
 }

@@ -1,8 +1,8 @@
 /** Reads accounts with their users, mappings and limits. */
-import { readAccountTrace } from "./account_trace.ts";
+import { hasWildcard } from "../../protocol/subjects/subjects.ts";
 import { readMappings } from "./mappings.ts";
 import type { NatsAccount, NatsOptions } from "../nats_options.ts";
-import { readPermissions } from "./permissions.ts";
+import { isValidSubject, readPermissions } from "./permissions.ts";
 import { checkImportsAndExports, readExports, readImports, type Shared } from "./imports_exports.ts";
 import { addUsers, readUsers, type Users } from "./users.ts";
 import type { NatsProblems } from "./problems.ts";
@@ -134,3 +134,31 @@ const LIMITS = new Map<string, keyof NatsAccount["limits"]>([
   ["max_leafnodes", "maxLeafNodes"],
   ["max_leafs", "maxLeafNodes"],
 ]);
+
+/** Reads an account's `msg_trace`: a subject, or a map with `dest` and `sampling`. */
+function readAccountTrace(entry: Entry, account: NatsAccount, problems: NatsProblems): void {
+  let place: Entry | undefined = entry;
+  let sampling = 100;
+  if (entry.value instanceof ConfigMap) {
+    place = undefined;
+    for (const part of entry.value.entries.values()) {
+      const key = part.key.toLowerCase();
+      if (key === "dest") place = part;
+      else if (key === "sampling") sampling = readSampling(part, problems);
+      else problems.unknownField(part);
+    }
+  }
+  const destination = place && problems.string(place);
+  if (destination === undefined) return;
+  if (isValidSubject(destination) && !hasWildcard(destination)) account.trace = { destination, sampling };
+  else problems.error(entry, `Trace destination ${quoted(destination)} is not valid`);
+}
+
+function readSampling(part: Entry, problems: NatsProblems): number {
+  const { value } = part;
+  const sampling = typeof value === "string" || typeof value === "bigint" ? Number(`${value}`.replace(/%$/, "")) : NaN;
+  if (!(Number.isInteger(sampling) && sampling >= 1 && sampling <= 100)) {
+    problems.error(part, "Trace destination sampling must be a percentage from 1 to 100");
+  }
+  return sampling;
+}

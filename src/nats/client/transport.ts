@@ -10,7 +10,6 @@ import { Frame, MessageParser } from "../wire/message_parser.ts";
 import { parseInfo, protocolError, ServerHandshake, type ServerHandshakeDependencies } from "./server_handshake.ts";
 import type { DataPlane } from "./data_plane.ts";
 import { NatsFailed, serverRefusal } from "./errors.ts";
-import { LineQueue } from "./line_queue.ts";
 import { OutputBuffer } from "./output_buffer.ts";
 import type { ReadPace } from "./read_pace.ts";
 import { ReadBudget } from "../../ports/time_slices.ts";
@@ -239,4 +238,36 @@ function refusalIn(line: Uint8Array): NatsFailed | undefined {
   if (line[0] !== 0x2d) return undefined;
   const text = /^-ERR\s+'?(.*?)'?\s*$/i.exec(new TextDecoder().decode(line))?.[1];
   return text === undefined ? undefined : serverRefusal(text);
+}
+
+/** A queue of lines for a reader that takes them one by one. */
+class LineQueue implements AsyncIterableIterator<Uint8Array> {
+  readonly #lines: Uint8Array[] = [];
+  #waiting: ((result: IteratorResult<Uint8Array>) => void) | undefined;
+  #ended = false;
+
+  push(line: Uint8Array): void {
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
+    if (waiting !== undefined) waiting({ value: line, done: false });
+    else if (!this.#ended) this.#lines.push(line);
+  }
+
+  /** The queued lines are still delivered. */
+  end(): void {
+    this.#ended = true;
+    this.#waiting?.({ value: undefined, done: true });
+    this.#waiting = undefined;
+  }
+
+  next(): Promise<IteratorResult<Uint8Array>> {
+    const value = this.#lines.shift();
+    if (value !== undefined) return Promise.resolve({ value, done: false });
+    if (this.#ended) return Promise.resolve({ value, done: true });
+    return new Promise((resolve) => this.#waiting = resolve);
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
 }

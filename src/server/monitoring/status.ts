@@ -1,15 +1,16 @@
 /** Builds `/streaming/statusz`: an overview of the server and its cluster, and one page of one list. */
+import { byBytes } from "../../protocol/bytes/text.ts";
 import { bySeverity } from "../../protocol/monitoring/diagnosis.ts";
 import { jsonPage, type Page, uptimeText } from "../../protocol/json/json_page.ts";
+import type { SessionView } from "../../protocol/monitoring/mqtt_views.ts";
 import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
-import { paging } from "./paging.ts";
+import { highestFirst, paging, sortedPage } from "./paging.ts";
 import type { RateOf, Rates } from "./rates.ts";
 import { reportedProblems } from "./server_diagnosis.ts";
 import { leafRows } from "./status_leaves.ts";
 import { channelRow, channelRows, clientRows, connectionRows, subscriptionRows } from "./status_lists.ts";
-import { mqttTabs, retainedRows, sessionRows } from "./status_mqtt.ts";
-import type { ListPage, ListQuery } from "./status_query.ts";
+import { type ListPage, type ListQuery, measureOf, type Measures } from "./status_query.ts";
 import { STREAM_KINDS, streamDetails, streamRows } from "./status_streams.ts";
 import { deliveryProblems, headlineOf, summarize, type Summary } from "./status_summary.ts";
 import { Pauses } from "../../ports/time_slices.ts";
@@ -179,4 +180,34 @@ function nodesOf(cluster: NonNullable<Monitored["cluster"]>): object[] {
       url,
     };
   });
+}
+
+const MEASURES: Measures<SessionView> = {
+  subscriptions: ({ subs_count }) => subs_count,
+  queued: ({ queued }) => queued,
+  missed: ({ missed }) => missed,
+};
+
+/** The status page's lists of MQTT sessions, and of the accounts with retained messages. Topics need a sign-in. */
+function sessionRows({ mqtt }: Monitored, query: ListQuery): ListPage {
+  const found = mqtt?.sessions.filter(({ client_id }) => client_id.toLowerCase().includes(query.search)) ?? [];
+  const compare = highestFirst(measureOf(MEASURES, query.sort), (a, b) => byBytes(a.client_id, b.client_id));
+  return { total: found.length, rows: sortedPage(found, compare, query) };
+}
+
+function retainedRows({ mqtt }: Monitored, query: ListQuery): ListPage {
+  const found = (mqtt?.status.accounts ?? [])
+    .filter(({ account, retainedMessages }) => retainedMessages > 0 && account.toLowerCase().includes(query.search))
+    .map(({ account, retainedMessages }) => ({ account, msgs: retainedMessages }));
+  return { total: found.length, rows: sortedPage(found, (a, b) => byBytes(a.account, b.account), query) };
+}
+
+/** Only the leader has these tabs. */
+function mqttTabs({ mqtt, leader }: Monitored): { sessions?: number; retained?: number } {
+  if (mqtt === undefined || leader !== "here") return {};
+  const { accounts } = mqtt.status;
+  return {
+    sessions: accounts.reduce((sum, { sessions }) => sum + sessions, 0),
+    retained: accounts.reduce((sum, { retainedMessages }) => sum + retainedMessages, 0),
+  };
 }

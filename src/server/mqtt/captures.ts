@@ -13,7 +13,6 @@ import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { IDS_MAX, type StreamChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";
 import type { AccountDependencies, Schedule } from "./dependencies.ts";
-import { InOrder } from "./in_order.ts";
 import type { Attempt } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
 import { type Capture, type Holders, STORED, Tally, type Verdict } from "./tally.ts";
@@ -279,4 +278,23 @@ function idIn(headers: Uint8Array): string | undefined {
 /** Whether the stream has evicted no id of a message of at most this age. */
 function knowsIdsUpTo({ stream: { ids, config } }: StreamChannel, age: Nanos): boolean {
   return ids.size < IDS_MAX && age < config.duplicate_window;
+}
+
+/** Runs callbacks in the order in which their places were taken, whatever the order in which they arrive. */
+class InOrder {
+  readonly #ready = new Map<number, () => void>();
+  #first = 0;
+  #next = 0;
+
+  /** Returns the function that fills the place. It must be called at most once. */
+  takePlace(): (callback: () => void) => void {
+    const place = this.#next++;
+    return (callback) => {
+      this.#ready.set(place, callback);
+      for (let first; (first = this.#ready.get(this.#first));) {
+        this.#ready.delete(this.#first++);
+        first();
+      }
+    };
+  }
 }

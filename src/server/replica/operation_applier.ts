@@ -7,6 +7,7 @@ import { PartlyStored } from "../../ports/journal.ts";
 import { OutcomeUnknown, type StoreFailed } from "../../ports/store.ts";
 import { wantsCompression } from "../../protocol/jetstream/core.ts";
 import { limitsOf } from "../../protocol/limits.ts";
+import { type LoadMessages, LoadRecordReader } from "../../protocol/operations/load_operations.ts";
 import {
   type CreateChannel,
   messageKind,
@@ -27,9 +28,10 @@ import {
   timestampsOf,
 } from "../../streaming/mod.ts";
 import type { Arrivals } from "./arrivals.ts";
-import { storeLoaded } from "./loaded_messages.ts";
 import type { Outbound, RefusedRecord } from "./outbound.ts";
+import { leaveGap } from "./placeholders.ts";
 import type { Recorder } from "./recorder.ts";
+import { packStored } from "./stored_message.ts";
 import { measureStreams } from "./stream_sizes.ts";
 import { doInSlices, runInSlices } from "../../ports/time_slices.ts";
 
@@ -457,4 +459,23 @@ function moveOf(operation: Operation): string | undefined {
 function merged(before: PartialOutcomes | undefined, now: readonly Outcome[]): readonly Outcome[] {
   let at = 0;
   return before?.map((outcome) => outcome ?? now[at++]!) ?? now;
+}
+
+/** Writes the messages of a `load messages` operation to the store, with the gaps between them. */
+function storeLoaded(recorder: Recorder, operation: LoadMessages): Promise<void> {
+  const { channel, records } = operation;
+  return recorder.write(channel, async (log) => {
+    for (const record = new LoadRecordReader(operation); record.next();) {
+      const { sequence, timestamp, start, end } = record;
+      if (sequence <= log.last) {
+        // The Raft log is being replayed: the recorder compares the message with the stored one.
+        const messages = packStored([records.subarray(start, end)]);
+        await recorder.append({ channel, messages, first: sequence, time: timestamp });
+        continue;
+      }
+      const left = leaveGap(log, sequence, timestamp);
+      if (isLater(left)) await left;
+      log.append(sequence, timestamp, records, start, end);
+    }
+  });
 }

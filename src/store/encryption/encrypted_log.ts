@@ -10,9 +10,8 @@ import {
 import { WrappedLog } from "../../ports/wrapped_log.ts";
 import { type Awaitable, isLater, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/bytes/varint.ts";
-import { encryptedSummary } from "./encrypted_summary.ts";
 import type { MessageCipher } from "./message_cipher.ts";
-import { SealBroken } from "./sealer.ts";
+import { SealBroken, type Sealer } from "./sealer.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";
 
 const SCAN_BYTES = 1 << 20;
@@ -125,4 +124,25 @@ export class EncryptedLog extends WrappedLog implements MessageLog {
   skipRemoved(sequence: Sequence): Awaitable<boolean> {
     return this.inner.skipRemoved?.(sequence) ?? false;
   }
+}
+
+/** Encrypts a stream's summary, which lists its subjects and message IDs, piece by piece. */
+function encryptedSummary(inner: MessageSummary, sealer: () => Sealer): MessageSummary {
+  function* sealed(pieces: Iterable<Uint8Array>): Iterable<Uint8Array> {
+    for (const piece of pieces) yield sealer().sealed(piece);
+  }
+  return {
+    write: (pieces) => inner.write(sealed(pieces)),
+    *read() {
+      try {
+        // Readers view a piece as numbers, so each needs an aligned buffer of its own.
+        for (const piece of inner.read()) yield new Uint8Array(sealer().open(piece, 0, piece.length));
+      } catch (error) {
+        if (!(error instanceof SealBroken)) throw error;
+        // The summary is corrupt, or was written in plain text before encryption was enabled.
+        inner.remove();
+      }
+    },
+    remove: () => inner.remove(),
+  };
 }

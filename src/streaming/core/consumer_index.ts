@@ -6,7 +6,6 @@ import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import { SubjectMap } from "../../protocol/subjects/subject_map.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { FilterBatch } from "./filter_batch.ts";
 import { FilterTree } from "./filter_tree.ts";
 import type { Selection } from "./selection.ts";
 import type { Consumer } from "./state.ts";
@@ -325,4 +324,35 @@ function tracksUnwanted({ sub, dispatch }: Consumer, selection: Selection): bool
     return subject !== undefined && !selection.wants(subject.bytes);
   };
   return sub.pending.keys().some(isUnwanted) || dispatch.undeliverable.values().some(isUnwanted);
+}
+
+/** More reports to the consumers that take no batches would stall the server. Counting again costs more CPU time. */
+const REPORTS_MAX = 500_000;
+
+/**
+ * The changes that one batch makes to the messages of a filter that many consumers share. Telling each consumer of each
+ * change would cost the product of the two counts, so most consumers learn of all changes at the end of the batch.
+ *
+ * Invariant: a consumer learns of each change once, either at once or from the lists, unless it is `skipped`.
+ */
+class FilterBatch<Member> {
+  /** The changes for {@link batched}. The additions are ascending. */
+  readonly added: Sequence[] = [];
+  readonly removed: Sequence[] = [];
+  readonly batched: Member[] = [];
+  /** Consumers that have missed changes, and must count their messages again. */
+  skipped: readonly Member[] = [];
+  #immediate: Member[] = [];
+
+  constructor(members: readonly Member[], takesBatches: (member: Member) => boolean) {
+    for (const member of members) (takesBatches(member) ? this.batched : this.#immediate).push(member);
+  }
+
+  /** Returns the consumers that must learn of the change now. */
+  record(kind: "added" | "removed", sequence: Sequence): readonly Member[] {
+    this[kind].push(sequence);
+    const reports = (this.added.length + this.removed.length) * this.#immediate.length;
+    if (reports > REPORTS_MAX) [this.skipped, this.#immediate] = [this.#immediate, []];
+    return this.#immediate;
+  }
 }

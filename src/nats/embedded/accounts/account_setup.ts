@@ -1,8 +1,7 @@
 /** Applies the limits, mappings, imports and exports of accounts, from the options or from JWTs. */
-import { defaultDomainOf, mappingsToDomain } from "./default_domains.ts";
-import { SubjectMappings } from "../../../protocol/subjects/subject_mappings.ts";
+import { type SubjectMapping, SubjectMappings } from "../../../protocol/subjects/subject_mappings.ts";
 import { utf8 } from "../../wire/frames.ts";
-import type { Account } from "../delivery/mod.ts";
+import { type Account, GLOBAL_ACCOUNT } from "../delivery/mod.ts";
 import type { AccountOptions, EmbeddedNatsOptions } from "../embedded_nats_options.ts";
 import { AccountImports, type ImportHost } from "../imports/mod.ts";
 import { SYSTEM_EXPORTS, systemImports } from "./system_imports.ts";
@@ -67,4 +66,26 @@ export class AccountSetup {
       return name === system ? { name, exports: [...account?.exports ?? [], ...SYSTEM_EXPORTS] } : account;
     });
   }
+}
+
+/**
+ * `default_js_domain` sends an account's JetStream requests to another server's domain. Returns `undefined` if the
+ * account has no default domain, or has JetStream on this server instead.
+ */
+function defaultDomainOf(
+  { name, jetStream }: AccountOptions,
+  { defaultDomains = [], jetstream = false }: Pick<EmbeddedNatsOptions, "defaultDomains" | "jetstream">,
+): string | undefined {
+  const domain = defaultDomains.find(({ account }) => account === name)?.domain;
+  const isServedHere = jetstream && (jetStream !== undefined || name === GLOBAL_ACCOUNT);
+  return domain !== "" && isServedHere ? undefined : domain;
+}
+
+function mappingsToDomain(domain: string): SubjectMapping[] {
+  return [["$JS.API.>", ">"] as const, ["$KV.>", "$KV.>"] as const, ["$OBJ.>", "$OBJ.>"] as const].map((
+    [subject, rest],
+  ) => ({
+    subject,
+    destinations: [{ subject: `$JS.${domain}.API.${rest}`, weight: 100, cluster: "" }],
+  }));
 }

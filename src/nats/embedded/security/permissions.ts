@@ -1,10 +1,10 @@
 /** What one user may publish and subscribe to. */
-import { type ByteText, NO_BYTES, sliceBytes } from "../../../protocol/bytes/byte_text.ts";
+import { type ByteText, byteTextOf, NO_BYTES, sliceBytes } from "../../../protocol/bytes/byte_text.ts";
 import { MQTT_PUBLISH_PREFIX } from "../../../protocol/mqtt_names.ts";
 import { matches } from "../../../protocol/subjects/subjects.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import type { SubjectAccess } from "../../../protocol/subjects/topic_rules.ts";
 import { covers, type NatsSubscription, splitEntry, wireEntries, withoutDomain } from "../subjects/mod.ts";
-import { AccessList } from "./access_list.ts";
 import { DenyList } from "./deny_list.ts";
 import type { Message } from "../messages/message.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -176,5 +176,24 @@ export class Permissions {
     const groups = covering.filter((entry) => entry.queue !== undefined);
     if (queue !== undefined && groups.length > 0) return groups.some((entry) => covers(entry.queue!, queue));
     return covering.length > groups.length;
+  }
+}
+
+/** An ordered list of rules, of which the first that matches a subject decides. A subject without one is denied. */
+class AccessList {
+  readonly #rules: readonly { readonly access: SubjectAccess["access"]; readonly pattern: ByteText }[];
+
+  constructor(rules: readonly SubjectAccess[]) {
+    this.#rules = rules.map(({ access, pattern }) => ({ access, pattern: byteTextOf(pattern) }));
+  }
+
+  /** As in MQTT's filters, a leading wildcard does not match a leading `$`. */
+  permits(wanted: "read" | "write", subject: ByteText): boolean {
+    const isHidden = subject.startsWith("$");
+    for (const { access, pattern } of this.#rules) {
+      if (access !== wanted && access !== "readwrite" && access !== "deny") continue;
+      if ((!isHidden || pattern.startsWith("$")) && covers(pattern, subject)) return access !== "deny";
+    }
+    return false;
   }
 }

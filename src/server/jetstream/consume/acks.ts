@@ -3,12 +3,12 @@ import { AtTurnEnd } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { sameBytes } from "../../../protocol/bytes/bytes.ts";
+import { MILLISECOND, samplePercent, SECOND } from "../../../protocol/jetstream/mod.ts";
 import { findInSteps, runAtOnce, type Steps } from "../../../protocol/steps.ts";
-import type { Millis } from "../../../protocol/units.ts";
+import type { Millis, Sequence } from "../../../protocol/units.ts";
 import type { Channel, Consumer } from "../../../streaming/mod.ts";
 import { ByteTable, replyTo } from "../../publish/mod.ts";
 import { type Ack, readAck } from "./ack_payload.ts";
-import { AckSampler } from "./ack_sampler.ts";
 import { AckSubjectReader } from "./ack_subject.ts";
 import { AckSubscriptions } from "./ack_subscriptions.ts";
 import type { Advisories } from "../advisories.ts";
@@ -214,4 +214,26 @@ function ackIn({ buffer, payloadStart, payloadEnd }: Inbound): Ack | undefined {
 
 function hasAckSubjects({ config: { ack_policy: policy } }: Consumer): boolean {
   return policy === "explicit" || policy === "all";
+}
+
+/** Picks the acks that a consumer's `sample_freq` asks to report. The samples are evenly spaced, not random. */
+class AckSampler {
+  /** The percentage points that each consumer has accumulated towards its next sample. */
+  readonly #credit = new WeakMap<Consumer, number>();
+
+  /**
+   * Call this before the ack is applied. If the ack is a sample, returns the nanoseconds since the message's ack wait
+   * began. Only the ack of a pending message can be one.
+   */
+  sample(consumer: Consumer, sequence: Sequence, now: Millis): number | undefined {
+    const { config, sub, group } = consumer;
+    const deadline = sub.pending.get(sequence);
+    if (deadline === undefined) return undefined;
+    const credit = (this.#credit.get(consumer) ?? 0) + samplePercent(config);
+    this.#credit.set(consumer, credit % 100);
+    if (credit < 100) return undefined;
+    const { backoff = [], ack_wait: ackWait = 30 * SECOND } = config;
+    const wait = backoff[Math.min(group.redeliveries.get(sequence) ?? 0, backoff.length - 1)] ?? ackWait;
+    return Math.max(0, wait - (deadline - now) * MILLISECOND);
+  }
 }
