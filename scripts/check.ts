@@ -1,7 +1,7 @@
 /** Runs every static check and lists the failed ones at the end. Usage: `deno task check`. */
 import { fileURLToPath } from "node:url";
 import { cycleViolations } from "./check_cycles.ts";
-import { oversized } from "./check_sizes.ts";
+import { oversized } from "./lint/check_sizes.ts";
 import { entryPointViolations, mapViolations } from "./check_entry_points.ts";
 import { isCheckoutOf, versionViolations } from "./check_version.ts";
 import { wordViolations } from "./check_words.ts";

@@ -9,6 +9,7 @@ const groupingFolders = [
   "src/compose/wiring/",
   "src/protocol/",
   "src/server/jetstream/",
+  "src/server/replica/",
   "src/system/",
 ];
 

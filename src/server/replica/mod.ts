@@ -12,7 +12,7 @@ export { Losses } from "./losses.ts";
 export { MessageReader } from "./message_reader.ts";
 export { Outbound, type Performers } from "./outbound.ts";
 export { pendingTimes, type TimeOf } from "./pending_times.ts";
-export { type PinnedStream, pinStream, whenUnstaged } from "./pinned_streams.ts";
+export { type PinnedStream, pinStream, whenUnstaged } from "./snapshots/pinned_streams.ts";
 export { Recorder } from "./recorder.ts";
 export { Replica, type ReplicaListener } from "./replica.ts";
 export { type Removals } from "./removals.ts";

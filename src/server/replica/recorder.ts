@@ -18,8 +18,8 @@ import { copyKey, type Repair, type Subscription } from "../../streaming/mod.ts"
 import { CompressedLog, withCompression } from "./compressed_log.ts";
 import { leaveGap } from "./placeholders.ts";
 import { noRemovals, type Removals } from "./removals.ts";
-import { StorePins } from "./store_pins.ts";
-import { type Committed, firstDifference } from "./stored_comparison.ts";
+import { StorePins } from "./snapshots/store_pins.ts";
+import { type Committed, firstDifference } from "./snapshots/stored_comparison.ts";
 import { isFatal, type PolicyDependencies, WritePolicy } from "./write_policy.ts";
 import { ChannelRecords, ClientRecords } from "./record_sources.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";

@@ -21,12 +21,12 @@ import {
 } from "../../streaming/mod.ts";
 import { Arrivals } from "./arrivals.ts";
 import { OperationApplier, type StoredPublishes } from "./operation_applier.ts";
-import { inheritedSnapshot } from "./inherited_snapshot.ts";
+import { inheritedSnapshot } from "./snapshots/inherited_snapshot.ts";
 import { recordsOf } from "./state_records.ts";
 import type { MessageReader } from "./message_reader.ts";
 import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
-import { restoreMessages } from "./restore.ts";
+import { restoreMessages } from "./snapshots/restore.ts";
 import { StreamCompactor } from "./stream_compactor.ts";
 import { OPERATIONS_VERSION } from "../../protocol/features.ts";
 import { doInSlices, Pauses, runInSlices } from "../../ports/time_slices.ts";

@@ -1,13 +1,13 @@
 /** Brings the message store up to a snapshot's state, with messages fetched from other nodes. */
-import type { MessageSink, MessageSource } from "../../ports/journal.ts";
-import { type MessageLog, StoreFailed } from "../../ports/store.ts";
-import { isExhausted } from "../../protocol/disk_budget.ts";
-import { wantsCompression } from "../../protocol/jetstream/core.ts";
-import { UNLIMITED } from "../../protocol/limits.ts";
-import type { Sequence } from "../../protocol/units.ts";
-import { type ChannelSnapshot, removedRanges } from "../../streaming/mod.ts";
-import type { Recorder } from "./recorder.ts";
-import { splitStored } from "./stored_message.ts";
+import type { MessageSink, MessageSource } from "../../../ports/journal.ts";
+import { type MessageLog, StoreFailed } from "../../../ports/store.ts";
+import { isExhausted } from "../../../protocol/disk_budget.ts";
+import { wantsCompression } from "../../../protocol/jetstream/core.ts";
+import { UNLIMITED } from "../../../protocol/limits.ts";
+import type { Sequence } from "../../../protocol/units.ts";
+import { type ChannelSnapshot, removedRanges } from "../../../streaming/mod.ts";
+import type { Recorder } from "../recorder.ts";
+import { splitStored } from "../stored_message.ts";
 
 /** The flush threshold, because stores may keep unflushed messages in memory. */
 const UNWRITTEN_BYTES = 8 * 1024 * 1024;

@@ -1,9 +1,9 @@
 /** Takes streams at one instant for a backup, and reads their messages of that instant later. */
-import type { Clock } from "../../ports/clock.ts";
-import { assert } from "../../protocol/assert.ts";
-import type { Millis, Sequence } from "../../protocol/units.ts";
-import type { Channel } from "../../streaming/mod.ts";
-import type { Recorder } from "./recorder.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { assert } from "../../../protocol/assert.ts";
+import type { Millis, Sequence } from "../../../protocol/units.ts";
+import type { Channel } from "../../../streaming/mod.ts";
+import type { Recorder } from "../recorder.ts";
 import type { StorePin } from "./store_pins.ts";
 
 /** A publish that is rolled back ends without a notification. */

@@ -1,12 +1,12 @@
 /** Replaying messages under sequences that the store already holds. */
 import assert from "node:assert/strict";
-import { MsgProto } from "../../protocol/messages/client_messages.ts";
-import type { PackedMessages } from "../../protocol/operations/operations.ts";
-import { type MessageLog, MessagesUnreadable } from "../../ports/store.ts";
-import { openMemoryStore } from "../../store/mod.ts";
+import { MsgProto } from "../../../protocol/messages/client_messages.ts";
+import type { PackedMessages } from "../../../protocol/operations/operations.ts";
+import { type MessageLog, MessagesUnreadable } from "../../../ports/store.ts";
+import { openMemoryStore } from "../../../store/mod.ts";
 import { firstDifference } from "./stored_comparison.ts";
-import { packStored } from "./stored_message.ts";
-import { recorderOf } from "../../../tests/support/machine/recorder.ts";
+import { packStored } from "../stored_message.ts";
+import { recorderOf } from "../../../../tests/support/machine/recorder.ts";
 
 const UNLIMITED = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
 

@@ -2,8 +2,8 @@
  * Keeps the records of an indexed stream's messages in the store while a backup reads them, although acks, limits or newer
  * revisions remove them from the stream. A pin is local and changes no state. Purges and erasure ignore it.
  */
-import type { MessageLog } from "../../ports/store.ts";
-import type { Sequence } from "../../protocol/units.ts";
+import type { MessageLog } from "../../../ports/store.ts";
+import type { Sequence } from "../../../protocol/units.ts";
 
 /** A pinned store may grow by its own size, or by this much if that is more. */
 const GROWTH_MIN = 128 * 1024 * 1024;

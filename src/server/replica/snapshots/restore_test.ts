@@ -1,12 +1,12 @@
 /** Messages that a snapshot names and the store lacks. */
 import assert from "node:assert/strict";
-import type { MessageSink, MessageSource } from "../../ports/journal.ts";
-import type { ChannelLimits } from "../../ports/store.ts";
-import { MsgProto } from "../../protocol/messages/client_messages.ts";
-import type { ChannelSnapshot } from "../../streaming/mod.ts";
-import type { Recorder } from "./recorder.ts";
+import type { MessageSink, MessageSource } from "../../../ports/journal.ts";
+import type { ChannelLimits } from "../../../ports/store.ts";
+import { MsgProto } from "../../../protocol/messages/client_messages.ts";
+import type { ChannelSnapshot } from "../../../streaming/mod.ts";
+import type { Recorder } from "../recorder.ts";
 import { restoreMessages } from "./restore.ts";
-import { splitStored } from "./stored_message.ts";
+import { splitStored } from "../stored_message.ts";
 
 /** A message log that keeps texts. */
 class Log {

@@ -1,7 +1,7 @@
 /** Classifies files by path for the lint rules. */
 import { fileURLToPath } from "node:url";
 
-const root = fileURLToPath(new URL("..", import.meta.url)).replaceAll("\\", "/");
+const root = fileURLToPath(new URL("../..", import.meta.url)).replaceAll("\\", "/");
 
 /** A path from the repository's root with forward slashes, e.g. `src/store/mod.ts`. */
 export function repositoryPath(filename: string): string {

@@ -1,9 +1,9 @@
 /** Builds a snapshot from a Go server's state and this node's store. */
-import type { InheritedState } from "../../ports/predecessor.ts";
-import { type ChannelStore, type MessageLog, StoreFailed } from "../../ports/store.ts";
-import { type ChannelLimits, limitsOf, type ResolvedLimits, UNLIMITED } from "../../protocol/limits.ts";
-import { isLater, type Sequence } from "../../protocol/units.ts";
-import { recoverState, SnapshotWriter } from "../../streaming/mod.ts";
+import type { InheritedState } from "../../../ports/predecessor.ts";
+import { type ChannelStore, type MessageLog, StoreFailed } from "../../../ports/store.ts";
+import { type ChannelLimits, limitsOf, type ResolvedLimits, UNLIMITED } from "../../../protocol/limits.ts";
+import { isLater, type Sequence } from "../../../protocol/units.ts";
+import { recoverState, SnapshotWriter } from "../../../streaming/mod.ts";
 
 /** The per-message overhead in a store's byte count. */
 const OVERHEAD_BYTES = 40;

@@ -3,14 +3,14 @@
  * its snapshot, and they are identical. They may differ if the store outlived the end of its log, through a power loss
  * without fsync or a restored older log. The newly committed messages then win.
  */
-import { type MessageLog, MessagesUnreadable, type MessageVisitor } from "../../ports/store.ts";
-import { MsgProto } from "../../protocol/messages/client_messages.ts";
-import { isErased } from "../../protocol/messages/erased_message.ts";
-import { MARKS, type PackedMessages } from "../../protocol/operations/operations.ts";
-import { sameBytes } from "../../protocol/bytes/bytes.ts";
-import { andThen, type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
-import { isPlaceholder, readWithPlaceholders } from "./placeholders.ts";
-import { splitStored } from "./stored_message.ts";
+import { type MessageLog, MessagesUnreadable, type MessageVisitor } from "../../../ports/store.ts";
+import { MsgProto } from "../../../protocol/messages/client_messages.ts";
+import { isErased } from "../../../protocol/messages/erased_message.ts";
+import { MARKS, type PackedMessages } from "../../../protocol/operations/operations.ts";
+import { sameBytes } from "../../../protocol/bytes/bytes.ts";
+import { andThen, type Awaitable, isLater, type Nanos, type Sequence } from "../../../protocol/units.ts";
+import { isPlaceholder, readWithPlaceholders } from "../placeholders.ts";
+import { splitStored } from "../stored_message.ts";
 
 /** Committed messages with consecutive sequences from `first`. */
 export interface Committed {

@@ -42,7 +42,7 @@ export default plugin;
 
 /** Returns the linter's messages about long files and functions. Other checks report files that do not parse. */
 export async function oversized(root: string): Promise<string[]> {
-  const config = `${root}scripts/sizes_lint.json`;
+  const config = `${root}scripts/lint/sizes_lint.json`;
   const args = ["lint", "--json", "--config", config, "src", "scripts", "tests", "cli.ts", "mod.ts"];
   const { stdout } = await new Deno.Command(Deno.execPath(), { args, cwd: root, stderr: "null" }).output();
   const { diagnostics } = JSON.parse(new TextDecoder().decode(stdout)) as { diagnostics: { message: string }[] };

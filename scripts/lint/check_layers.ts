@@ -40,7 +40,7 @@ const serverLayers = [
     ...lower.map((name) => `src/server/${name}/mod.ts`),
     ...folder === "jetstream" ? ["src/server/recovery/"] : [],
   ],
-  remedy: "folders of the server import lower ones only, through their mod.ts; see scripts/check_layers.ts",
+  remedy: "folders of the server import lower ones only, through their mod.ts; see scripts/lint/check_layers.ts",
 }));
 
 /** The folders of the machine, from the lowest. Each may import the ones before it. */
@@ -190,7 +190,9 @@ export function layerViolation(importer: string, specifier: string): string | un
   if (isTest(importer)) return undefined;
   const layer = layers.find(({ place }) => contains(place, importer));
   if (layer === undefined) {
-    return importer.startsWith("src/") ? `${importer} is in no layer; add it to scripts/check_layers.ts` : undefined;
+    return importer.startsWith("src/")
+      ? `${importer} is in no layer; add it to scripts/lint/check_layers.ts`
+      : undefined;
   }
   if (!specifier.startsWith(".")) return moduleViolation(importer, specifier);
   const target = resolve(importer, specifier);

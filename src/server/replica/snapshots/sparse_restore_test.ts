@@ -1,13 +1,13 @@
 /** A node that catches up does not copy the long history of a stream with few live messages. */
 import assert from "node:assert/strict";
-import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
-import { put, sequencesOf } from "../../../tests/support/store/store_messages.ts";
-import { Place } from "../../../tests/support/store/store_place.ts";
-import type { MessageSource } from "../../ports/journal.ts";
-import { decodeSnapshot } from "../../streaming/mod.ts";
-import { readWithPlaceholders } from "./placeholders.ts";
+import { MachineDriver } from "../../../../tests/support/machine/machine_driver.ts";
+import { put, sequencesOf } from "../../../../tests/support/store/store_messages.ts";
+import { Place } from "../../../../tests/support/store/store_place.ts";
+import type { MessageSource } from "../../../ports/journal.ts";
+import { decodeSnapshot } from "../../../streaming/mod.ts";
+import { readWithPlaceholders } from "../placeholders.ts";
 import { restoreMessages } from "./restore.ts";
-import { recorderOf } from "../../../tests/support/machine/recorder.ts";
+import { recorderOf } from "../../../../tests/support/machine/recorder.ts";
 
 Deno.test("long runs of removed messages are not fetched, and the store does not count the gaps as lost", async () => {
   const live = [1, 3, 5_000_000, 9_000_000];

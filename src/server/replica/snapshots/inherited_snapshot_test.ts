@@ -1,8 +1,8 @@
 /** Taking over a Go server's state together with the messages in this node's store. */
 import assert from "node:assert/strict";
-import { type ChannelStore, MessagesUnreadable, type MessageVisitor } from "../../ports/store.ts";
-import { UNLIMITED } from "../../protocol/limits.ts";
-import { decodeSnapshot } from "../../streaming/mod.ts";
+import { type ChannelStore, MessagesUnreadable, type MessageVisitor } from "../../../ports/store.ts";
+import { UNLIMITED } from "../../../protocol/limits.ts";
+import { decodeSnapshot } from "../../../streaming/mod.ts";
 import { inheritedSnapshot } from "./inherited_snapshot.ts";
 
 /** Ten messages of 60 bytes; `corrupt` cannot be read. */
