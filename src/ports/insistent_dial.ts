@@ -13,7 +13,7 @@ const INTERVAL: Millis = 250;
 export function dialInsistently(
   { network, clock }: { readonly network: Network; readonly clock: Clock },
   to: Address,
-  options: { readonly timeout: Millis; readonly upgradable?: boolean },
+  options: { readonly timeout: Millis },
 ): Promise<Connection> {
   const { promise, resolve, reject } = Promise.withResolvers<Connection>();
   const end = clock.now() + options.timeout;

@@ -63,8 +63,8 @@ export interface TlsOptions {
   /** Client: another name that is accepted in the server's certificate. */
   readonly otherName?: string;
   /**
-   * Client: digests as in {@link PeerCertificate}. A server with one of these keys is trusted, whatever its issuer or
-   * name.
+   * Digests as in {@link PeerCertificate}. A peer with one of these keys is trusted, whatever its issuer or name. A
+   * server that has this list trusts no other client.
    */
   readonly trustedKeys?: readonly string[];
   /** Server: the bytes that are sent inside TLS before a client is disconnected because of its certificate. */
@@ -72,6 +72,17 @@ export interface TlsOptions {
   /** Server: how long a handshake may take, milliseconds. */
   readonly timeout?: number;
 }
+
+/** A key and a self-signed certificate, in PEM. */
+export interface TlsIdentity {
+  readonly certificate: string;
+  readonly key: string;
+  /** As in {@link PeerCertificate}. */
+  readonly keyDigest: string;
+}
+
+/** Returns why a server is refused. `certificate` is the result of `getPeerCertificate(true)` in `node:tls`. */
+export type ServerCheck = (host: string, certificate: object) => Error | undefined;
 
 export interface Connection {
   readonly local: Address;
@@ -109,12 +120,9 @@ export interface Listener {
 }
 
 export interface ListenOptions extends Address {
-  /**
-   * Requests streams on which {@link Network.secureServer} verifies client certificates more cheaply. Unencrypted
-   * traffic is slower on them.
-   */
-  readonly upgradable?: boolean;
-  /** A hint that unencrypted WebSocket will be served, which is cheaper on the same streams where the runtime has them. */
+  /** Client certificates will be demanded, so a runtime that cannot verify them refuses to listen. */
+  readonly verifiesClients?: boolean;
+  /** A hint that unencrypted WebSocket will be served, which is cheaper on other streams where the runtime has them. */
   readonly forWebSocket?: boolean;
 }
 
@@ -181,12 +189,16 @@ export interface Network {
    * with NetworkFailed, e.g. `ENOTFOUND`.
    */
   resolve(host: string, options: { timeout: number }): Promise<readonly string[]>;
-  /** `timeout` in milliseconds. `upgradable` as in {@link ListenOptions}. */
-  dial(address: Address, options: { timeout: number; upgradable?: boolean }): Promise<Connection>;
+  /** `timeout` in milliseconds. */
+  dial(address: Address, options: { timeout: number }): Promise<Connection>;
   /** Starts TLS as the server, without losing a byte. Rejects, and closes the connection, if the handshake fails. */
   secureServer(connection: Connection, options: TlsOptions): Promise<Connection>;
   /** Starts TLS as the client. */
   secureClient(connection: Connection, options: TlsOptions): Promise<Connection>;
+  /** Generates a key. Absent where TLS cannot identify peers by their keys. */
+  newIdentity?(): TlsIdentity;
+  /** Returns the check that a library must add if it uses `node:tls` itself, if this runtime needs one. */
+  serverCheck?(authorities: string | undefined, checksName: boolean): Promise<ServerCheck | undefined>;
   /** Loads the server side of WebSocket. Absent on a network without it. */
   webSockets?(): Promise<WebSocketHandshake>;
   /** Upgrades a dialed connection to WebSocket. The caller limits the time by closing it. Rejects with NetworkFailed. */

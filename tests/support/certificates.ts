@@ -50,3 +50,17 @@ function identity(name: string): Identity {
 function text(file: string): string {
   return readFileSync(certificatePath(file), "utf8");
 }
+
+/** Certificates for `localhost` that name {@link authority} as their issuer, although it has not signed them. */
+export const forgedIdentities = {
+  "of version 1": { certificate: text("forged_version1.pem"), key: text("odd.key") },
+  "with an intermediate of version 1": { certificate: text("forged_chain.pem"), key: text("odd.key") },
+};
+
+/** The CAs of {@link rareIdentity}. */
+export const rareAuthorities = text("rare_authorities.pem");
+
+/** For `localhost`, signed with P-521 and SHA-256, with RSA-PSS or with Ed25519. */
+export function rareIdentity(signature: "p521" | "pss" | "ed25519"): Identity {
+  return { certificate: text(`signed_${signature}.pem`), key: text("odd.key") };
+}

@@ -102,19 +102,10 @@ export class ServerHandshake {
   }
 
   async #spokenFirst(): Promise<HandshakeResult> {
-    let isUpgradable = this.#deps.tls !== undefined;
-    let connection = await this.#reach(isUpgradable);
-    let infoLine = await readInfoLine(connection);
+    const connection = await this.#reach();
+    const { info, received, length } = await readInfoLine(connection);
     this.#sendsInfoFirst = true;
-    if (infoLine.info.tls_required === true && !isUpgradable) {
-      // Upgradable streams are slower, so they are used only if the server wants TLS.
-      connection.close();
-      isUpgradable = true;
-      connection = await this.#reach(isUpgradable);
-      infoLine = await readInfoLine(connection);
-    }
-    const { info, received, length } = infoLine;
-    if (!isUpgradable) return { connection, received };
+    if (this.#deps.tls === undefined && info.tls_required !== true) return { connection, received };
     if (info.tls_required !== true && info.tls_available !== true) {
       throw new NatsFailed("SECURE_NOT_AVAILABLE", "nats: secure connection not available");
     }
@@ -123,12 +114,12 @@ export class ServerHandshake {
   }
 
   async #encryptedFirst(): Promise<HandshakeResult> {
-    const connection = await this.#secured(await this.#reach(true));
+    const connection = await this.#secured(await this.#reach());
     return { connection, received: (await readInfoLine(connection)).received };
   }
 
   /** Tries all addresses that the server's name resolves to, beginning with a different one each time. */
-  async #reach(upgradable: boolean): Promise<Connection> {
+  async #reach(): Promise<Connection> {
     const { network } = this.#deps;
     const { hostname, port, reconnects } = this.#server;
     const hosts = await network.resolve(hostname, { timeout: DIAL_TIMEOUT });
@@ -137,7 +128,7 @@ export class ServerHandshake {
     for (let i = 0; i < hosts.length && !this.#isGivenUp; i++) {
       const host = hosts[(reconnects + i) % hosts.length]!;
       try {
-        return this.#keep(await network.dial({ host, port }, { timeout, upgradable }));
+        return this.#keep(await network.dial({ host, port }, { timeout }));
       } catch (error) {
         failure = error;
       }

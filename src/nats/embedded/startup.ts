@@ -36,7 +36,7 @@ export async function startNatsServer(
   const listener = await ports.network.listen({
     host: options.host,
     port: options.port,
-    ...(demandsCertificates(options.tls) ? { upgradable: true } : {}),
+    verifiesClients: demandsCertificates(options.tls),
   });
   const server = new NatsServer(options, { ...ports, ...signing, ...operators }, openFrom(opening, listener));
   try {
@@ -64,8 +64,8 @@ async function openMqttPort(
   opening: Promise<void>,
 ): Promise<void> {
   const { MqttPort } = await loadMqtt();
-  const listen = (address: Address, upgradable: boolean) =>
-    server.network.listen({ host: address.host, port: address.port, upgradable }).catch((cause) => {
+  const listen = (address: Address, verifiesClients: boolean) =>
+    server.network.listen({ host: address.host, port: address.port, verifiesClients }).catch((cause) => {
       if (!(cause instanceof NetworkFailed)) throw cause;
       throw Object.assign(new MqttPortFailed(cause.code, cause.message, { cause }), { isTlsPort: address === tlsPort });
     });

@@ -25,10 +25,10 @@ async function peersOf(listener: Listener): Promise<string[]> {
   return peers;
 }
 
-for (const upgradable of [false, true]) {
-  Deno.test(`every address is heard of both versions of IP, and each peer is shown by its own${upgradable ? ", with TLS" : ""}`, async () => {
+for (const forWebSocket of [false, true]) {
+  Deno.test(`every address is heard of both versions of IP, and each peer is shown by its own${forWebSocket ? ", for WebSocket" : ""}`, async () => {
     for (const host of ["0.0.0.0", "::"]) {
-      const listener = await network.listen({ host, port: 0, upgradable });
+      const listener = await network.listen({ host, port: 0, forWebSocket });
       assert.equal(listener.address.host, host);
       assert.deepEqual(await peersOf(listener), loopbacks.flatMap((loopback) => [loopback, loopback]));
       const accepting = listener.accept();

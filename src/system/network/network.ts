@@ -6,6 +6,7 @@ import {
   type ListenOptions,
   type Network,
   NetworkFailed,
+  type ServerCheck,
   type TlsOptions,
   type WebSocketClientOptions,
   type WebSocketHandshake,
@@ -14,6 +15,7 @@ import type { Millis } from "../../protocol/units.ts";
 import { machineAuthorities } from "../tls/authorities.ts";
 import { listenEverywhere } from "./any_address.ts";
 import { certificatesIn } from "../tls/certificates.ts";
+import { selfSignedIdentity } from "../tls/self_signed.ts";
 import { isFailureOfOnePeer, networkFailure, withTimeLimit } from "./network_failures.ts";
 import { isCurrentRuntime, needsCurrentRuntime } from "../runtime_version.ts";
 import { addressOf, TcpConnection } from "./tcp_connection.ts";
@@ -21,7 +23,7 @@ import { dialTcp } from "./tcp_dial.ts";
 import { DescriptorReserve } from "./descriptor_reserve.ts";
 import { openFiles } from "../process.ts";
 
-/** The sockets that a running server uses. Every connection can be upgraded to TLS, whatever was asked for. */
+/** The sockets that a running server uses. Every connection can be upgraded to TLS. */
 export function systemNetwork(): Network {
   const reserve = new DescriptorReserve(openFiles, () => performance.now());
   return {
@@ -34,6 +36,8 @@ export function systemNetwork(): Network {
     dial,
     secureServer,
     secureClient,
+    serverCheck,
+    ...isCurrentRuntime && { newIdentity: selfSignedIdentity },
     webSockets,
     webSocketClient,
     download,
@@ -50,6 +54,12 @@ async function secureClient(connection: Connection, options: TlsOptions): Promis
   const secured = await import("../tls/secured_connections.ts");
   const authorities = options.authorities ?? (options.verify === false ? undefined : machineAuthorities());
   return await secured.secureClient(connection, { ...options, ...(authorities === undefined ? {} : { authorities }) });
+}
+
+/** An older runtime verifies every server itself. */
+async function serverCheck(authorities: string | undefined, checksName: boolean): Promise<ServerCheck | undefined> {
+  if (!isCurrentRuntime) return undefined;
+  return (await import("../tls/peer_checks.ts")).serverCheck(authorities, checksName);
 }
 
 async function webSockets(): Promise<WebSocketHandshake> {
@@ -98,11 +108,10 @@ function addresses(): readonly string[] {
 }
 
 async function listen(options: ListenOptions): Promise<Listener> {
-  if (options.upgradable && !isCurrentRuntime) throw needsCurrentRuntime("TLS with client certificates");
-  const needsStreams = options.upgradable || (options.forWebSocket && isCurrentRuntime);
-  if (!needsStreams) return await listenEverywhere(options, listenPlain);
-  const { listenUpgradable } = await import("./upgradable_listener.ts");
-  return await listenEverywhere(options, listenUpgradable);
+  if (options.verifiesClients && !isCurrentRuntime) throw needsCurrentRuntime("TLS with client certificates");
+  if (!options.forWebSocket || !isCurrentRuntime) return await listenEverywhere(options, listenPlain);
+  const { listenWithSockets } = await import("./socket_listener.ts");
+  return await listenEverywhere(options, listenWithSockets);
 }
 
 async function listenPlain({ host, port }: Address): Promise<Listener> {

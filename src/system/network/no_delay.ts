@@ -19,11 +19,6 @@ const ON = new Int32Array([1]);
 /** Another thread may open or close files meanwhile, so the descriptor may be near the expected one. */
 const SEARCHED = 64;
 
-/** Whether this process can set the option. */
-export function canSetNoDelay(): boolean {
-  return library() !== undefined;
-}
-
 /**
  * Calls `listen`, which must open one TCP listener. The runtime hides its descriptor, but the system always assigns
  * the lowest free one. `hasNoDelay` is false if the descriptor was not found.

@@ -1,4 +1,4 @@
-/** Asks the kernel whether Nagle's algorithm is off on every socket of a connection, including those inside the process. */
+/** Asks the kernel whether Nagle's algorithm is off on every socket of a connection. */
 import assert from "node:assert/strict";
 import { authority, serverIdentity } from "../../../tests/support/certificates.ts";
 import { TEST_TIMEOUT } from "../../../tests/support/deadline.ts";
@@ -33,26 +33,24 @@ function sockets(): Map<string, number> {
 const openedSince = (before: Map<string, number>) =>
   [...sockets()].filter(([id]) => !before.has(id)).map(([, on]) => on);
 
-for (const [upgradable, count] of [[false, 4], [true, 2]] as const) {
-  testInOwnProcess(
-    import.meta.url,
-    `no socket of a TLS connection delays writes, upgradable: ${upgradable}`,
-    async () => {
-      const before = sockets();
-      const listener = await network.listen({ host: "127.0.0.1", port: 0, upgradable });
-      const [accepted, dialed] = await Promise.all([listener.accept(), network.dial(listener.address, { timeout })]);
-      const ends = await Promise.all([
-        network.secureServer(accepted!, { ...serverIdentity, timeout }),
-        network.secureClient(dialed, asClient),
-      ]);
-      const found = openedSince(before);
-      for (const end of ends) await end.close();
-      listener.close();
-      assert.deepEqual(found, new Array(count).fill(1));
-    },
-    options,
-  );
-}
+testInOwnProcess(
+  import.meta.url,
+  "a TLS connection has one socket at each end, which does not delay writes",
+  async () => {
+    const before = sockets();
+    const listener = await network.listen({ host: "127.0.0.1", port: 0 });
+    const [accepted, dialed] = await Promise.all([listener.accept(), network.dial(listener.address, { timeout })]);
+    const ends = await Promise.all([
+      network.secureServer(accepted!, { ...serverIdentity, timeout }),
+      network.secureClient(dialed, asClient),
+    ]);
+    const found = openedSince(before);
+    for (const end of ends) await end.close();
+    listener.close();
+    assert.deepEqual(found, [1, 1]);
+  },
+  options,
+);
 
 for (const isSecure of [false, true]) {
   testInOwnProcess(import.meta.url, `no monitoring connection delays writes, TLS: ${isSecure}`, async () => {

@@ -40,12 +40,11 @@ Deno.test("TLS keeps the input after a write to the peer has failed", async () =
   const listener = await network.listen(HERE);
   const dialed = await network.dial(listener.address, { timeout: 60_000 });
   const raw = (await listener.accept())!;
-  let failed: PromiseWithResolvers<void> | undefined = undefined;
+  let isBroken = false;
   const breaking: Connection = {
     ...{ local: raw.local, remote: raw.remote, read: (into) => raw.read(into), close: () => raw.close() },
     write(bytes) {
-      failed?.resolve();
-      return failed === undefined ? raw.write(bytes) : Promise.reject(new NetworkFailed("EPIPE", "broken pipe"));
+      return !isBroken ? raw.write(bytes) : Promise.reject(new NetworkFailed("EPIPE", "broken pipe"));
     },
   };
   const [client, server] = await Promise.all([
@@ -54,9 +53,8 @@ Deno.test("TLS keeps the input after a write to the peer has failed", async () =
   ]);
   await server.write(BYTE);
   await client.read(new Uint8Array(1));
-  failed = Promise.withResolvers();
-  await server.write(BYTE);
-  await failed.promise;
+  isBroken = true;
+  await assert.rejects(server.write(BYTE), { code: "EPIPE" });
   await client.write(new Uint8Array(10_000));
   await client.close();
   assert.equal(await countRest(server), 10_000);

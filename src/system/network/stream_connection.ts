@@ -1,4 +1,4 @@
-/** Adapts a stream of `node:net` or `node:tls` to the reads and writes of the network port. */
+/** Adapts a stream of `node:net` or of WebSocket messages to the reads and writes of the network port. */
 import type { Duplex } from "node:stream";
 import { type Address, type Connection, NetworkFailed } from "../../ports/network.ts";
 import { networkFailure } from "./network_failures.ts";
@@ -7,18 +7,11 @@ import { networkFailure } from "./network_failures.ts";
 const HIGH_WATER = 256 * 1024;
 const LOW_WATER = 64 * 1024;
 
-/** The source under the stream, if pausing the stream does not pause it. */
-export interface Source {
-  hold(): void;
-  release(): void;
-}
-
 /** The base class of connections that read from a stream. Reading begins with {@link attach}. */
 export abstract class StreamConnection implements Connection {
   abstract readonly local: Address;
   abstract readonly remote: Address;
   readonly #stream: Duplex;
-  readonly #source: Source | undefined;
   /** The unread chunks, from {@link #first} on. */
   readonly #chunks: Uint8Array[] = [];
   #first = 0;
@@ -30,9 +23,8 @@ export abstract class StreamConnection implements Connection {
   #writeFailure: NetworkFailed | undefined;
   #wakeReader: (() => void) | undefined;
 
-  constructor(stream: Duplex, source?: Source) {
+  constructor(stream: Duplex) {
     this.#stream = stream;
-    this.#source = source;
     divertWriteErrors(stream, (cause) => this.#writeFailure ??= networkFailure("cannot write", cause));
     stream.on("close", () => this.#end());
     stream.on("error", (cause) => {
@@ -63,7 +55,6 @@ export abstract class StreamConnection implements Connection {
     if (this.#paused && this.#waiting < LOW_WATER) {
       this.#paused = false;
       this.#stream.resume();
-      this.#source?.release();
     }
     return count;
   }
@@ -105,7 +96,6 @@ export abstract class StreamConnection implements Connection {
     if (this.#waiting > HIGH_WATER && !this.#paused) {
       this.#paused = true;
       this.#stream.pause();
-      this.#source?.hold();
     }
     this.#wake();
   }

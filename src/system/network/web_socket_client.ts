@@ -12,7 +12,7 @@ import {
 } from "../../ports/network.ts";
 import { statusOf } from "../../protocol/http_head.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { encryptedStream } from "../tls/encrypted_stream.ts";
+import { byteStream } from "./byte_stream.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import {
   DEFLATE_OPTIONS,
@@ -106,7 +106,7 @@ class WebSocketClientConnection implements Connection {
     this.tls = inner.tls;
     const extensions = deflate === undefined ? {} : { [DEFLATE]: deflate };
     // Errors are also passed to the callbacks of the writes, where they are handled.
-    this.#output = encryptedStream(inner, () => {}).stream.on("error", () => {});
+    this.#output = byteStream(inner, () => {}).on("error", () => {});
     this.#sender = new library.Sender(this.#output, extensions);
     this.#receiver = new library.Receiver({ extensions, maxPayload, isServer: false, skipUTF8Validation: true })
       .on("error", () => {})

@@ -15,7 +15,7 @@ import {
 } from "../../ports/network.ts";
 import { HTTP_HEAD_END, parseHttpHead } from "../../protocol/http_head.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { encryptedStream } from "../tls/encrypted_stream.ts";
+import { byteStream } from "./byte_stream.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import { StreamConnection } from "./stream_connection.ts";
 import { Inflation } from "./web_socket_inflation.ts";
@@ -51,7 +51,7 @@ export async function openWebSockets(): Promise<WebSocketHandshake> {
     const { promise, resolve, reject } = Promise.withResolvers<Connection>();
     let Failure = GoneBeforeHandshake;
     const gone = () => reject(new Failure("ECONNRESET", `${ACTION}: the client went away`));
-    const { stream } = encryptedStream(connection, gone);
+    const stream = byteStream(connection, gone);
     stream.once("data", () => Failure = NetworkFailed);
     stream.on("error", reject);
     const handshake = { connection, stream, options, resolve, reject };

@@ -1,10 +1,8 @@
 /** Reads a certificate's subject from its DER form, because the runtime omits some attributes and repetitions. */
 import { hexOf, latin1 } from "../../protocol/bytes/bytes.ts";
 import type { SubjectAttribute } from "./certificate_names.ts";
+import { certificateParts, childrenOf, type Element } from "./der.ts";
 
-const VERSION_TAG = 0xa0;
-/** The serial number, the signature algorithm, the issuer and the validity precede the subject. */
-const SUBJECT_INDEX = 4;
 const Tag = { teletex: 0x14, universal: 0x1c, bmp: 0x1e } as const;
 
 /** By the hexadecimal encoding of the object identifier. */
@@ -23,37 +21,14 @@ const NAMES: ReadonlyMap<string, string> = new Map([
   ["2a864886f70d010901", "emailAddress"],
 ]);
 
-interface Element {
-  readonly tag: number;
-  readonly content: Uint8Array;
-}
-
 /** Returns the attributes in the certificate's order. An attribute without a usual name has its dotted identifier. */
 export function subjectAttributes(der: Uint8Array): SubjectAttribute[] {
-  const [certificate] = elementsIn(der);
-  const [signed] = childrenOf(certificate);
-  const fields = childrenOf(signed);
-  const subject = fields[SUBJECT_INDEX + (fields[0]?.tag === VERSION_TAG ? 1 : 0)];
+  const { subject } = certificateParts(der);
   return childrenOf(subject).flatMap(childrenOf).map(childrenOf).flatMap(([type, value]): SubjectAttribute[] =>
     type === undefined || value === undefined
       ? []
       : [[NAMES.get(hexOf(type.content)) ?? dotted(type.content), textOf(value)]]
   );
-}
-
-function childrenOf(parent: Element | undefined): Element[] {
-  return parent === undefined ? [] : elementsIn(parent.content);
-}
-
-function elementsIn(bytes: Uint8Array): Element[] {
-  const elements: Element[] = [];
-  for (let at = 0; at < bytes.length;) {
-    const [tag = 0, first = 0] = bytes.subarray(at, at + 2);
-    const start = at + 2 + (first < 0x80 ? 0 : first & 0x7f);
-    at = start + (first < 0x80 ? first : bytes.subarray(at + 2, start).reduce((sum, byte) => sum * 256 + byte, 0));
-    elements.push({ tag, content: bytes.subarray(start, at) });
-  }
-  return elements;
 }
 
 function dotted(identifier: Uint8Array): string {

@@ -55,7 +55,7 @@ export function certificatesIn(pem: string): readonly CertificateFacts[] {
 }
 
 /** Returns the X.509 version: 3, or 1 for a certificate without extensions from an old tool. */
-export function versionOf({ raw }: X509Certificate): number {
+export function versionOf(raw: Uint8Array): number {
   // A sequence in a sequence; its first element has the tag 0xa0 and holds the version, unless that is 1.
   const inner = contentStart(raw, 0);
   const first = contentStart(raw, inner);
@@ -92,8 +92,8 @@ export function refusalOfKeyPair(certificate: string, key: string): string | und
   if (modulusLength < SHORTEST_RSA_KEY) {
     return `the RSA key has ${modulusLength} bits, and this server needs ${SHORTEST_RSA_KEY}: make a new one`;
   }
-  // The current runtime has a second TLS implementation that can use them.
-  return isCurrentRuntime && versionOf(shown) === 1 ? undefined : refusal;
+  // `node:tls` can serve such a certificate.
+  return isCurrentRuntime && versionOf(shown.raw) === 1 ? undefined : refusal;
 }
 
 function attempt<T>(make: () => T): T | undefined {

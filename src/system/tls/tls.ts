@@ -1,18 +1,17 @@
 /**
- * TLS over any connection, through `node:tls`, because Deno's own TLS cannot start as a server after plain bytes. It
- * takes over the sockets of an upgradable listener, and uses a wrapper stream for other connections. Both read only
- * when TLS asks, so no byte is lost. Needs Deno 2.9.
+ * TLS handshakes on any connection, and the checks of the peer's certificate. They use `node:tls`, because Deno's own
+ * TLS can neither start as a server after plain bytes nor verify clients. Needs Deno 2.9.
  */
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
 import tls from "node:tls";
-import { type Address, type Connection, NetworkFailed, type TlsInfo, type TlsOptions } from "../../ports/network.ts";
+import { type Connection, NetworkFailed, type TlsInfo, type TlsOptions } from "../../ports/network.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { networkFailure, withTimeLimit } from "../network/network_failures.ts";
-import { type EncryptedStream, encryptedStream } from "./encrypted_stream.ts";
-import { StreamConnection } from "../network/stream_connection.ts";
 import { verifiedChain } from "./certificate_chain.ts";
 import { peerOf, SHORTEST_RSA_KEY, versionOf } from "./certificates.ts";
+import { hasTrustedKey, isKeyProved, refusalOfServer } from "./peer_checks.ts";
+import { TlsConnection } from "./tls_connection.ts";
 import { VerifiedClients } from "./verified_clients.ts";
 
 const ACTION = "TLS handshake error";
@@ -28,7 +27,7 @@ const LINGER_TIME: Millis = 100;
 /** Starts TLS as the server. Rejects with NetworkFailed when the handshake fails; the connection is closed then. */
 export async function secureAsServer(connection: Connection, options: TlsOptions): Promise<Connection> {
   const verify = options.verify === true;
-  const secured = await secure(connection, options, (stream, ready, failed) => {
+  const { secured, socket } = await secure(connection, options, (stream, ready, failed) => {
     // Only a server object verifies client certificates. This one gets a single stream and never listens. It must not
     // reject by itself, because it would disconnect without a reason for the client or the log.
     const server = tls.createServer({ ...certificates(options), requestCert: verify, rejectUnauthorized: false });
@@ -36,21 +35,25 @@ export async function secureAsServer(connection: Connection, options: TlsOptions
     server.once("tlsClientError", (cause) => failed(verify ? explained(cause) : cause));
     server.emit("connection", stream);
   });
-  const fault = verify ? refusalOfClient(secured.socket, options.authorities ?? "") : undefined;
+  const fault = verify ? refusalOfClient(socket, options) : undefined;
   if (fault === undefined) return secured;
   await dismiss(secured, options.refusal);
   throw new NetworkFailed("", `${ACTION}: ${fault}`);
 }
 
 /** Returns why a client's certificate is refused, if it is. */
-function refusalOfClient(socket: tls.TLSSocket, authorities: string): string | undefined {
+function refusalOfClient(socket: tls.TLSSocket, { authorities = "", trustedKeys }: TlsOptions): string | undefined {
   const { raw } = socket.getPeerCertificate() as Partial<tls.PeerCertificate> ?? {};
   if (raw === undefined) return "the client has shown no certificate";
   const certificate = new X509Certificate(raw);
   const named = `the client's certificate ${JSON.stringify(peerOf(certificate).subject)}`;
+  if (trustedKeys !== undefined) {
+    return hasTrustedKey(certificate, trustedKeys) ? undefined : `${named} has another key`;
+  }
   // The runtime does not check that such a client has the private key, so it is refused even if its authority is
   // trusted.
-  if (versionOf(certificate) < 3) return `${named} is of X.509 version 1, and this server takes version 3 only`;
+  const version = versionOf(raw);
+  if (version !== 3) return `${named} is of X.509 version ${version}, and this server takes version 3 only`;
   const reason = String(socket.authorizationError);
   if (reason === "CERT_HAS_EXPIRED" || certificate.validToDate.getTime() < Date.now()) {
     return `${named} has expired on ${certificate.validTo}`;
@@ -87,58 +90,60 @@ async function dismiss(connection: Connection, refusal: Uint8Array | undefined):
 }
 
 /** Starts TLS as the client. Rejects with NetworkFailed when the handshake or the check of the server's certificate fails. */
-export function secureAsClient(connection: Connection, options: TlsOptions): Promise<Connection> {
+export async function secureAsClient(connection: Connection, options: TlsOptions): Promise<Connection> {
   const name = options.serverName ?? connection.remote.host;
   const { trustedKeys = [], verify = true } = options;
-  const identityFault = (certificate: tls.PeerCertificate) => {
+  const refusalOfIdentity = (certificate: tls.PeerCertificate) => {
     const problem = tls.checkServerIdentity(name, certificate);
     if (options.otherName === undefined || problem === undefined) return problem;
     return tls.checkServerIdentity(options.otherName, certificate) && problem;
   };
-  return secure(connection, options, (stream, ready, failed) => {
+  const refusalOf = (certificate: tls.PeerCertificate) =>
+    refusalOfIdentity(certificate) ?? refusalOfServer(certificate, options.authorities);
+  const { secured } = await secure(connection, options, (stream, ready, failed) => {
     const socket = tls.connect({
       socket: stream,
       ...certificates(options),
       rejectUnauthorized: verify && trustedKeys.length === 0,
       // An address cannot be announced, but the certificate is checked against it.
       ...(isAddress(name) ? {} : { servername: name }),
-      checkServerIdentity: (_host, certificate) => identityFault(certificate),
+      checkServerIdentity: (_host, certificate) => verify ? refusalOf(certificate) : undefined,
     });
     socket.once("secureConnect", () => {
       if (!verify || socket.authorized || hasKey(socket, trustedKeys)) return ready(socket);
       const code = String(socket.authorizationError);
-      failed(identityFault(socket.getPeerCertificate()) ?? Object.assign(new Error(code), { code }));
+      failed(refusalOfIdentity(socket.getPeerCertificate()) ?? Object.assign(new Error(code), { code }));
     });
     socket.on("error", failed);
   });
+  return secured;
 }
 
-/** The runtime does not check that a server has the private key of a version 1 certificate. */
 function hasKey(socket: tls.TLSSocket, digests: readonly string[]): boolean {
-  const certificate = new X509Certificate(socket.getPeerCertificate().raw);
-  return versionOf(certificate) >= 3 && digests.includes(peerOf(certificate).keyDigest);
+  return hasTrustedKey(new X509Certificate(socket.getPeerCertificate().raw), digests);
 }
 
 type Start = (stream: Duplex, ready: (socket: tls.TLSSocket) => void, failed: (cause: unknown) => void) => void;
 
-async function secure(connection: Connection, options: TlsOptions, start: Start): Promise<TlsConnection> {
-  let encrypted: EncryptedStream | undefined;
+async function secure(
+  connection: Connection,
+  options: TlsOptions,
+  start: Start,
+): Promise<{ secured: Connection; socket: tls.TLSSocket }> {
+  const secured = new TlsConnection(connection);
   try {
-    const socket = new Promise<tls.TLSSocket>((resolve, reject) => {
-      const gone = () => reject(new NetworkFailed("ECONNRESET", `${ACTION}: the peer went away`));
-      encrypted = encryptedStream(connection, gone);
-      encrypted.stream.on("error", reject);
-      start(encrypted.stream, resolve, reject);
+    const ready = new Promise<tls.TLSSocket>((resolve, reject) => {
+      secured.encrypted.on("error", reject);
+      start(secured.encrypted, resolve, reject);
     });
-    return new TlsConnection(
-      connection,
-      encrypted!,
-      await withTimeLimit(socket, options.timeout ?? usualTimeout, ACTION),
-      options.authorities ?? "",
-    );
+    if (!await withTimeLimit(secured.handshake(ready), options.timeout ?? usualTimeout, ACTION)) {
+      throw new NetworkFailed("ECONNRESET", `${ACTION}: the peer went away`);
+    }
+    const socket = await ready;
+    secured.tls = infoOf(socket, options);
+    return { secured, socket };
   } catch (cause) {
-    encrypted?.stream.destroy();
-    connection.close();
+    await secured.close();
     throw networkFailure(ACTION, cause);
   }
 }
@@ -155,42 +160,15 @@ function isAddress(name: string): boolean {
   return name.includes(":") || /^[0-9.]+$/.test(name);
 }
 
-function infoOf(socket: tls.TLSSocket, authorities: string): TlsInfo {
+function infoOf(socket: tls.TLSSocket, { authorities = "", verify }: TlsOptions): TlsInfo {
   const { raw } = socket.getPeerCertificate() as Partial<tls.PeerCertificate> ?? {};
   const certificate = raw && new X509Certificate(raw);
   const session = { version: socket.getProtocol() ?? "", cipher: socket.getCipher()?.standardName ?? "" };
-  if (certificate === undefined) return session;
+  // An operator may pin the key of a server that is not verified otherwise.
+  if (certificate === undefined || verify === false && !isKeyProved(certificate)) return session;
   return {
     ...session,
     peer: peerOf(certificate),
-    chain: () => verifiedChain(socket, authorities) ?? [certificate.toString()],
+    chain: () => verifiedChain(socket.getPeerCertificate(true) ?? {}, authorities) ?? [certificate.toString()],
   };
-}
-
-/** The decrypted side. */
-class TlsConnection extends StreamConnection {
-  readonly tls: TlsInfo;
-  readonly socket: tls.TLSSocket;
-  readonly #plain: Connection;
-
-  constructor(plain: Connection, encrypted: EncryptedStream, socket: tls.TLSSocket, authorities: string) {
-    super(socket, encrypted);
-    this.#plain = plain;
-    this.socket = socket;
-    this.tls = infoOf(socket, authorities);
-    this.attach();
-  }
-
-  get local(): Address {
-    return this.#plain.local;
-  }
-
-  get remote(): Address {
-    return this.#plain.remote;
-  }
-
-  override close(): void {
-    super.close();
-    this.#plain.close();
-  }
 }

@@ -4,8 +4,11 @@ import {
   authority,
   clientIdentity,
   expiredIdentity,
+  forgedIdentities,
   type Identity,
   oddAuthority,
+  rareAuthorities,
+  rareIdentity,
   serverIdentity,
   untrustedIdentity,
   version1Identity,
@@ -18,9 +21,6 @@ const network = systemNetwork();
 /** Whether this runtime can ask for client certificates; the oldest supported one cannot. */
 const ignore = Deno.version.deno.startsWith("2.4.");
 
-/** Both kinds of listener: for native TLS, and for TLS that can verify client certificates. */
-const kinds = [{ upgradable: false }, { upgradable: true }];
-
 interface Sides {
   readonly server: Connection | Error;
   readonly client: Connection | Error;
@@ -28,17 +28,17 @@ interface Sides {
 
 /** Connects, sends a plain line from the server, then starts TLS on both sides. */
 async function handshake(
-  t: { server: TlsOptions; client: TlsOptions; upgradable: boolean },
+  t: { server: TlsOptions; client: TlsOptions },
   run: (sides: Sides) => Promise<void>,
 ): Promise<void> {
-  const listener = await network.listen({ host: "127.0.0.1", port: 0, upgradable: t.upgradable });
+  const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const serverSide = async () => {
     const plain = (await listener.accept())!;
     await plain.write(new TextEncoder().encode("INFO {}\r\n"));
     return await network.secureServer(plain, { timeout: TEST_TIMEOUT, ...t.server });
   };
   const clientSide = async () => {
-    const plain = await network.dial(listener.address, { timeout: TEST_TIMEOUT, upgradable: true });
+    const plain = await network.dial(listener.address, { timeout: TEST_TIMEOUT });
     const line = new Uint8Array(9);
     for (let at = 0; at < line.length;) at += await plain.read(line.subarray(at));
     assert.equal(new TextDecoder().decode(line), "INFO {}\r\n");
@@ -64,209 +64,228 @@ function connected(side: Connection | Error): Connection {
 
 const trusting: TlsOptions = { authorities: authority };
 
-for (const kind of kinds) {
-  const way = kind.upgradable ? "node:tls" : "native TLS";
+Deno.test({
+  name: "a stream becomes TLS after plain bytes, and carries much both ways",
+  ignore,
+  fn: () =>
+    handshake({ server: serverIdentity, client: trusting }, async (sides) => {
+      const server = connected(sides.server);
+      const client = connected(sides.client);
+      const { version, cipher } = client.tls!;
+      assert.deepEqual({ ...server.tls! }, { version, cipher });
+      assert.match(server.tls!.version, /^TLSv1\.[23]$/);
+      assert.deepEqual(server.remote, client.local);
+      assert.deepEqual(server.local, client.remote);
+      await Promise.all([
+        transfer(server, client, 1_500_000),
+        transfer(client, server, 1_500_000),
+      ]);
+      const reading = server.read(new Uint8Array(1));
+      client.close();
+      assert.equal(await reading.catch(() => 0), 0);
+    }),
+});
 
-  Deno.test({
-    name: `${way}: a stream becomes TLS after plain bytes, and carries much both ways`,
-    ignore,
-    fn: () =>
-      handshake({ server: serverIdentity, client: trusting, ...kind }, async (sides) => {
+Deno.test({
+  name: "with verify the server learns the client's names",
+  ignore,
+  fn: () =>
+    handshake(
+      {
+        server: { ...serverIdentity, authorities: authority, verify: true },
+        client: { ...trusting, ...clientIdentity },
+      },
+      async (sides) => {
         const server = connected(sides.server);
-        const client = connected(sides.client);
-        const { version, cipher } = client.tls!;
-        assert.deepEqual({ ...server.tls! }, { version, cipher });
-        assert.match(server.tls!.version, /^TLSv1\.[23]$/);
-        assert.deepEqual(server.remote, client.local);
-        assert.deepEqual(server.local, client.remote);
-        await Promise.all([
-          transfer(server, client, 1_500_000),
-          transfer(client, server, 1_500_000),
-        ]);
-        const reading = server.read(new Uint8Array(1));
-        client.close();
-        assert.equal(await reading.catch(() => 0), 0);
-      }),
-  });
+        await transfer(connected(sides.client), server, 10);
+        assert.deepEqual(server.tls!.peer, {
+          subject: "CN=client,OU=test",
+          dnsNames: ["client.test"],
+          emails: ["client@test.example"],
+          uris: ["urn:client"],
+          keyDigest: "4eba6adf562915bb110c2a432f3131756f038afab3f23c96ad7f5f7eff95edb5",
+        });
+      },
+    ),
+});
 
+const refused: readonly [name: string, identity: Identity | Record<string, never>, reason: RegExp][] = [
+  ["no certificate", {}, /the client has shown no certificate$/],
+  ["a stranger's certificate", untrustedIdentity, /no authority in the CA file vouches for .*"CN=stranger"/],
+  ["an expired certificate", expiredIdentity, /certificate "CN=odd" has expired on Jan +1 /],
+  ["a certificate of version 1", version1Identity, /certificate "CN=odd" is of X\.509 version 1/],
+];
+for (const [name, identity, reason] of refused) {
   Deno.test({
-    name: `${way}: with verify the server learns the client's names`,
+    name: `with verify the server refuses a client with ${name}`,
     ignore,
     fn: () =>
       handshake(
         {
-          server: { ...serverIdentity, authorities: authority, verify: true },
-          client: { ...trusting, ...clientIdentity },
-          ...kind,
+          server: {
+            ...serverIdentity,
+            authorities: authority + oddAuthority,
+            verify: true,
+            refusal: new TextEncoder().encode("no"),
+          },
+          client: { ...trusting, ...identity },
         },
         async (sides) => {
-          const server = connected(sides.server);
-          await transfer(connected(sides.client), server, 10);
-          assert.deepEqual(server.tls!.peer, {
-            subject: "CN=client,OU=test",
-            dnsNames: ["client.test"],
-            emails: ["client@test.example"],
-            uris: ["urn:client"],
-            keyDigest: "4eba6adf562915bb110c2a432f3131756f038afab3f23c96ad7f5f7eff95edb5",
-          });
+          assert.ok(sides.server instanceof Error, "the server accepted");
+          assert.equal(sides.server.name, "NetworkFailed");
+          assert.match(sides.server.message, reason);
+          // With TLS 1.3 the client learns of the refusal only after its own handshake.
+          if (sides.client instanceof Error) return;
+          const heard = new Uint8Array(2);
+          const count = await sides.client.read(heard).catch(() => 0);
+          if (count > 0) assert.equal(new TextDecoder().decode(heard), "no");
+          assert.equal(await sides.client.read(heard).catch(() => 0), 0);
         },
       ),
   });
+}
 
-  const refused: readonly [name: string, identity: Identity | Record<string, never>, reason: RegExp][] = [
-    ["no certificate", {}, /the client has shown no certificate$/],
-    ["a stranger's certificate", untrustedIdentity, /no authority in the CA file vouches for .*"CN=stranger"/],
-    ["an expired certificate", expiredIdentity, /certificate "CN=odd" has expired on Jan +1 /],
-    ["a certificate of version 1", version1Identity, /certificate "CN=odd" is of X\.509 version 1/],
-  ];
-  for (const [name, identity, reason] of refused) {
-    Deno.test({
-      name: `${way}: with verify the server refuses a client with ${name}`,
-      ignore,
-      fn: () =>
-        handshake(
-          {
-            server: {
-              ...serverIdentity,
-              authorities: authority + oddAuthority,
-              verify: true,
-              refusal: new TextEncoder().encode("no"),
-            },
-            client: { ...trusting, ...identity },
-            ...kind,
-          },
-          async (sides) => {
-            assert.ok(sides.server instanceof Error, "the server accepted");
-            assert.equal(sides.server.name, "NetworkFailed");
-            assert.match(sides.server.message, reason);
-            // With TLS 1.3 the client learns of the refusal only after its own handshake.
-            if (sides.client instanceof Error) return;
-            const heard = new Uint8Array(2);
-            const count = await sides.client.read(heard).catch(() => 0);
-            if (count > 0) assert.equal(new TextDecoder().decode(heard), "no");
-            assert.equal(await sides.client.read(heard).catch(() => 0), 0);
-          },
-        ),
-    });
-  }
+Deno.test({
+  name: "the client refuses a server that its authorities do not know",
+  ignore,
+  fn: () =>
+    handshake({ server: untrustedIdentity, client: trusting }, async (sides) => {
+      assert.ok(sides.client instanceof Error);
+      assert.equal(sides.client.name, "NetworkFailed");
+      if (!(sides.server instanceof Error)) {
+        assert.equal(await sides.server.read(new Uint8Array(1)).catch(() => 0), 0);
+      }
+    }),
+});
 
+Deno.test({
+  name: "the client refuses a certificate for another name, unless told of that name, or not to verify",
+  ignore,
+  fn: async () => {
+    await handshake(
+      { server: serverIdentity, client: { ...trusting, serverName: "elsewhere.test" } },
+      async (sides) => {
+        assert.ok(sides.client instanceof Error);
+      },
+    );
+    await handshake(
+      {
+        server: serverIdentity,
+        client: { ...trusting, serverName: "elsewhere.test", otherName: "nowhere.test" },
+      },
+      async (sides) => {
+        assert.match(String(sides.client), /elsewhere\.test/);
+      },
+    );
+    await handshake(
+      {
+        server: serverIdentity,
+        client: { ...trusting, serverName: "elsewhere.test", otherName: "127.0.0.1" },
+      },
+      async (sides) => {
+        await transfer(connected(sides.client), connected(sides.server), 10);
+      },
+    );
+    await handshake(
+      { server: serverIdentity, client: { serverName: "elsewhere.test", verify: false } },
+      async (sides) => {
+        await transfer(connected(sides.client), connected(sides.server), 10);
+      },
+    );
+  },
+});
+
+for (const verify of [false, true]) {
   Deno.test({
-    name: `${way}: the client refuses a server that its authorities do not know`,
+    name: `${verify ? "with" : "without"} verify: a client is held back while nobody reads, and nothing is lost`,
     ignore,
     fn: () =>
-      handshake({ server: untrustedIdentity, client: trusting, ...kind }, async (sides) => {
-        assert.ok(sides.client instanceof Error);
-        assert.equal(sides.client.name, "NetworkFailed");
-        if (!(sides.server instanceof Error)) {
-          assert.equal(await sides.server.read(new Uint8Array(1)).catch(() => 0), 0);
-        }
-      }),
-  });
-
-  Deno.test({
-    name: `${way}: the client refuses a certificate for another name, unless told of that name, or not to verify`,
-    ignore,
-    fn: async () => {
-      await handshake(
-        { server: serverIdentity, client: { ...trusting, serverName: "elsewhere.test" }, ...kind },
-        async (sides) => {
-          assert.ok(sides.client instanceof Error);
-        },
-      );
-      await handshake(
+      handshake(
         {
-          server: serverIdentity,
-          client: { ...trusting, serverName: "elsewhere.test", otherName: "nowhere.test" },
-          ...kind,
+          server: { ...serverIdentity, authorities: authority, verify },
+          client: { ...trusting, ...clientIdentity },
         },
-        async (sides) => {
-          assert.match(String(sides.client), /elsewhere\.test/);
-        },
-      );
-      await handshake(
-        {
-          server: serverIdentity,
-          client: { ...trusting, serverName: "elsewhere.test", otherName: "127.0.0.1" },
-          ...kind,
-        },
-        async (sides) => {
-          await transfer(connected(sides.client), connected(sides.server), 10);
-        },
-      );
-      await handshake(
-        { server: serverIdentity, client: { serverName: "elsewhere.test", verify: false }, ...kind },
-        async (sides) => {
-          await transfer(connected(sides.client), connected(sides.server), 10);
-        },
-      );
-    },
-  });
-
-  for (const verify of [false, true]) {
-    Deno.test({
-      name: `${way}, ${
-        verify ? "with" : "without"
-      } verify: a client is held back while nobody reads, and nothing is lost`,
-      ignore,
-      fn: () =>
-        handshake(
-          {
-            server: { ...serverIdentity, authorities: authority, verify },
-            client: { ...trusting, ...clientIdentity },
-            ...kind,
-          },
-          (sides) => heldBack(connected(sides.client), connected(sides.server)),
-        ),
-    });
-  }
-
-  const accepted = async () => {
-    const listener = await network.listen({ host: "127.0.0.1", port: 0, ...kind });
-    const [server, client] = await Promise.all([
-      listener.accept(),
-      network.dial(listener.address, { timeout: TEST_TIMEOUT }),
-    ]);
-    return { listener, server: server!, client };
-  };
-
-  Deno.test({
-    name: `${way}: a handshake that the peer never starts ends by its time limit`,
-    ignore: ignore && kind.upgradable,
-    fn: async () => {
-      const { listener, server, client } = await accepted();
-      await assert.rejects(network.secureServer(server, { ...serverIdentity, timeout: 50 }), {
-        name: "NetworkFailed",
-        code: "ETIMEDOUT",
-      });
-      assert.equal(await client.read(new Uint8Array(1)).catch(() => 0), 0);
-      client.close();
-      listener.close();
-    },
-  });
-
-  Deno.test({
-    name: `${way}: garbage instead of a handshake is refused`,
-    ignore: ignore && kind.upgradable,
-    fn: async () => {
-      const { listener, server, client } = await accepted();
-      await client.write(new TextEncoder().encode("CONNECT {}\r\nPING\r\n"));
-      await assert.rejects(network.secureServer(server, serverIdentity), { name: "NetworkFailed" });
-      client.close();
-      listener.close();
-    },
-  });
-
-  Deno.test({
-    name: `${way}: a peer that hangs up instead of a handshake is refused`,
-    ignore: ignore && kind.upgradable,
-    fn: async () => {
-      const { listener, server, client } = await accepted();
-      client.close();
-      await assert.rejects(network.secureServer(server, serverIdentity), { name: "NetworkFailed" });
-      listener.close();
-    },
+        (sides) => heldBack(connected(sides.client), connected(sides.server)),
+      ),
   });
 }
+
+const accepted = async () => {
+  const listener = await network.listen({ host: "127.0.0.1", port: 0 });
+  const [server, client] = await Promise.all([
+    listener.accept(),
+    network.dial(listener.address, { timeout: TEST_TIMEOUT }),
+  ]);
+  return { listener, server: server!, client };
+};
+
+Deno.test({
+  name: "a handshake that the peer never starts ends by its time limit",
+  fn: async () => {
+    const { listener, server, client } = await accepted();
+    await assert.rejects(network.secureServer(server, { ...serverIdentity, timeout: 50 }), {
+      name: "NetworkFailed",
+      code: "ETIMEDOUT",
+    });
+    assert.equal(await client.read(new Uint8Array(1)).catch(() => 0), 0);
+    client.close();
+    listener.close();
+  },
+});
+
+Deno.test({
+  name: "garbage instead of a handshake is refused",
+  fn: async () => {
+    const { listener, server, client } = await accepted();
+    await client.write(new TextEncoder().encode("CONNECT {}\r\nPING\r\n"));
+    await assert.rejects(network.secureServer(server, serverIdentity), { name: "NetworkFailed" });
+    client.close();
+    listener.close();
+  },
+});
+
+Deno.test({
+  name: "a peer that hangs up instead of a handshake is refused",
+  fn: async () => {
+    const { listener, server, client } = await accepted();
+    client.close();
+    await assert.rejects(network.secureServer(server, serverIdentity), { name: "NetworkFailed" });
+    listener.close();
+  },
+});
+
+for (const [name, server] of Object.entries(forgedIdentities)) {
+  Deno.test(
+    `the client refuses a forged certificate ${name}`,
+    { ignore },
+    () =>
+      handshake({ server, client: { ...trusting, serverName: "localhost" } }, async (sides) => {
+        assert.match(String(sides.client), /^NetworkFailed: .*(of X\.509 version 1|no trusted authority has signed)/);
+      }),
+  );
+}
+
+for (const signature of ["p521", "pss", "ed25519"]) {
+  Deno.test(`the client accepts a certificate that is signed with ${signature}`, { ignore }, () =>
+    handshake(
+      { server: rareIdentity(signature), client: { authorities: rareAuthorities } },
+      (sides) => transfer(connected(sides.client), connected(sides.server), 10),
+    ));
+}
+
+Deno.test("peers with generated keys accept only the keys that they trust", { ignore }, async () => {
+  const [a, b, c] = [network.newIdentity(), network.newIdentity(), network.newIdentity()];
+  const side = (own, peer) => ({ ...own, verify: true, trustedKeys: [peer.keyDigest] });
+  await handshake({ server: side(a, b), client: side(b, a) }, async (sides) => {
+    await transfer(connected(sides.client), connected(sides.server), 10);
+  });
+  await handshake({ server: side(a, b), client: side(c, a) }, async (sides) => {
+    assert.match(String(sides.server), /has another key$/);
+  });
+  await handshake({ server: side(c, b), client: side(b, a) }, async (sides) => {
+    assert.ok(sides.client instanceof Error);
+  });
+});
 
 async function transfer(from: Connection, to: Connection, size: number): Promise<void> {
   const sent = new Uint8Array(size);

@@ -11,7 +11,7 @@ const HANDSHAKE_TIMEOUT = 120_000;
 
 /** Connects a client to a port that requires certificates from these CAs, and returns the outcome at the server. */
 async function connected(authorities: string, session: readonly string[]): Promise<string> {
-  const listener = await network.listen({ host: "127.0.0.1", port: 0, upgradable: true });
+  const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const accepting = (async () => {
     const options = { ...serverIdentity, authorities, verify: true, timeout: HANDSHAKE_TIMEOUT };
     return await network.secureServer((await listener.accept())!, options);

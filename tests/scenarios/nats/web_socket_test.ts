@@ -136,7 +136,7 @@ Deno.test("WebSocket: client certificates are required if configured", async () 
   const server = await startEmbedded({ webSocket: { host: "127.0.0.1", port: 0, tls } }, { log });
   const network = systemNetwork();
   const status = async (identity: object) => {
-    const plain = await network.dial(server.webSocketAddress!, { timeout: 60_000, upgradable: true });
+    const plain = await network.dial(server.webSocketAddress!, { timeout: 60_000 });
     const client = await network.secureClient(plain, { authorities: authority, serverName: "localhost", ...identity });
     const bytes = new Uint8Array(12);
     const fields = "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13";

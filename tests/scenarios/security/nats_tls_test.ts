@@ -23,7 +23,7 @@ const login = (credentials: object) => quietConnect(credentials);
 /** Upgrades to TLS, regardless of what the server has sent in plain text. */
 async function overTls(server: NatsServer, options: TlsOptions, plainInfo: boolean): Promise<RawNatsClient> {
   const network = systemNetwork();
-  const plain = await network.dial(server.address, { timeout: HANDSHAKE_TIMEOUT, upgradable: true });
+  const plain = await network.dial(server.address, { timeout: HANDSHAKE_TIMEOUT });
   let info = "";
   const one = new Uint8Array(1);
   while (plainInfo && !info.endsWith("\r\n")) {

@@ -68,8 +68,7 @@ export class HubHandshake {
   async #handshake(): Promise<HubConnection> {
     const { url, options: { tls, proxy, firstInfoTimeout = INFO_TIMEOUT } } = this.#target;
     const began = this.#host.clock.now();
-    const dialing = { timeout: DIAL_TIMEOUT, ...(tls?.certificate === undefined ? {} : { upgradable: true }) };
-    let connection = this.#use(await dialInsistently(this.#host, proxy ?? url, dialing));
+    let connection = this.#use(await dialInsistently(this.#host, proxy ?? url, { timeout: DIAL_TIMEOUT }));
     if (proxy !== undefined) await this.#tunnel(connection, proxy);
     this.#limit(firstInfoTimeout + TLS_TIMEOUT, "the hub did not complete the handshake");
     const { webSocketPath } = url;

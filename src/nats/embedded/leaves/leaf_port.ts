@@ -40,7 +40,7 @@ export interface LeafPortDependencies {
 /** Opens the port. Rejects with {@link LeafPortFailed}. */
 export async function listenForLeaves({ host, port, tls }: LeafPortOptions, { network }: LeafHost): Promise<Listener> {
   try {
-    return await network.listen({ host, port, ...(demandsCertificates(tls) ? { upgradable: true } : {}) });
+    return await network.listen({ host, port, verifiesClients: demandsCertificates(tls) });
   } catch (cause) {
     if (!(cause instanceof NetworkFailed)) throw cause;
     throw new LeafPortFailed(cause.code, cause.message, { cause });

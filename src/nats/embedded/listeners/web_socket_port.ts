@@ -157,7 +157,7 @@ export async function listenForWebSockets(
   try {
     const handshake = await network.webSockets?.();
     if (handshake === undefined) throw new NetworkFailed("ENOTSUP", "there is no WebSocket here");
-    const listening = { host, port, upgradable: demandsCertificates(tls), forWebSocket: tls === undefined };
+    const listening = { host, port, verifiesClients: demandsCertificates(tls), forWebSocket: tls === undefined };
     return { handshake, listener: await network.listen(listening) };
   } catch (cause) {
     if (!(cause instanceof NetworkFailed)) throw cause;

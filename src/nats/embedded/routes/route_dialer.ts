@@ -41,7 +41,6 @@ export interface DialingMesh extends Omit<Dialing, "dial"> {
 export class RouteDialer {
   readonly #host: RouteHost;
   readonly #mesh: DialingMesh;
-  readonly #upgradable: boolean;
   #connectRetries = 0;
   #reports: { readonly first: number; readonly again: number } = REPORT_INTERVALS;
   readonly #configured = new Map<RouteUrl, ConfiguredRoute>();
@@ -54,7 +53,6 @@ export class RouteDialer {
   constructor(options: ClusterOptions, host: RouteHost, mesh: DialingMesh) {
     this.#host = host;
     this.#mesh = mesh;
-    this.#upgradable = options.tls !== undefined;
     this.#configure(options);
   }
 
@@ -157,10 +155,7 @@ export class RouteDialer {
   }
 
   async #dial({ host, port }: Address, url: RouteUrl): Promise<boolean> {
-    const connection = await dialInsistently(this.#host, { host, port }, {
-      timeout: DIAL_TIMEOUT,
-      ...(this.#upgradable ? { upgradable: true } : {}),
-    });
+    const connection = await dialInsistently(this.#host, { host, port }, { timeout: DIAL_TIMEOUT });
     const isUnwanted = this.#closed || (url.configured && !this.#configured.has(url));
     if (isUnwanted) connection.close();
     return isUnwanted || await this.#mesh.connected(connection, url);

@@ -33,17 +33,14 @@ export interface RenewingMesh {
 export class RouteRenewals {
   readonly #host: RouteHost;
   readonly #mesh: RenewingMesh;
-  readonly #upgradable: boolean;
   /** The routes for which a new connection is being tried. */
   readonly #inFlight = new WeakSet<Route>();
   #next: Cancel = () => {};
   #isClosed = false;
 
-  /** `upgradable`: whether routes are encrypted. */
-  constructor(host: RouteHost, mesh: RenewingMesh, upgradable: boolean) {
+  constructor(host: RouteHost, mesh: RenewingMesh) {
     this.#host = host;
     this.#mesh = mesh;
-    this.#upgradable = upgradable;
     this.#wait();
   }
 
@@ -77,7 +74,7 @@ export class RouteRenewals {
   async #renew(route: Route, url: RouteUrl): Promise<void> {
     this.#inFlight.add(route);
     try {
-      const options = { timeout: DIAL_TIMEOUT, ...(this.#upgradable ? { upgradable: true } : {}) };
+      const options = { timeout: DIAL_TIMEOUT };
       const raw = await dialInsistently(this.#host, { host: route.host, port: route.port }, options);
       const connection = await this.#mesh.secured(raw, url);
       if (connection !== undefined) await this.#move(route, connection);

@@ -70,7 +70,7 @@ export async function openRoutes(
     const listener = await host.network.listen({
       host: address,
       port,
-      ...(tls === undefined ? {} : { upgradable: true }),
+      verifiesClients: tls !== undefined,
     });
     return new Routes(options, host, passwords, listener);
   } catch (cause) {
@@ -121,7 +121,7 @@ export class Routes implements RouteMesh, RouteTable {
       list: () => this.list(),
       secured: (connection, url) => this.#secured(connection, url),
       request: (route, received) => this.#connectLine(route, received),
-    }, options.tls !== undefined);
+    });
     this.#accepting = this.#accept();
     this.#endWatch = watchWrites(host, () => this.#sessions);
   }

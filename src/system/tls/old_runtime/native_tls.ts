@@ -1,8 +1,8 @@
 /** The client side of the runtime's native TLS. It can do less than `tls.ts`, but works before Deno 2.9. */
-import type { Connection, TlsOptions } from "../../ports/network.ts";
-import { networkFailure, withTimeLimit } from "../network/network_failures.ts";
-import { needsCurrentRuntime } from "../runtime_version.ts";
-import { TcpConnection } from "../network/tcp_connection.ts";
+import type { Connection, TlsOptions } from "../../../ports/network.ts";
+import { networkFailure, withTimeLimit } from "../../network/network_failures.ts";
+import { needsCurrentRuntime } from "../../runtime_version.ts";
+import { TcpConnection } from "../../network/tcp_connection.ts";
 
 /** As `secureAsClient`, without client certificates, and always verifying the server. Rejects with NetworkFailed. */
 export async function secureNatively(connection: Connection, options: TlsOptions): Promise<Connection> {

@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
-import { TEST_TIMEOUT } from "../../../tests/support/deadline.ts";
-import { authority, clientIdentity, serverIdentity, untrustedIdentity } from "../../../tests/support/certificates.ts";
-import type { Connection } from "../../ports/network.ts";
-import { systemNetwork } from "../network/network.ts";
+import { TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
+import {
+  authority,
+  clientIdentity,
+  serverIdentity,
+  untrustedIdentity,
+} from "../../../../tests/support/certificates.ts";
+import type { Connection } from "../../../ports/network.ts";
+import { systemNetwork } from "../../network/network.ts";
 import { secureNatively } from "./native_tls.ts";
-import { isCurrentRuntime } from "../runtime_version.ts";
+import { isCurrentRuntime } from "../../runtime_version.ts";
 
 const network = systemNetwork();
 

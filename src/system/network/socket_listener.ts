@@ -1,6 +1,6 @@
 /**
- * Listens through `node:net`, whose sockets `node:tls` can take over directly, at half the CPU time of a wrapper
- * stream. Unencrypted traffic is slower here, so only the ports that need these sockets listen this way.
+ * Listens through `node:net`, whose sockets the WebSocket library can take over directly, at half the CPU time of a
+ * wrapper stream. Other traffic is slower here, so only the unencrypted WebSocket port listens this way.
  */
 import net from "node:net";
 import type { Address, Connection, Listener } from "../../ports/network.ts";
@@ -12,7 +12,7 @@ import { plainHost } from "./tcp_connection.ts";
 const BACKLOG = 511;
 const RESUME_INTERVAL: Millis = 100;
 
-/** A connection that is not read until its reader asks, so that TLS can take over its socket. */
+/** A connection that is not read until its reader asks, so that WebSocket can take over its socket. */
 export class SocketConnection extends StreamConnection {
   readonly local: Address;
   readonly remote: Address;
@@ -27,7 +27,7 @@ export class SocketConnection extends StreamConnection {
 }
 
 /** Rejects with NetworkFailed, e.g. `EADDRINUSE`. */
-export async function listenUpgradable(address: Address): Promise<Listener> {
+export async function listenWithSockets(address: Address): Promise<Listener> {
   const server = net.createServer({ pauseOnConnect: true, noDelay: true });
   const listener = new SocketListener(server);
   await new Promise<void>((resolve, reject) => {

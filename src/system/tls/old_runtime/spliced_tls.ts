@@ -1,15 +1,15 @@
 /**
- * The server side of the runtime's native TLS on an established connection, whose encrypted bytes go through a {@link
- * TlsPair}. They pass the kernel twice, and bulk data still costs less than with `node:tls`. Client certificates are
- * not available here and need `tls.ts`.
+ * The server side of TLS before Deno 2.9, where `node:tls` cannot start on an established connection. The encrypted
+ * bytes go through a {@link TlsPair} to the runtime's native TLS, which cannot verify client certificates.
  */
-import type { Address, Connection, TlsInfo } from "../../ports/network.ts";
+import type { Address, Connection, TlsInfo, TlsOptions } from "../../../ports/network.ts";
 import { type Choice, serverChoice } from "./server_hello.ts";
-import { systemClock } from "../clock.ts";
-import { TcpConnection } from "../network/tcp_connection.ts";
-import type { TlsPair } from "./tls_engine.ts";
-import { networkFailure, withTimeLimit } from "../network/network_failures.ts";
-import type { Millis } from "../../protocol/units.ts";
+import { systemClock } from "../../clock.ts";
+import { TcpConnection } from "../../network/tcp_connection.ts";
+import { openTlsPair, type TlsPair } from "./tls_pair.ts";
+import { needsCurrentRuntime } from "../../runtime_version.ts";
+import { networkFailure, withTimeLimit } from "../../network/network_failures.ts";
+import type { Millis } from "../../../protocol/units.ts";
 
 /** A buffer grows from the first size to the second while reads fill it, and falls back after some small reads. */
 const SMALL_BUFFER = 1_024;
@@ -29,8 +29,22 @@ const HELLO_LIMIT = 16_384;
 const clock = systemClock();
 
 /** Rejects with NetworkFailed when the handshake fails or takes longer than `timeout`; the connection is closed then. */
-export async function secureBySplicing(raw: Connection, pair: TlsPair, timeout: Millis): Promise<Connection> {
+export async function secureBySplicing(
+  raw: Connection,
+  { certificate = "", key = "", verify, timeout }: TlsOptions & { readonly timeout: Millis },
+): Promise<Connection> {
   const action = "TLS handshake error";
+  if (verify === true) {
+    void raw.close();
+    throw needsCurrentRuntime("TLS with client certificates");
+  }
+  const opening = openTlsPair(certificate, key);
+  const pair = await withTimeLimit(opening, timeout, "cannot connect to this process").catch((cause) => {
+    // There are no free descriptors, or loopback is blocked. A pair that opens late is closed.
+    opening.then(closePair, () => {});
+    void raw.close();
+    throw networkFailure(action, cause);
+  });
   const splice = new Splice(raw, pair);
   try {
     await withTimeLimit(pair.plain.handshake(), timeout, action);
@@ -40,6 +54,11 @@ export async function secureBySplicing(raw: Connection, pair: TlsPair, timeout: 
     await splice.end(REFUSAL_TIMEOUT);
     throw networkFailure(action, cause);
   }
+}
+
+function closePair({ plain, encrypted }: TlsPair): void {
+  plain.close();
+  encrypted.close();
 }
 
 /** Carries encrypted bytes in both directions until either side ends. */

@@ -4,9 +4,8 @@
  * bytes written to one end are read as plain text from the other, and the reverse.
  * The listener closes as soon as it has accepted that connection, and refuses any other.
  */
-import { listenWithNoDelay } from "../network/no_delay.ts";
-import { isCurrentRuntime } from "../runtime_version.ts";
-import { TcpConnection } from "../network/tcp_connection.ts";
+import { listenWithNoDelay } from "../../network/no_delay.ts";
+import { TcpConnection } from "../../network/tcp_connection.ts";
 
 const LOOPBACK = "127.0.0.1";
 
@@ -17,14 +16,10 @@ export interface TlsPair {
   readonly plain: Deno.TlsConn;
 }
 
-/** Rejects if the key is unusable, loopback is blocked, or writes to the pair would stall. */
+/** Rejects if the key is unusable, or loopback is blocked. */
 export async function openTlsPair(certificate: string, key: string): Promise<TlsPair> {
-  const { listener, hasNoDelay } = listenWithNoDelay(() =>
-    Deno.listenTls({ hostname: LOOPBACK, port: 0, cert: certificate, key })
-  );
+  const { listener } = listenWithNoDelay(() => Deno.listenTls({ hostname: LOOPBACK, port: 0, cert: certificate, key }));
   try {
-    // An older runtime has no other TLS server, so it accepts the stalls.
-    if (!hasNoDelay && isCurrentRuntime) throw new Error("Nagle's algorithm cannot be turned off");
     const { port } = listener.addr as Deno.NetAddr;
     const encrypted = new TcpConnection(await Deno.connect({ hostname: LOOPBACK, port }));
     try {

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
-import { TEST_TIMEOUT } from "../../../tests/support/deadline.ts";
+import { TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
 import tls from "node:tls";
-import { authority, serverIdentity } from "../../../tests/support/certificates.ts";
-import type { Connection } from "../../ports/network.ts";
-import { isCurrentRuntime } from "../runtime_version.ts";
-import { openTlsPair } from "./tls_engine.ts";
+import { authority, serverIdentity } from "../../../../tests/support/certificates.ts";
+import type { Connection } from "../../../ports/network.ts";
+import { isCurrentRuntime } from "../../runtime_version.ts";
+import { openTlsPair } from "./tls_pair.ts";
+import { secureBySplicing } from "./spliced_tls.ts";
 import { secureNatively } from "./native_tls.ts";
-import { systemNetwork } from "../network/network.ts";
+import { systemNetwork } from "../../network/network.ts";
 
 const network = systemNetwork();
 
@@ -20,7 +21,7 @@ async function secured(
     network.dial(listener.address, { timeout: TEST_TIMEOUT }),
   ]);
   const [server, client] = await Promise.all([
-    network.secureServer(accepted!, { ...serverIdentity, timeout: TEST_TIMEOUT }),
+    secureBySplicing(accepted!, { ...serverIdentity, timeout: TEST_TIMEOUT }),
     secureNatively(plain, { authorities: authority, serverName: "localhost", timeout: TEST_TIMEOUT }),
   ]);
   try {
@@ -88,7 +89,7 @@ Deno.test("spliced TLS: version and suite are those that the client sees", { ign
       maxVersion: version,
     });
     const ready = new Promise<void>((resolve, reject) => client.once("secureConnect", resolve).once("error", reject));
-    const server = await network.secureServer((await listener.accept())!, { ...serverIdentity, timeout: TEST_TIMEOUT });
+    const server = await secureBySplicing((await listener.accept())!, { ...serverIdentity, timeout: TEST_TIMEOUT });
     await ready;
     const { standardName } = client.getCipher() as { standardName: string };
     assert.deepEqual({ ...server.tls }, { version, cipher: standardName });
@@ -131,31 +132,10 @@ Deno.test("a certificate that cannot be used fails the handshake", async () => {
     listener.accept(),
     network.dial(listener.address, { timeout: TEST_TIMEOUT }),
   ]);
-  await assert.rejects(network.secureServer(server!, { certificate: "no", key: "no" }), { name: "NetworkFailed" });
+  await assert.rejects(secureBySplicing(server!, { certificate: "no", key: "no", timeout: TEST_TIMEOUT }), {
+    name: "NetworkFailed",
+  });
   assert.equal(await client.read(new Uint8Array(1)).catch(() => 0), 0);
   client.close();
   listener.close();
-});
-
-Deno.test("if loopback is blocked, node:tls is used instead", { ignore: !isCurrentRuntime }, async () => {
-  const listener = await network.listen({ host: "127.0.0.1", port: 0 });
-  const [accepted, plain] = await Promise.all([
-    listener.accept(),
-    network.dial(listener.address, { timeout: TEST_TIMEOUT }),
-  ]);
-  const { connect } = Deno;
-  Deno.connect = (): Promise<never> => Promise.reject(new Deno.errors.ConnectionRefused());
-  try {
-    const [server, client] = await Promise.all([
-      network.secureServer(accepted!, { ...serverIdentity, timeout: TEST_TIMEOUT }),
-      secureNatively(plain, { authorities: authority, serverName: "localhost", timeout: TEST_TIMEOUT }),
-    ]);
-    await client.write(new Uint8Array(3));
-    assert.equal(await server.read(new Uint8Array(10)), 3);
-    client.close();
-    await server.close();
-  } finally {
-    Deno.connect = connect;
-    listener.close();
-  }
 });

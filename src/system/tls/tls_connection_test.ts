@@ -1,0 +1,124 @@
+/** Both record layers, with the ciphertext cut at random places. */
+import assert from "node:assert/strict";
+import tls from "node:tls";
+import fc from "fast-check";
+import { serverIdentity } from "../../../tests/support/certificates.ts";
+import { isCurrentRuntime } from "../runtime_version.ts";
+import { TlsConnection } from "./tls_connection.ts";
+
+const ignore = !isCurrentRuntime;
+
+/** One end of a connection in memory. A read returns at most `most` bytes. */
+class End {
+  local = { host: "127.0.0.1", port: 1 };
+  remote = this.local;
+  peer;
+  most = Infinity;
+  corrupts = false;
+  #input = [];
+  #isClosed = false;
+  #wake = () => {};
+
+  async read(into) {
+    while (this.#input.length === 0) {
+      if (this.#isClosed || this.peer.#isClosed) return 0;
+      await new Promise((resolve) => this.#wake = resolve);
+    }
+    const part = this.#input[0].subarray(0, Math.min(into.length, this.most));
+    into.set(part);
+    this.#input[0] = this.#input[0].subarray(part.length);
+    if (this.#input[0].length === 0) this.#input.shift();
+    return part.length;
+  }
+
+  async write(bytes) {
+    const copy = Uint8Array.from(bytes);
+    if (this.corrupts) copy[copy.length - 1] ^= 1;
+    this.peer.#input.push(copy);
+    this.peer.#wake();
+  }
+
+  close() {
+    this.#isClosed = true;
+    this.#wake();
+    this.peer.#wake();
+  }
+}
+
+/** The client writes `early` as soon as it can, so that it arrives with the end of the handshake. */
+async function pair(isDirect, { early = "", maxVersion = "TLSv1.3" } = {}) {
+  const ends = [new End(), new End()];
+  [ends[0].peer, ends[1].peer] = [ends[1], ends[0]];
+  const [server, client] = ends.map((end) => new TlsConnection(end));
+  const acceptor = tls.createServer({ cert: serverIdentity.certificate, key: serverIdentity.key });
+  const accepted = new Promise((resolve) => acceptor.once("secureConnection", resolve));
+  acceptor.emit("connection", server.encrypted);
+  const socket = tls.connect({ socket: client.encrypted, rejectUnauthorized: false, maxVersion });
+  if (early !== "") socket.write(early);
+  const connected = new Promise((resolve) => socket.once("secureConnect", () => resolve(socket)));
+  await Promise.all([server.handshake(accepted, isDirect), client.handshake(connected, isDirect)]);
+  const close = () => Promise.all([server.close(), client.close()]);
+  return { server, client, ends, socket, [Symbol.asyncDispose]: close };
+}
+
+async function readAll(connection, size) {
+  const parts = [];
+  for (;;) {
+    const buffer = new Uint8Array(size);
+    const count = await connection.read(buffer);
+    if (count === 0) return Buffer.concat(parts);
+    parts.push(buffer.slice(0, count));
+  }
+}
+
+Deno.test("this runtime's records bypass the socket's stream", { ignore }, async () => {
+  await using sides = await pair(true);
+  sides.socket.write = () => assert.fail("the runtime has other private methods: adapt record_layer.ts");
+  await sides.client.write(new Uint8Array(3));
+  assert.equal(await sides.server.read(new Uint8Array(9)), 3);
+});
+
+for (const isDirect of [true, false]) {
+  const way = isDirect ? "direct records" : "records through streams";
+
+  Deno.test(`${way}: all bytes arrive in order, and then the end`, { ignore }, () => {
+    const sizes = fc.array(fc.constantFrom(0, 1, 100, 16_383, 16_384, 16_385, 49_153, 65_536, 300_000), {
+      maxLength: 4,
+    });
+    const buffer = fc.constantFrom(300, 4_096, 65_536, 400_000);
+    const version = fc.constantFrom("TLSv1.2", "TLSv1.3");
+    const property = fc.asyncProperty(sizes, buffer, buffer, version, async (sizes, most, size, maxVersion) => {
+      await using sides = await pair(isDirect, { early: "early", maxVersion });
+      sides.ends[0].most = most;
+      const writes = sizes.map((length, n) => Uint8Array.from({ length }, (_, i) => (i + n) % 251));
+      for (const bytes of writes) await sides.client.write(bytes);
+      await sides.client.close();
+      assert.ok((await readAll(sides.server, size)).equals(Buffer.concat([Buffer.from("early"), ...writes])));
+    });
+    return fc.assert(property, { seed: 84, numRuns: isDirect ? 30 : 6 });
+  });
+
+  Deno.test(`${way}: a changed record fails the read`, { ignore }, async () => {
+    await using sides = await pair(isDirect);
+    sides.ends[1].corrupts = true;
+    await sides.client.write(new Uint8Array(100));
+    await assert.rejects(sides.server.read(new Uint8Array(200)), { name: "NetworkFailed" });
+    await assert.rejects(sides.server.write(new Uint8Array(1)), { name: "NetworkFailed" });
+  });
+
+  Deno.test(`${way}: close_notify ends the reads although the connection stays open`, { ignore }, async () => {
+    await using sides = await pair(isDirect);
+    sides.ends[1].close = () => {};
+    await sides.client.write(new Uint8Array(5));
+    await sides.client.close();
+    assert.equal((await readAll(sides.server, 100)).length, 5);
+  });
+
+  Deno.test(`${way}: after a close, a pending read returns 0 and a write fails`, { ignore }, async () => {
+    await using sides = await pair(isDirect);
+    const reading = sides.server.read(new Uint8Array(1));
+    await sides.server.close();
+    assert.equal(await reading, 0);
+    await assert.rejects(sides.server.write(new Uint8Array(1)), { code: "ECLOSED" });
+  });
+}
