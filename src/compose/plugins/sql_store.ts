@@ -70,18 +70,20 @@ async function connect(
   if (sql.driver === "postgres") {
     // The driver reads PGHOST, PGUSER, PGPASSWORD and the like from the environment itself.
     const source = parsePostgresSource(sql.source, environment?.("PGSSLMODE"));
-    return await connectPostgres(source, tlsFiles(source, files, network), connections, clock);
+    return await connectPostgres(source, await tlsFiles(source, files, network), connections, clock);
   }
   const source = parseMysqlSource(sql.source);
-  return await connectMysql(source, tlsFiles(source, files, network), connections, clock);
+  return await connectMysql(source, await tlsFiles(source, files, network), connections, clock);
 }
 
-function tlsFiles({ tls }: DatabaseSource, files: Files, network: Network): TlsFiles | undefined {
+async function tlsFiles({ tls }: DatabaseSource, files: Files, network: Network): Promise<TlsFiles | undefined> {
   if (tls === undefined) return undefined;
   const read = (path: string | undefined) => path === undefined ? undefined : readTextFile(files, path, "database TLS");
   const trusted = tls.verify === "nothing" ? undefined : network.authorities?.();
   const [ca = trusted, cert, key] = [read(tls.authorities), read(tls.certificate), read(tls.key)];
+  const check = tls.verify === "nothing" ? undefined : await network.serverCheck?.(ca, tls.verify === "host");
   return {
+    ...(check === undefined ? {} : { checkServerIdentity: check }),
     ...(ca === undefined ? {} : { ca }),
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),

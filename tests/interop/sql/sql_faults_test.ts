@@ -1,6 +1,6 @@
 /** The errors for a wrong database, one without the needed privileges, and one that stops accepting messages. */
 import assert from "node:assert/strict";
-import { certificatePath, serverIdentity } from "../../support/certificates.ts";
+import { certificatePath, forgedIdentities, serverIdentity } from "../../support/certificates.ts";
 import type { DatabaseKind, DatabaseServer } from "../../support/processes/database_servers.ts";
 import { eventually } from "../../support/deadline.ts";
 import { freePort } from "../../support/ports.ts";
@@ -12,8 +12,8 @@ import type { StanClient } from "../../support/stan/stan_client.ts";
 const kinds: readonly DatabaseKind[] = ["postgres", "mysql"];
 
 /** Returns the last log line of a server that fails to start. */
-async function refusal(fixture: Scenario, args: readonly string[]): Promise<string> {
-  const server = fixture.launch(["-a", "127.0.0.1", "-p", "-1", ...args]);
+async function refusal(fixture: Scenario, args: readonly string[], env = {}): Promise<string> {
+  const server = fixture.launch(["-a", "127.0.0.1", "-p", "-1", ...args], { env });
   assert.equal(await server.exit(), 1);
   return server.lines.at(-1)!.replace(/^.*\[FTL\] STREAM: Failed to start: /, "");
 }
@@ -308,6 +308,20 @@ encrypted.mysql("TLS is checked as the source says", async (fixture, args, at) =
   }
   assert.match(await refusal(fixture, withSource(args, (source) => `${source}?tls=true`)), /certificate/i);
   assert.match(await refusal(fixture, args), /Access denied/);
+});
+
+encrypted.postgres("a server with a forged certificate is refused", async (fixture, args, at) => {
+  await at.encrypt(forgedIdentities["of version 1"]);
+  const checked = `sslmode=verify-ca sslrootcert=${certificatePath("authority.pem")}`;
+  const source = withSource(args, (source) => source.replace("sslmode=disable", checked));
+  assert.match(await refusal(fixture, source), /certificate is of X\.509 version 1/);
+});
+
+encrypted.mysql("a server with a forged certificate is refused", async (fixture, args, at) => {
+  await at.encrypt(forgedIdentities["of version 1"]);
+  const source = withSource(args, (source) => `${source.replace("127.0.0.1", "localhost")}?tls=true`);
+  const env = { SSL_CERT_FILE: certificatePath("authority.pem") };
+  assert.match(await refusal(fixture, source, env), /certificate is of X\.509 version 1/);
 });
 
 sqlScenarios("postgres")("a missing password is asked for", async (fixture, args) => {

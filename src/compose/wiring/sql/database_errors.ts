@@ -1,11 +1,14 @@
 /** Error handling and TLS settings that both database drivers share. */
+import type { ServerCheck } from "../../../ports/network.ts";
 import type { DatabaseSource } from "../../../store/sql/mod.ts";
 
-/** PEM texts for connections with TLS. */
+/** PEM texts and checks for connections with TLS. */
 export interface TlsFiles {
   readonly ca?: string;
   readonly cert?: string;
   readonly key?: string;
+  /** Must accept the server before a password is sent. */
+  readonly checkServerIdentity?: ServerCheck;
 }
 
 /**

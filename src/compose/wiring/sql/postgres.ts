@@ -147,9 +147,9 @@ async function limitTransactions(client: Client): Promise<void> {
 
 function tlsOptions(verify: "nothing" | "issuer" | "host", files: TlsFiles | undefined) {
   return {
-    ...files,
     rejectUnauthorized: verify !== "nothing",
     ...(verify === "issuer" ? { checkServerIdentity: () => undefined } : {}),
+    ...files,
   };
 }
 
