@@ -12,6 +12,7 @@ export function pausableNetwork(inner: Network, stall: DiskStall): Network {
     dial: async (address, options) => pausable(await stall.after(inner.dial(address, options))),
     secureServer: async (connection, options) => pausable(await inner.secureServer(bare(connection), options)),
     secureClient: async (connection, options) => pausable(await inner.secureClient(bare(connection), options)),
+    ...inner.newIdentity && { newIdentity: inner.newIdentity },
   };
 }
 

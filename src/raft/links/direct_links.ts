@@ -3,36 +3,21 @@ import { type Cancel, type Clock, sleep } from "../../ports/clock.ts";
 import { dialInsistently } from "../../ports/insistent_dial.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
-import type { Address, Connection, Listener, Network } from "../../ports/network.ts";
-import type { Random } from "../../ports/random.ts";
+import { type Address, type Connection, type Listener, NetworkFailed } from "../../ports/network.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { dialerHandshake, listenerHandshake } from "./handshake.ts";
+import { readGreeting } from "./greeting.ts";
 import { IncomingLink } from "./incoming_link.ts";
+import { type Authenticated, LinkGuard, type LinkGuardDependencies } from "./link_guard.ts";
 import { addressesOf, LINK_VERSION, LinkOffer, readOffer } from "./link_offer.ts";
-import { LinkKey, LinkSecret } from "./link_secret.ts";
 import { OutgoingLink } from "./outgoing_link.ts";
-import { RecordSeal } from "./record_seal.ts";
 
-export interface LinkPorts {
-  readonly network: Network;
+export interface DirectLinksDependencies extends LinkGuardDependencies {
   /** The listen address. Port 0 selects any free port. */
   readonly listen: Address;
-  /** The NATS connection is encrypted, so links must be too. */
-  readonly encrypted: boolean;
-}
-
-export interface DirectLinksDependencies extends LinkPorts {
   readonly clock: Clock;
-  readonly random: Random;
   readonly log: Log;
-  readonly clusterId: string;
   readonly nodeId: string;
-  readonly boot: string;
-  /** The cluster secret that the operator configured, or empty. */
-  readonly secret: string;
-  /** Returns the cluster identity. While it is empty, this node has no links. */
-  identity(): string;
   isMember(id: string, incarnation: string): boolean;
   /** The offer has changed and should be announced again. */
   offerChanged(): void;
@@ -53,7 +38,6 @@ export interface Offering {
 
 interface Peer extends Offering {
   readonly offer: LinkOffer;
-  sharedKey: Uint8Array | undefined;
   outgoing: OutgoingLink | undefined;
   incoming: IncomingLink | undefined;
   isDialled: boolean;
@@ -78,13 +62,14 @@ const ABSENCE: Millis = 3_000;
 const GOOD_LIFE: Millis = 1000;
 /** Limits the unauthenticated connections; further ones are closed. */
 const MAX_UNAUTHENTICATED = 16;
+const GONE = ["ECONNRESET", "ECONNABORTED", "ECLOSED", "EPIPE", "ETIMEDOUT"];
 const MAX_PEERS = 100;
 /** The pause after a failed accept, for example when file descriptors run out. */
 const ACCEPT_PAUSE: Millis = 1000;
 
 export class DirectLinks {
   readonly #deps: DirectLinksDependencies;
-  readonly #key: LinkKey;
+  readonly #guard: LinkGuard;
   readonly #peers = new Map<string, Peer>();
   readonly #refusals: LimitedLog;
   #listener: Listener | undefined;
@@ -97,7 +82,7 @@ export class DirectLinks {
 
   constructor(deps: DirectLinksDependencies) {
     this.#deps = deps;
-    this.#key = new LinkKey(deps.random);
+    this.#guard = new LinkGuard(deps);
     this.#refusals = new LimitedLog(deps.log, deps.clock, "refused direct links");
     this.offer = this.#offering([], 0);
   }
@@ -120,7 +105,7 @@ export class DirectLinks {
       if (this.#peers.size >= MAX_PEERS) this.#forget(this.#peers.keys().next().value!);
       this.#peers.set(nodeId, {
         ...{ nodeId, boot, link, offer, incarnation: other.incarnation, isDialled: false },
-        ...{ sharedKey: undefined, outgoing: undefined, incoming: undefined },
+        ...{ outgoing: undefined, incoming: undefined },
         ...{ linkedAt: Infinity, retryAt: 0, pause: FIRST_PAUSE, heardAt: now },
       });
     }
@@ -168,11 +153,14 @@ export class DirectLinks {
   }
 
   #offering(hosts: readonly string[], port: number): Uint8Array {
-    const { encrypted, secret } = this.#deps;
-    const sealed = encrypted || secret !== "";
+    const { offered } = this.#guard;
     return LinkOffer.encode({
-      ...{ version: LINK_VERSION, key: this.#key.offered, port, hosts: hosts.join(","), sealed },
-      ...{ reads: true, appends: true },
+      ...offered,
+      version: LINK_VERSION,
+      port,
+      hosts: hosts.join(","),
+      reads: true,
+      appends: true,
     });
   }
 
@@ -220,25 +208,20 @@ export class DirectLinks {
   }
 
   /** Never rejects. */
-  async #admit(connection: Connection): Promise<void> {
-    const { clock, random, message, batchEnded } = this.#deps;
+  async #admit(raw: Connection): Promise<void> {
+    const { clock, message, batchEnded } = this.#deps;
     this.#unauthenticated++;
-    let isEarly = false;
-    const secretOf = (boot: string) => {
-      const secret = this.#secretOf(boot);
-      isEarly = secret === undefined;
-      return secret;
-    };
-    const proved = await this.#inTime(connection, listenerHandshake(connection, secretOf, random));
+    const proved = await this.#inTime(raw, this.#authenticate(raw));
     this.#unauthenticated--;
-    // A peer that is not known yet will dial again.
-    if (proved === undefined && !isEarly) this.#refuse(connection, "it did not prove to be a node of this cluster");
-    const peer = proved && this.#peerOf(proved.boot);
-    if (peer === undefined || this.#isClosed) return void connection.close();
+    if (proved === undefined) return void raw.close();
+    const { peer, connection, seal } = proved;
+    if (this.#peers.get(peer.nodeId) !== peer) return void connection.close();
     peer.incoming?.close();
-    const seal = this.#sealOf(peer, proved!.sealingKey);
     const link = peer.incoming = new IncomingLink({
-      ...{ connection, clock, seal, batchEnded },
+      connection,
+      clock,
+      seal,
+      batchEnded,
       message: (bytes) => message(bytes, peer),
       broken: (fault) => {
         if (peer.incoming === link) peer.incoming = undefined;
@@ -248,6 +231,22 @@ export class DirectLinks {
         this.#deps.broken(peer.nodeId);
       },
     });
+  }
+
+  /** A timeout, or a peer that leaves or is not known yet, is not logged: a busy node does that, and dials again. */
+  async #authenticate(raw: Connection): Promise<(Authenticated & { readonly peer: Peer }) | undefined> {
+    const refusal = "it did not prove to be a node of this cluster";
+    const greeting = await readGreeting(raw);
+    if (greeting === undefined) return void this.#refuse(raw, refusal);
+    const peer = [...this.#peers.values()].find(({ boot }) => boot === greeting.boot);
+    if (peer === undefined || this.#deps.identity() === "") return undefined;
+    try {
+      const proved = await this.#guard.accept(raw, peer, greeting.handshake);
+      return proved === undefined ? void this.#refuse(raw, refusal) : { ...proved, peer };
+    } catch (error) {
+      const isGone = error instanceof NetworkFailed && GONE.includes(error.code);
+      return isGone ? undefined : void this.#refuse(raw, `${refusal}: ${(error as Error).message}`);
+    }
   }
 
   #refuse({ remote }: Connection, reason: string): void {
@@ -306,12 +305,14 @@ export class DirectLinks {
       if (this.#peers.get(peer.nodeId) !== peer) return;
       const found = await this.#reach(peer, address);
       if (found === undefined) continue;
-      const { connection, sealingKey } = found;
+      const { connection, seal } = found;
       if (this.#peers.get(peer.nodeId) !== peer) return void connection.close();
       peer.linkedAt = clock.now();
       log.debug(`direct link to node ${JSON.stringify(peer.nodeId)} at ${hostPort(address.host, address.port)}`);
       const link = peer.outgoing = new OutgoingLink({
-        ...{ connection, clock, seal: this.#sealOf(peer, sealingKey) },
+        connection,
+        clock,
+        seal,
         broken: () => {
           if (peer.outgoing === link) this.#unlinked(peer);
           this.#deps.broken(peer.nodeId);
@@ -322,13 +323,12 @@ export class DirectLinks {
     this.#unlinked(peer);
   }
 
-  async #reach(peer: Peer, address: Address) {
-    const { network, clock, random, boot } = this.#deps;
+  async #reach(peer: Peer, address: Address): Promise<Authenticated | undefined> {
+    const { network, clock } = this.#deps;
     try {
-      const secret = this.#secretWith(peer, true);
       const connection = await dialInsistently({ network, clock }, address, { timeout: DIAL_TIMEOUT });
-      const proved = await this.#inTime(connection, dialerHandshake(connection, secret, boot, random));
-      if (proved !== undefined) return { connection, ...proved };
+      const proved = await this.#inTime(connection, this.#guard.dial(connection, peer));
+      if (proved !== undefined) return proved;
       void connection.close();
     } catch {
       // The peer is unreachable at this address.
@@ -342,27 +342,5 @@ export class DirectLinks {
     if (now - peer.linkedAt > GOOD_LIFE) peer.pause = FIRST_PAUSE;
     Object.assign(peer, { outgoing: undefined, isDialled: false, linkedAt: Infinity, retryAt: now + peer.pause });
     peer.pause = Math.min(2 * peer.pause, LONGEST_PAUSE);
-  }
-
-  #peerOf(boot: string): Peer | undefined {
-    for (const peer of this.#peers.values()) if (peer.boot === boot) return peer;
-    return undefined;
-  }
-
-  #secretOf(boot: string): LinkSecret | undefined {
-    const peer = this.#peerOf(boot);
-    return peer === undefined || this.#deps.identity() === "" ? undefined : this.#secretWith(peer, false);
-  }
-
-  #secretWith(peer: Peer, dialling: boolean): LinkSecret {
-    const { clusterId, secret, boot, identity } = this.#deps;
-    const sharedKey = peer.sharedKey ??= this.#key.agree(peer.offer.key);
-    const [dialler, listener] = dialling ? [boot, peer.boot] : [peer.boot, boot];
-    return new LinkSecret({ sharedKey, clusterId, identity: identity(), dialler, listener, secret });
-  }
-
-  #sealOf(peer: Peer, key: Uint8Array): RecordSeal | undefined {
-    const { encrypted, secret } = this.#deps;
-    return encrypted || secret !== "" || peer.offer.sealed ? new RecordSeal(key) : undefined;
   }
 }

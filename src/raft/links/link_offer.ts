@@ -21,6 +21,8 @@ export const LinkOffer = message({
   reads: bool(6),
   /** Whether the node takes append frames. Releases up to 1.4.0 do not. */
   appends: bool(7),
+  /** The digest of the node's TLS key. It is empty in releases up to 1.5.0, and before Deno 2.9. */
+  tlsKey: string(8),
 });
 export type LinkOffer = Message<typeof LinkOffer>;
 

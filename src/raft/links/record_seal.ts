@@ -1,5 +1,6 @@
 /**
- * Encrypts each write to a link as one AES-256-GCM record. Records are numbered, so none can be dropped or replayed.
+ * Encrypts a link to a node that offers no TLS key. Each write is one AES-256-GCM record. Records are numbered, so none
+ * can be dropped or replayed. It takes four to ten times the CPU time of TLS.
  */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 import { Malformed } from "../../protocol/bytes/varint.ts";

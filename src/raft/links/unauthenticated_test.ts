@@ -99,7 +99,7 @@ Deno.test("no links between clusters, secrets, and with nodes that are no member
 Deno.test("a peer that sends an invalid handshake is disconnected at the first wrong byte", async () => {
   const fixture = new Fixture();
   await fixture.meet();
-  for (const words of ["GET / HTTP/1.1\r\n", "x", "NSSLINK2", `NSSLINK1${"x".repeat(40)}`]) {
+  for (const words of ["GET / HTTP/1.1\r\n", "x", "NSSLINK3", `NSSLINK1${"x".repeat(40)}`]) {
     const connection = await fixture.dialB();
     const before = fixture.clock.now();
     await connection.write(bytes(words));
