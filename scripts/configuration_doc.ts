@@ -2,9 +2,7 @@
 import { STORES } from "../src/compose/plugin_list.ts";
 import { helpOf } from "../src/config/mod.ts";
 import { goDuration } from "../src/protocol/measures.ts";
-import { defaultOptions } from "../src/config/defaults.ts";
-import { NATS_FILLED_IN } from "../src/config/effective_options.ts";
-import { getField, type KeyGroup, type OptionRow, type ValueKind } from "../src/config/rows/option_row.ts";
+import type { KeyGroup, OptionRow, ValueKind } from "../src/config/rows/option_row.ts";
 import { OPTION_ROWS } from "../src/config/rows/option_rows.ts";
 import { natsRows } from "../src/config/rows/nats_rows.ts";
 import { processRows } from "../src/config/rows/process_rows.ts";
@@ -217,27 +215,16 @@ function typeText(row: OptionRow): string {
   if (/^Array/.test(row.help)) return "list";
   if (row.defaultText === "false") return "bool";
   if (/^Seconds/.test(row.help)) return "number";
-  if (isSpan(row)) return "duration";
-  const value = row.field === undefined ? "" : getField(defaultOptions(), row.field);
-  return typeof value === "number" ? "int" : "string";
+  return typeof row.default === "number" ? "int" : "string";
 }
 
-/** Whether the value is stored in milliseconds. For a row with a custom parser, the field's name decides. */
-function isSpan(row: OptionRow): boolean {
-  if (row.kind !== "special") return row.kind === "duration";
-  return /Interval|Deadline|Duration|GracePeriod/.test(row.field ?? "");
-}
-
-/** Returns the effective default: the value computed at start-up, or else the option's static default. */
 function defaultText(row: OptionRow): string {
   if (row.defaultText !== undefined) return row.defaultText;
   if (row.field === undefined) return "–";
-  const name = row.field.replace(/^nats\./, "");
-  const filled = row.field.startsWith("nats.") ? (NATS_FILLED_IN as Record<string, unknown>)[name] : undefined;
-  const value = filled ?? getField(defaultOptions(), row.field);
+  const value = row.default;
   if (value === "") return "none";
   if (typeof value === "bigint") return goDuration(value);
-  return typeof value === "number" && isSpan(row) ? millisText(value) : `${value}`;
+  return typeof value === "number" && row.kind === "duration" ? millisText(value) : `${value}`;
 }
 
 /** Returns a violation if `text`, the committed document, differs from the generated one. */

@@ -1,8 +1,10 @@
 /** Fills in what is decided at start: values of the NATS block that were not set, the store, Raft timeouts, the environment's encryption key. */
-import { DEFAULT_CLUSTER_ID, emptyRemote, emptyTls, mqttDefaults } from "./defaults.ts";
+import type { NatsLimits } from "../protocol/nats_limits.ts";
+import { defaultOptions, emptyRemote, emptyTls, mqttDefaults } from "./defaults.ts";
 import { variableOf } from "./language/mod.ts";
 import type { NatsMqttOptions, NatsOptions } from "./nats_options.ts";
 import type { Options } from "./options.ts";
+import { getField, OPTION_ROWS, setField } from "./rows/mod.ts";
 
 /**
  * The environment variable that holds the encryption key. It overrides flag and file, but does not enable encryption.
@@ -11,24 +13,8 @@ export const ENCRYPTION_KEY_VARIABLE = "NATS_STREAMING_ENCRYPTION_KEY";
 
 type Environment = (name: string) => string | undefined;
 
-const SECOND = 1_000;
-/** The defaults that replace unset values of the NATS block. */
-export const NATS_FILLED_IN = {
-  host: "0.0.0.0",
-  port: 4222,
-  maxConnections: 65536,
-  maxControlLine: 4096,
-  maxPayload: 1024 * 1024,
-  maxPending: 64 * 1024 * 1024,
-  pingInterval: 120 * SECOND,
-  pingMax: 2,
-  writeDeadline: 10 * SECOND,
-  lameDuckDuration: 120 * SECOND,
-  lameDuckGracePeriod: 10 * SECOND,
-  connectErrorReports: 3600,
-  reconnectErrorReports: 3600,
-  systemAccount: "$SYS",
-} as const satisfies Partial<NatsOptions>;
+/** The host of a port for which none is configured. */
+const ANY_HOST = "0.0.0.0";
 
 /** Seconds. */
 const DEFAULT_TLS_TIMEOUT = 2;
@@ -41,6 +27,7 @@ const MQTT_AUTH_TIMEOUT = 10;
 export function effectiveOptions(options: Options, env: Environment): Options {
   const effective = structuredClone(options);
   becomeLeaf(effective);
+  fillFromRows(effective);
   fillNats(effective.nats);
   fillStreaming(effective, env);
   if (effective.process.restoreMode === true) isolate(effective.nats);
@@ -69,13 +56,16 @@ function isolate(nats: NatsOptions): void {
   nats.leafNodes.remotes = [];
 }
 
-function fillNats(nats: NatsOptions): void {
+function fillFromRows(options: Options): void {
+  const { nats } = options;
   const { systemAccounts } = nats.operators;
   if (systemAccounts.length === 1) nats.systemAccount ||= systemAccounts[0]!;
-  for (const [name, value] of Object.entries(NATS_FILLED_IN)) {
-    const field = name as keyof typeof NATS_FILLED_IN;
-    if (nats[field] === 0 || nats[field] === "") Object.assign(nats, { [name]: value });
+  for (const { field, zeroIsDefault, default: value } of OPTION_ROWS) {
+    if (field !== undefined && zeroIsDefault && !getField(options, field)) setField(options, field, value);
   }
+}
+
+function fillNats(nats: NatsOptions): void {
   if (nats.noSystemAccount) nats.systemAccount = "";
   fillMqtt(nats, nats.mqtt ??= mqttDefaults());
   if (nats.tls !== undefined && nats.tls.timeout === 0) nats.tls.timeout = DEFAULT_TLS_TIMEOUT;
@@ -83,29 +73,28 @@ function fillNats(nats: NatsOptions): void {
     nats.authTimeout = nats.tls === undefined ? DEFAULT_AUTH_TIMEOUT : nats.tls.timeout + 1;
   }
   const cluster = nats.cluster;
-  if (cluster.port !== 0 && cluster.host === "") cluster.host = NATS_FILLED_IN.host;
+  if (cluster.port !== 0 && cluster.host === "") cluster.host = ANY_HOST;
   if (cluster.tls !== undefined && cluster.tls.timeout === 0) cluster.tls.timeout = DEFAULT_TLS_TIMEOUT;
   if (cluster.authTimeout === 0) {
     cluster.authTimeout = cluster.tls === undefined ? DEFAULT_AUTH_TIMEOUT : cluster.tls.timeout + 1;
   }
   const { webSocket, leafNodes } = nats;
-  if (leafNodes.port !== 0 && leafNodes.host === "") leafNodes.host = NATS_FILLED_IN.host;
+  if (leafNodes.port !== 0 && leafNodes.host === "") leafNodes.host = ANY_HOST;
   for (const { tls } of [leafNodes, ...leafNodes.remotes]) {
     if (tls !== undefined && tls.timeout === 0) tls.timeout = DEFAULT_TLS_TIMEOUT;
   }
   if (leafNodes.authTimeout === 0) leafNodes.authTimeout = (leafNodes.tls?.timeout ?? 1) + 1;
   for (const listener of [webSocket, nats.mqtt]) {
-    if (listener.port !== 0 && listener.host === "") listener.host = NATS_FILLED_IN.host;
+    if (listener.port !== 0 && listener.host === "") listener.host = ANY_HOST;
     if (listener.tls !== undefined && listener.tls.timeout === 0) listener.tls.timeout = DEFAULT_TLS_TIMEOUT;
   }
-  if (nats.httpBasePath === "") nats.httpBasePath = "/";
   if (nats.httpHost === "") nats.httpHost = nats.host;
 }
 
 /** Runs before the defaults of the other ports, so that it can tell what the file has set. */
 function fillMqtt(nats: NatsOptions, mqtt: NatsMqttOptions): void {
   const { tlsListen } = mqtt;
-  if (tlsListen !== undefined) tlsListen.host ||= mqtt.host || NATS_FILLED_IN.host;
+  if (tlsListen !== undefined) tlsListen.host ||= mqtt.host || ANY_HOST;
   // Without a plain port, the TLS port is the only one.
   if (tlsListen !== undefined && mqtt.port === 0) {
     Object.assign(mqtt, tlsListen);
@@ -132,7 +121,8 @@ function fillStreaming(options: Options, env: Environment): void {
 function isJetStreamNode({ streaming, nats }: Options): boolean {
   const { cluster, ftGroup, partitioning, clusterId } = streaming;
   const hasRoutes = nats.cluster.port !== 0 && (nats.routes ?? []).length > 0;
-  const hasOwnMode = cluster.clustered || ftGroup !== "" || partitioning || clusterId !== DEFAULT_CLUSTER_ID;
+  const hasOwnMode = cluster.clustered || ftGroup !== "" || partitioning ||
+    clusterId !== defaultOptions().streaming.clusterId;
   return nats.serverName !== "" && nats.cluster.name !== "" && hasRoutes && !hasOwnMode;
 }
 
@@ -166,6 +156,12 @@ export function withStoreOf(source: Options["streaming"], streaming: Options["st
   const { isDirTemporary: _, ...rest } = streaming;
   const encryption = { encrypt, encryptionKey, encryptionCipher };
   return { ...rest, store, dir, ...(isDirTemporary && { isDirTemporary }), ...encryption, cluster };
+}
+
+/** Returns the fields whose rows have `isLimit`. */
+export function natsLimitsOf(nats: NatsOptions): NatsLimits {
+  const fields = new Set<unknown>(OPTION_ROWS.filter(({ isLimit }) => isLimit).map(({ field }) => field));
+  return Object.fromEntries(Object.entries(nats).filter(([name]) => fields.has(`nats.${name}`))) as NatsLimits;
 }
 
 /** Returns the `store_dir` that nats-server uses when it is given none. */

@@ -14,7 +14,13 @@ export { isNatsOnly } from "./nats_only.ts";
 export { checkStart } from "./start_checks.ts";
 export type { StartRefusal } from "./start_checks.ts";
 export { defaultOptions } from "./defaults.ts";
-export { defaultStoreDir, effectiveOptions, ENCRYPTION_KEY_VARIABLE, withStoreOf } from "./effective_options.ts";
+export {
+  defaultStoreDir,
+  effectiveOptions,
+  ENCRYPTION_KEY_VARIABLE,
+  natsLimitsOf,
+  withStoreOf,
+} from "./effective_options.ts";
 export { ConfigError, openErrorText } from "./language/mod.ts";
 export type { SignalRequest } from "./signal_request.ts";
 export { BUILD, RELEASE, VERSION } from "./version.ts";

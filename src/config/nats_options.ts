@@ -3,13 +3,14 @@ import type { MqttLoginOptions } from "./mqtt_login_options.ts";
 import type { AccountTrace } from "../protocol/accounts/account_trace.ts";
 import type { AccountExport, AccountImport } from "../protocol/accounts/imports_exports.ts";
 import type { DeclaredStream } from "../protocol/declared_streams.ts";
+import type { NatsLimits } from "../protocol/nats_limits.ts";
 import type { SubjectMapping } from "../protocol/subjects/subject_mappings.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { ServerLimits } from "../protocol/jetstream/server_limits.ts";
 import type { TierLimits } from "../protocol/jetstream/account_limits.ts";
 
 /** Options of the embedded NATS server; logging, pid file and monitoring address also apply to the streaming part. */
-export interface NatsOptions {
+export interface NatsOptions extends NatsLimits {
   /** The file that the block came from, for `Using configuration file`, and for reload; empty when none. */
   configFile: string;
   /** Empty: the server id. */
@@ -59,24 +60,11 @@ export interface NatsOptions {
   operators: NatsOperatorOptions;
   systemAccount: string;
   noSystemAccount: boolean;
-  maxConnections: number;
   /**
    * Set if the file has `max_connections: 0`. At a start that means the default, as in the Go server. A reload that
    * changes the limit to 0 refuses all clients, as in nats-server 2.14.
    */
   zeroConnections?: "default" | "refuse";
-  /** Per connection; 0 unlimited. */
-  maxSubscriptions: number;
-  maxSubTokens: number;
-  maxControlLine: number;
-  maxPayload: number;
-  maxPending: number;
-  maxTracedMsgLen: number;
-  pingInterval: Millis;
-  pingMax: number;
-  writeDeadline: Millis;
-  lameDuckDuration: Millis;
-  lameDuckGracePeriod: Millis;
   /** A client that exceeds the write deadline stays connected, until it exceeds `maxPending`. */
   retriesWrites?: boolean;
   /** Clients may be behind a load balancer that sends a PROXY header. */
@@ -90,8 +78,6 @@ export interface NatsOptions {
   reconnectErrorReports: number;
   serverTags: string[];
   serverMetadata?: Record<string, string>;
-  /** The closed connections that monitoring remembers. */
-  maxClosedClients: number;
   /** `default_js_domain`. An empty domain lets the account's JetStream subjects cross leaf connections. */
   defaultDomains?: { account: string; domain: string }[];
   /** Subject mappings of the global account. */

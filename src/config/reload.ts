@@ -8,6 +8,7 @@ import { parseFlags } from "./flags.ts";
 import type { NatsOptions } from "./nats_options.ts";
 import type { Options } from "./options.ts";
 import { fnv1a } from "../protocol/bytes/text.ts";
+import { getField, OPTION_ROWS, type OptionRow } from "./rows/mod.ts";
 import { same } from "./same.ts";
 import { parseOptionsWithFiles } from "./with_files.ts";
 
@@ -19,8 +20,8 @@ export interface ReloadApplied {
   readonly kind: "applied";
   /** The options to use from now on. Of the streaming options only the credentials, and JetStream's store, are new. */
   readonly options: Options;
-  /** The groups of options that changed, so that the affected components can react. */
-  readonly changed: readonly ReloadGroup[];
+  /** Whether an option of the server's log has changed. */
+  readonly reopensLog: boolean;
   /** Without level, e.g. `Reloaded: max_payload = 2097152`. */
   readonly lines: readonly string[];
   /** Warnings about streaming options that changed in the file but are not reloaded. */
@@ -33,19 +34,9 @@ export interface ReloadRefused {
   readonly line: string;
 }
 
-/** `users` is always among the changed groups, so clients are authorized again. */
-export type ReloadGroup = "logging" | "tls" | "users" | "routes" | "limits" | "timers" | "files" | "other";
-
 /** The line when there is no file to read again; an error. */
 export const RELOAD_WITHOUT_FILE =
   "STREAM: Reload: can only reload config when a file is provided using -c or --config";
-
-interface Reloadable {
-  readonly field: keyof NatsOptions;
-  readonly group: ReloadGroup;
-  /** Returns the text after `Reloaded: `. `undefined` if nothing is logged. */
-  readonly line: ((nats: NatsOptions) => string) | undefined;
-}
 
 /**
  * Reads files and flags again and compares them with the options in use. `args` are those that the process was started
@@ -87,11 +78,11 @@ function newSecurityError({ process: before }: Options, { process: after }: Opti
 
 /** Compares effective options. `after` may come from a file with any content that parses. */
 export function diffForReload(before: Options, after: Options): ReloadResult {
-  for (const { field, name, unset, span } of FIXED_OPTIONS) {
-    const [old, now] = [before.nats[field], after.nats[field]];
-    const shownHere = (value: unknown) => span === true ? millisText(Number(value)) : value === unset ? "" : value;
-    if (!same(old, now)) return refused(name, shownHere(old), shownHere(now));
-  }
+  const changed = OPTION_ROWS.filter(({ field, reload }) =>
+    field !== undefined && reload !== undefined && !same(getField(before, field), getField(after, field))
+  );
+  const fixed = fixedOption(changed, before, after);
+  if (fixed !== undefined) return fixed;
   const { noAuthUser: guest } = before.nats;
   const isGuestGone = after.nats.noAuthUser === "" && !after.nats.users.some(({ user }) => user === guest);
   if (guest !== after.nats.noAuthUser && !isGuestGone) return refused("NoAuthUser", guest, after.nats.noAuthUser);
@@ -108,24 +99,22 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
   if (listener !== undefined) return listener;
   const [oldTls, newTls] = [before, after].map(({ nats }) => Object.values(nats.mqtt?.tlsListen ?? {}).join(":"));
   if (oldTls !== newTls) return refused("mqtt tls_listen", oldTls, newTls);
-  const leafNodes = fixedLeafPort(before.nats, after.nats);
+  const leafNodes = fixedListener("leafnodes", before.nats.leafNodes, after.nats.leafNodes);
   if (leafNodes !== undefined) return leafNodes;
-  const changes = RELOADABLE.filter(({ field }) => !same(before.nats[field], after.nats[field]));
-  const lines = ["Reloaded: authorization users", "Reloaded: accounts"];
-  for (const { line } of changes) if (line !== undefined) lines.push(`Reloaded: ${line(after.nats)}`);
+  const texts = [...changed.map((row) => appliedText(row, after)), ...changedBlocks(before.nats, after.nats)];
+  const lines = ["authorization users", "accounts", ...texts].map((text) => `Reloaded: ${text}`);
   if (before.nats.tls?.timeout !== after.nats.tls?.timeout) {
     lines.push(`Reloaded: tls timeout = ${after.nats.tls?.timeout ?? 2}`);
   }
   const nats = { ...after.nats };
   if (nats.zeroConnections !== undefined) nats.zeroConnections = before.nats.zeroConnections ?? "refuse";
   if (nats.zeroConnections === "refuse") lines.push("Reloaded: max_connections = 0, which refuses all clients");
-  const changed = new Set<ReloadGroup>(["users", ...changes.map(({ group }) => group)]);
   const kept = { ...before.streaming, ...credentials(after) };
   const streaming = after.nats.jetstream && !before.nats.jetstream ? withStoreOf(after.streaming, kept) : kept;
   return {
     kind: "applied",
     options: { ...after, nats, streaming },
-    changed: [...changed],
+    reopensLog: changed.some(({ reload }) => reload === "reopens log"),
     lines,
     warnings: [...streamingWarnings({ ...before, streaming }, after), ...jetStreamWarnings(before.nats, after.nats)],
   };
@@ -162,88 +151,43 @@ function fixedListener<Block extends Pick<NatsOptions["webSocket"], "host" | "po
   return was === is ? undefined : refused(`${name} tls`, was, is);
 }
 
-/** The leaf node address and whether it uses TLS cannot change; the rest of the block can. */
-function fixedLeafPort({ leafNodes: old }: NatsOptions, { leafNodes: now }: NatsOptions): ReloadRefused | undefined {
-  if (old.port !== now.port) return refused("leafnodes port", old.port, now.port);
-  if (old.host !== now.host) return refused("leafnodes host", old.host, now.host);
-  const [was, is] = [old.tls !== undefined, now.tls !== undefined];
-  return was === is ? undefined : refused("leafnodes tls", was, is);
+/** Refuses the first of the changed options whose row says so. The monitoring host has no row of its own. */
+function fixedOption(changed: readonly OptionRow[], before: Options, after: Options): ReloadRefused | undefined {
+  for (const row of changed) {
+    const { reload } = row;
+    if (typeof reload !== "object" || !("refusedAs" in reload)) continue;
+    const [old, now] = [before, after].map((options) => valueText(row, options))
+      .map((text) => reload.hidesDefault && text === row.default ? "" : text);
+    return refused(reload.refusedAs, old, now);
+  }
+  const [old, now] = [before.nats.httpHost, after.nats.httpHost];
+  return old === now ? undefined : refused("HTTPHost", old, now);
 }
 
-/** The options that cannot be reloaded, with their names in errors. The value `unset` is shown as empty. */
-const FIXED_OPTIONS: readonly {
-  readonly field: keyof NatsOptions;
-  readonly name: string;
-  readonly unset?: string;
-  readonly span?: true;
-}[] = [
-  { field: "host", name: "Host" },
-  { field: "port", name: "Port" },
-  { field: "serverName", name: "ServerName" },
-  { field: "httpHost", name: "HTTPHost" },
-  { field: "httpPort", name: "HTTPPort" },
-  { field: "httpsPort", name: "HTTPSPort" },
-  { field: "httpBasePath", name: "HTTPBasePath", unset: "/" },
-  { field: "maxPending", name: "MaxPending" },
-  { field: "maxSubscriptions", name: "MaxSubs" },
-  { field: "maxSubTokens", name: "MaxSubTokens" },
-  { field: "lameDuckDuration", name: "LameDuckDuration", span: true },
-  { field: "lameDuckGracePeriod", name: "LameDuckGracePeriod", span: true },
-  { field: "systemAccount", name: "SystemAccount", unset: "$SYS" },
-  { field: "noSystemAccount", name: "NoSystemAccount" },
-  { field: "logSizeLimit", name: "LogSizeLimit" },
-  { field: "profPort", name: "ProfPort" },
-  { field: "noHeaderSupport", name: "NoHeaderSupport" },
-  { field: "disableSublistCache", name: "NoSublistCache" },
-  { field: "allowNonTls", name: "AllowNonTLS" },
-];
+function appliedText(row: OptionRow, options: Options): string {
+  const { reload, keys = [] } = row;
+  if (typeof reload === "object" && "appliedAs" in reload) return reload.appliedAs;
+  return `${keys[0]} = ${valueText(row, options)}`;
+}
 
-const RELOADABLE: readonly Reloadable[] = [
-  plain("debug", "logging", "debug"),
-  plain("trace", "logging", "trace"),
-  plain("traceVerbose", "logging", "trace_verbose"),
-  plain("traceHeaders", "logging", "trace_headers"),
-  plain("logMaxFiles", "logging", "logfile_max_num"),
-  { field: "retriesWrites", group: "timers", line: () => "write_timeout" },
-  { field: "proxyProtocol", group: "other", line: () => "proxy_protocol" },
-  plain("logtime", "logging", "logtime"),
-  plain("logtimeUtc", "logging", "logtime_utc"),
-  plain("logFile", "logging", "log_file"),
-  plain("syslog", "logging", "syslog"),
-  plain("remoteSyslog", "logging", "remote_syslog"),
-  { field: "tls", group: "tls", line: (nats) => `tls = ${nats.tls === undefined ? "disabled" : "enabled"}` },
-  { field: "user", group: "users", line: () => "authorization username" },
-  { field: "password", group: "users", line: () => "authorization password" },
-  { field: "token", group: "users", line: () => "authorization token" },
-  { field: "authTimeout", group: "users", line: (nats) => `authorization timeout = ${nats.authTimeout}` },
-  { field: "nkeys", group: "users", line: () => "authorization nkey users" },
-  { field: "trustedProxies", group: "users", line: () => "proxies" },
-  { field: "serverTags", group: "other", line: () => "tags" },
-  { field: "serverMetadata", group: "other", line: () => "metadata" },
-  { field: "jetstreamLimits", group: "limits", line: () => "max_file_store and max_memory_store" },
-  { field: "mappings", group: "other", line: undefined },
-  { field: "cluster", group: "routes", line: () => "cluster" },
-  { field: "routes", group: "routes", line: () => "cluster routes" },
-  { field: "webSocket", group: "other", line: () => "websocket" },
-  { field: "mqtt", group: "other", line: () => "mqtt" },
-  { field: "leafNodes", group: "other", line: () => "leafnodes" },
-  plain("maxConnections", "limits", "max_connections"),
-  plain("maxClosedClients", "limits", "max_closed_clients"),
-  plain("pidFile", "files", "pid_file"),
-  plain("portsFileDir", "files", "ports_file_dir"),
-  plain("maxControlLine", "limits", "max_control_line"),
-  plain("maxPayload", "limits", "max_payload"),
-  { field: "pingInterval", group: "timers", line: (nats) => `ping_interval = ${millisText(nats.pingInterval)}` },
-  plain("pingMax", "timers", "ping_max"),
-  { field: "writeDeadline", group: "timers", line: (nats) => `write_deadline = ${millisText(nats.writeDeadline)}` },
-  plain("clientAdvertise", "other", "client_advertise"),
-  plain("maxTracedMsgLen", "logging", "max_traced_msg_len"),
-  plain("connectErrorReports", "other", "connect_error_reports"),
-  plain("reconnectErrorReports", "other", "reconnect_error_reports"),
-];
+function valueText({ field, kind }: OptionRow, options: Options): string {
+  const value = field && getField(options, field);
+  return kind === "duration" ? millisText(Number(value)) : shown(value);
+}
 
-function plain(field: keyof NatsOptions, group: ReloadGroup, key: string): Reloadable {
-  return { field, group, line: (nats) => `${key} = ${shown(nats[field])}` };
+/** Names the changes that no single row describes: those of whole blocks, and of values that several keys set. */
+function changedBlocks(before: NatsOptions, after: NatsOptions): string[] {
+  const texts: readonly [field: keyof NatsOptions, text: string][] = [
+    ["tls", `tls = ${after.tls === undefined ? "disabled" : "enabled"}`],
+    ["authTimeout", `authorization timeout = ${after.authTimeout}`],
+    ["nkeys", "authorization nkey users"],
+    ["jetstreamLimits", "max_file_store and max_memory_store"],
+    ["cluster", "cluster"],
+    ["webSocket", "websocket"],
+    ["mqtt", "mqtt"],
+    ["leafNodes", "leafnodes"],
+  ];
+  return texts.filter(([field]) => !same(before[field], after[field])).map(([, text]) => text);
 }
 
 function streamingWarnings(before: Options, after: Options): string[] {

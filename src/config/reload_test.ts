@@ -81,7 +81,6 @@ Deno.test("routing can change, but not its listen address", () => {
   assert.ok(applied(cluster(""), cluster('routes: ["nats://a:1"]')).lines.includes("Reloaded: cluster routes"));
   const changed = applied(cluster(""), cluster("authorization { user: a, password: b }"));
   assert.ok(changed.lines.includes("Reloaded: cluster"));
-  assert.ok(changed.changed.includes("routes"));
   const refused = reload(cluster(""), "cluster { listen: '127.0.0.1:6223' }\n");
   assert.deepEqual(refused, {
     kind: "refused",
@@ -168,7 +167,6 @@ Deno.test("the server's own connections get the new credentials", () => {
 Deno.test("new users are in the options to use", () => {
   const result = applied("", "authorization { users: [{ user: a, password: b }] }\n");
   assert.deepEqual(result.options.nats.users, [{ user: "a", password: "b" }]);
-  assert.ok(result.changed.includes("users"));
 });
 
 Deno.test("max_connections: 0 refuses clients if a reload sets it, but not if the server started with it", () => {

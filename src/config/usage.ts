@@ -1,8 +1,6 @@
 /** The texts of `-help`, `--help-all` and `-help_tls`, made from the rows. */
 import { CIPHER_SUITES, CURVES } from "./tls_names.ts";
-import { defaultOptions } from "./defaults.ts";
-import { NATS_FILLED_IN } from "./effective_options.ts";
-import { getField, HELP_SECTIONS, OPTION_ROWS, type OptionRow, type ValueKind } from "./rows/mod.ts";
+import { HELP_SECTIONS, OPTION_ROWS, type OptionRow, type ValueKind } from "./rows/mod.ts";
 import { millisText } from "./language/mod.ts";
 import { listedStores, type StoreType } from "./store_type.ts";
 
@@ -90,10 +88,7 @@ function defaultOf(row: OptionRow): string {
   if (row.defaultText !== undefined) {
     return /^(none|false)$/.test(row.defaultText) ? "" : ` (default: ${row.defaultText.replaceAll("`", "")})`;
   }
-  if (row.field === undefined) return "";
-  const options = defaultOptions();
-  Object.assign(options.nats, NATS_FILLED_IN);
-  const value = getField(options, row.field);
+  const value = row.default;
   if (value === "" || value === null || value === undefined || value === false || value === 0 || value === 0n) {
     return "";
   }

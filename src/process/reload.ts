@@ -58,8 +58,8 @@ export class Reloader {
     }
   }
 
-  async #apply({ options, changed, warnings, lines }: ReloadApplied, server: RunningServer): Promise<void> {
-    if (changed.includes("logging")) this.#log.change(await logSettings(options));
+  async #apply({ options, reopensLog, warnings, lines }: ReloadApplied, server: RunningServer): Promise<void> {
+    if (reopensLog) this.#log.change(await logSettings(options));
     this.#inUse = options;
     for (const warning of warnings) this.#log.streaming.warn(warning);
     await server.reload(options);

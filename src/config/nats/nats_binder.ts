@@ -1,5 +1,4 @@
 /** Puts the NATS part of a file into the options. */
-import { goDuration } from "../../protocol/measures.ts";
 import { readAuthorization } from "./authorization.ts";
 import { readAccounts } from "./accounts.ts";
 import { readCluster } from "./cluster.ts";
@@ -17,16 +16,13 @@ import {
 } from "./operators.ts";
 import { NatsProblems } from "./problems.ts";
 import { readProxies } from "./proxies.ts";
+import { readScalar } from "./scalars.ts";
 import { readTls } from "./tls.ts";
 import { readWebSocket } from "./web_socket.ts";
-import { NATS_KEY_REMEDIES, type OptionRow, rowOfKey, setField } from "../rows/mod.ts";
+import { NATS_KEY_REMEDIES, rowOfKey } from "../rows/mod.ts";
 import type { Options } from "../options.ts";
-import { cleanPath, type ConfigIo, ConfigMap, type Entry, natsKind, parseDuration } from "../language/mod.ts";
+import { cleanPath, type ConfigIo, ConfigMap, type Entry, natsKind } from "../language/mod.ts";
 import { readMqtt } from "./mqtt.ts";
-
-const MAX_INT32 = 2147483647;
-const MAX_SUB_TOKENS = 255;
-const MIN_LAME_DUCK_NANOSECONDS = 30_000_000_000n;
 
 /**
  * Binds the top-level keys of a file. Returns all problems instead of throwing, because warnings are fatal only with
@@ -47,20 +43,9 @@ export function bindNats(tree: ConfigMap, options: Options, file: string, io: Co
     const row = rowOfKey("nats", entry.key);
     if (row === undefined) refuseUnsupported(entry, problems);
     else if (row.kind === "special") SPECIAL_READERS.get(row.keys?.[0] ?? "")?.({ entry, options, problems, io });
-    else readPlain(row, entry, options, problems);
+    else readScalar(row, entry, options, problems);
   }
   return problems;
-}
-
-function readPlain(row: OptionRow, entry: Entry, options: Options, problems: NatsProblems): void {
-  if (row.field === undefined) return;
-  const value = row.kind === "bool"
-    ? problems.boolean(entry)
-    : row.kind === "string"
-    ? problems.string(entry)
-    : problems.integer(entry);
-  if (value !== undefined) setField(options, row.field, value);
-  if (row.field === "nats.maxConnections" && value === 0) options.nats.zeroConnections = "default";
 }
 
 /** An unsupported feature is refused rather than ignored, unless it is switched off. */
@@ -83,14 +68,7 @@ const SPECIAL_READERS = new Map<string, (reading: Reading) => void>([
   ["http", (reading) => readMonitoring(reading, "httpPort")],
   ["https", (reading) => readMonitoring(reading, "httpsPort")],
   ["http_base_path", readBasePath],
-  ["max_sub_tokens", readSubTokens],
-  ["max_control_line", (reading) => readInt32(reading, "maxControlLine", "max_control_line")],
-  ["max_payload", (reading) => readInt32(reading, "maxPayload", "max_payload")],
-  ["ping_interval", (reading) => readSecondsOrDuration(reading, "pingInterval", "ping_interval")],
-  ["write_deadline", (reading) => readSecondsOrDuration(reading, "writeDeadline", "write_deadline")],
   ["write_timeout", readWriteTimeout],
-  ["lame_duck_duration", readLameDuckDuration],
-  ["lame_duck_grace_period", readLameDuckGracePeriod],
   ["authorization", ({ entry, options, problems }) => readAuthorization(entry, options.nats, problems)],
   ["proxies", ({ entry, options, problems }) => void (options.nats.trustedProxies = readProxies(entry, problems))],
   ["accounts", ({ entry, options, problems }) => readAccountsChecked(entry, options, problems)],
@@ -137,58 +115,6 @@ function readBasePath({ entry, options: { nats }, problems }: Reading): void {
   if (path !== undefined) nats.httpBasePath = cleanPath(`/${path}`);
 }
 
-function readSubTokens({ entry, options: { nats }, problems }: Reading): void {
-  const tokens = problems.integer(entry);
-  if (tokens === undefined) return;
-  if (tokens > MAX_SUB_TOKENS) problems.error(entry, `${entry.key.toLowerCase()} value is too big`);
-  else if (tokens <= 0) problems.error(entry, `${entry.key.toLowerCase()} value can not be negative`);
-  else nats.maxSubTokens = tokens;
-}
-
-function readInt32(
-  { entry, options: { nats }, problems }: Reading,
-  field: "maxControlLine" | "maxPayload",
-  name: string,
-): void {
-  const value = problems.integer(entry);
-  if (value === undefined) return;
-  if (value > MAX_INT32) problems.error(entry, `${name} value is too big`);
-  else nats[field] = value;
-}
-
-/** A plain number counts in seconds, with a warning. */
-function readSecondsOrDuration(
-  { entry, options: { nats }, problems }: Reading,
-  field: "pingInterval" | "writeDeadline",
-  name: string,
-): void {
-  const { value } = entry;
-  const text = `invalid use of field "${name}": ${name} should be converted to a duration`;
-  if (typeof value === "bigint") {
-    problems.warn(entry, text);
-    nats[field] = Number(value) * 1000;
-    return;
-  }
-  if (typeof value !== "string") {
-    problems.warn(entry, text);
-    problems.wrongType(entry, "int64");
-    return;
-  }
-  const nanoseconds = readDuration(entry, name, problems);
-  if (nanoseconds !== undefined) nats[field] = Number(nanoseconds) / 1e6;
-}
-
-function readDuration(entry: Entry, name: string, problems: NatsProblems): bigint | undefined {
-  const text = problems.string(entry);
-  if (text === undefined) return undefined;
-  try {
-    return parseDuration(text);
-  } catch (cause) {
-    problems.error(entry, `error parsing ${name}: ${(cause as Error).message}`);
-    return undefined;
-  }
-}
-
 /** Earlier releases ignored this key, so another value is no error. */
 function readWriteTimeout({ entry, options: { nats }, problems }: Reading): void {
   if (entry.value === "retry") nats.retriesWrites = true;
@@ -210,22 +136,6 @@ function readFeatureFlags({ entry, problems }: Reading): void {
     if (remedy === undefined || flag.value === false) continue;
     problems.warn(flag, `feature flag "${flag.key}" is not supported by this server: remove it, and ${remedy}`);
   }
-}
-
-function readLameDuckDuration({ entry, options: { nats }, problems }: Reading): void {
-  const span = readDuration(entry, "lame_duck_duration", problems);
-  if (span === undefined) return;
-  if (span < MIN_LAME_DUCK_NANOSECONDS) {
-    return problems.error(entry, `invalid lame_duck_duration of ${goDuration(span)}, minimum is 30 seconds`);
-  }
-  nats.lameDuckDuration = Number(span) / 1e6;
-}
-
-function readLameDuckGracePeriod({ entry, options: { nats }, problems }: Reading): void {
-  const span = readDuration(entry, "lame_duck_grace_period", problems);
-  if (span === undefined) return;
-  if (span < 0n) return problems.error(entry, "invalid lame_duck_grace_period, needs to be positive");
-  nats.lameDuckGracePeriod = Number(span) / 1e6;
 }
 
 /** Matched in lower case only. */

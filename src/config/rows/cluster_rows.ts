@@ -9,6 +9,7 @@ const memberRows: readonly OptionRow[] = [
   {
     section: "Streaming Server Clustering Options",
     field: "streaming.cluster.clustered",
+    default: false,
     kind: "bool",
     flags: ["clustered"],
     help: "Run as a node of a Raft cluster; requires a FILE or SQL store",
@@ -17,6 +18,7 @@ const memberRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "streaming.cluster.nodeId",
+    default: "",
     kind: "string",
     flags: ["cluster_node_id"],
     keys: ["node_id"],
@@ -26,6 +28,7 @@ const memberRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "streaming.cluster.bootstrap",
+    default: false,
     kind: "bool",
     flags: ["cluster_bootstrap"],
     keys: ["bootstrap"],
@@ -35,6 +38,7 @@ const memberRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "streaming.cluster.peers",
+    default: null,
     kind: "strings",
     flags: ["cluster_peers"],
     keys: ["peers"],
@@ -44,6 +48,7 @@ const memberRows: readonly OptionRow[] = [
   },
   {
     field: "streaming.cluster.forceMembers",
+    default: [],
     kind: "strings",
     flags: ["cluster_force_members"],
     help: "Disaster recovery: rewrite this node's membership to the surviving nodes, then exit",
@@ -57,6 +62,7 @@ const logRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "streaming.cluster.logPath",
+    default: "",
     kind: "string",
     flags: ["cluster_log_path"],
     keys: ["log_path"],
@@ -68,6 +74,7 @@ const logRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "streaming.cluster.logCacheSize",
+    default: 512,
     kind: "int",
     flags: ["cluster_log_cache_size"],
     keys: ["log_cache_size"],
@@ -76,6 +83,7 @@ const logRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "streaming.cluster.logSnapshots",
+    default: 2,
     kind: "int",
     flags: ["cluster_log_snapshots"],
     keys: ["log_snapshots"],
@@ -85,6 +93,7 @@ const logRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "streaming.cluster.trailingLogs",
+    default: 10240,
     kind: "int",
     flags: ["cluster_trailing_logs"],
     keys: ["trailing_logs"],
@@ -94,6 +103,7 @@ const logRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "streaming.cluster.sync",
+    default: undefined,
     kind: "bool",
     flags: ["cluster_sync"],
     keys: ["sync"],
@@ -104,6 +114,7 @@ const logRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "streaming.cluster.raftLogging",
+    default: false,
     kind: "bool",
     flags: ["cluster_raft_logging"],
     keys: ["raft_logging"],
@@ -112,6 +123,7 @@ const logRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "streaming.cluster.allowAddRemoveNode",
+    default: false,
     kind: "bool",
     flags: ["cluster_allow_add_remove_node"],
     keys: ["allow_add_remove_node"],
@@ -120,6 +132,7 @@ const logRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.secret",
+    default: "",
     kind: "string",
     keys: ["secret"],
     help: "Shared secret that authenticates messages between nodes",
@@ -133,6 +146,7 @@ const logRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.proceedOnRestoreFailure",
+    default: false,
     kind: "bool",
     flags: ["cluster_proceed_on_restore_failure"],
     keys: ["proceed_on_restore_failure"],
@@ -145,6 +159,7 @@ const linkRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.links",
+    default: true,
     kind: "bool",
     flags: ["cluster_links"],
     keys: ["links"],
@@ -155,6 +170,7 @@ const linkRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.linksListen",
+    default: "",
     kind: "string",
     flags: ["cluster_links_listen"],
     keys: ["links_listen"],
@@ -180,6 +196,7 @@ const timingRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.raftHeartbeatTimeout",
+    default: 0,
     kind: "duration",
     keys: ["raft_heartbeat_timeout"],
     help: "Time without contact from the leader after which a follower starts an election",
@@ -189,6 +206,7 @@ const timingRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.raftElectionTimeout",
+    default: 0,
     kind: "duration",
     keys: ["raft_election_timeout"],
     help: "Time after which an undecided election is retried",
@@ -199,6 +217,7 @@ const timingRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.raftLeaseTimeout",
+    default: 0,
     kind: "duration",
     keys: ["raft_lease_timeout"],
     help: "Time without contact from a quorum after which the leader steps down",
@@ -209,6 +228,7 @@ const timingRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.raftCommitTimeout",
+    default: 0,
     kind: "duration",
     keys: ["raft_commit_timeout"],
     help: "Idle time after which the leader sends followers the commit index",
@@ -218,6 +238,7 @@ const timingRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.nodesConnections",
+    default: false,
     kind: "bool",
     keys: ["nodes_connections"],
     help: "all peers share the same NATS connections, and use direct links where possible",
@@ -226,6 +247,7 @@ const timingRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.boltFreeListSync",
+    default: false,
     kind: "bool",
     keys: ["bolt_free_list_sync"],
     help: "the Raft log is not a bbolt database",
@@ -234,6 +256,7 @@ const timingRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.cluster.boltFreeListMap",
+    default: false,
     kind: "bool",
     keys: ["bolt_free_list_map"],
     help: "the Raft log is not a bbolt database",

@@ -10,6 +10,7 @@ const portRows: readonly OptionRow[] = [
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.host",
+    default: "",
     keys: ["host", "net"],
     help: "Host to listen on",
     defaultText: "0.0.0.0",
@@ -17,6 +18,7 @@ const portRows: readonly OptionRow[] = [
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.port",
+    default: 0,
     keys: ["port"],
     help: "Port to listen on, usually 7422; -1 picks a free one",
     defaultText: "off",
@@ -24,6 +26,7 @@ const portRows: readonly OptionRow[] = [
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.advertise",
+    default: "",
     keys: ["advertise", "leafnode_advertise"],
     help: "`host[:port]` to advertise to leaf nodes",
     defaultText: "none",
@@ -31,6 +34,7 @@ const portRows: readonly OptionRow[] = [
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.noAdvertise",
+    default: false,
     keys: ["no_advertise"],
     help: "Do not advertise this port to the leaf nodes of the cluster's other servers",
     defaultText: "false",
@@ -46,6 +50,7 @@ const portRows: readonly OptionRow[] = [
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.minVersion",
+    default: "",
     keys: ["min_version", "minimum_version"],
     help: "Minimum version of leaf nodes, e.g. `2.9.0`",
     defaultText: "any",
@@ -67,6 +72,7 @@ const portRows: readonly OptionRow[] = [
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.reconnect",
+    default: 0,
     keys: ["reconnect", "reconnect_delay", "reconnect_interval"],
     help: "Seconds, or a duration, before a lost hub is dialed again, with backoff up to eight times as long",
     defaultText: "1",
@@ -74,6 +80,7 @@ const portRows: readonly OptionRow[] = [
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.unused",
+    default: [],
     keys: ["compression"],
     type: "string or map",
     help:
@@ -99,22 +106,25 @@ const portRows: readonly OptionRow[] = [
 ];
 
 const authorizationRows: readonly OptionRow[] = [
-  { ...AUTHORIZATION, field: "nats.leafNodes.user", keys: ["user", "username"], help: "User name" },
+  { ...AUTHORIZATION, field: "nats.leafNodes.user", default: "", keys: ["user", "username"], help: "User name" },
   {
     ...AUTHORIZATION,
     field: "nats.leafNodes.password",
+    default: "",
     keys: ["password", "pass"],
     help: "Password, plain or a bcrypt hash",
   },
   {
     ...AUTHORIZATION,
     field: "nats.leafNodes.nkey",
+    default: "",
     keys: ["nkey"],
     help: "Public user key instead of user and password",
   },
   {
     ...AUTHORIZATION,
     field: "nats.leafNodes.account",
+    default: "",
     keys: ["account"],
     help: "Account that leaf nodes join",
     defaultText: "the global one",
@@ -122,6 +132,7 @@ const authorizationRows: readonly OptionRow[] = [
   {
     ...AUTHORIZATION,
     field: "nats.leafNodes.users",
+    default: [],
     keys: ["users"],
     type: "list",
     help: "Several users, each with `user`, `password` and `account`",
@@ -129,6 +140,7 @@ const authorizationRows: readonly OptionRow[] = [
   {
     ...AUTHORIZATION,
     field: "nats.leafNodes.authTimeout",
+    default: 0,
     keys: ["timeout"],
     help: "Authentication timeout, in seconds",
     defaultText: "2, with TLS its timeout and 1",
@@ -139,6 +151,7 @@ const remoteRows: readonly OptionRow[] = [
   {
     ...REMOTES,
     field: "nats.leafNodes.remotes",
+    default: [],
     keys: ["urls", "url"],
     help: "`nats-leaf://[user:password@]host[:port]` of the hub, or an array of its servers, of which one is used. " +
       "`tls://` encrypts; `ws://` and `wss://` use the hub's WebSocket port, by default 80 and 443",

@@ -10,6 +10,7 @@ export const limitRows: readonly OptionRow[] = [
   {
     ...LIMIT,
     field: "streaming.limits.maxChannels",
+    default: 100,
     kind: "int",
     flags: ["mc", "max_channels"],
     keys: ["max_channels", "mc", "maxchannels"],
@@ -20,6 +21,7 @@ export const limitRows: readonly OptionRow[] = [
   {
     ...LIMIT,
     field: "streaming.limits.maxSubscriptions",
+    default: 1000,
     kind: "int",
     flags: ["msu", "max_subs"],
     keys: ["max_subs", "msu", "max_subscriptions", "maxsubscriptions"],
@@ -29,6 +31,7 @@ export const limitRows: readonly OptionRow[] = [
   {
     ...LIMIT,
     field: "streaming.limits.maxMessages",
+    default: 1_000_000,
     kind: "int",
     flags: ["mm", "max_msgs"],
     keys: ["max_msgs", "mm", "maxmsgs", "max_count", "maxcount"],
@@ -39,6 +42,7 @@ export const limitRows: readonly OptionRow[] = [
   {
     ...LIMIT,
     field: "streaming.limits.maxBytes",
+    default: 1_024_000_000,
     kind: "size",
     flags: ["mb", "max_bytes"],
     keys: ["max_bytes", "mb", "maxbytes"],
@@ -49,6 +53,7 @@ export const limitRows: readonly OptionRow[] = [
   {
     ...LIMIT,
     field: "streaming.limits.maxAge",
+    default: 0n,
     kind: "age",
     flags: ["ma", "max_age"],
     keys: ["max_age", "ma", "maxage"],
@@ -58,6 +63,7 @@ export const limitRows: readonly OptionRow[] = [
   {
     ...LIMIT,
     field: "streaming.limits.maxInactivity",
+    default: 0n,
     kind: "age",
     flags: ["mi", "max_inactivity"],
     keys: ["max_inactivity", "mi", "maxinactivity"],
@@ -68,6 +74,7 @@ export const limitRows: readonly OptionRow[] = [
     group: "streaming.store_limits",
     section: "Streaming Server Options",
     field: "streaming.limits.maxDeliver",
+    default: 0,
     kind: "int",
     flags: ["max_deliver"],
     keys: ["max_deliver"],
@@ -79,6 +86,7 @@ export const limitRows: readonly OptionRow[] = [
     group: "streaming.store_limits",
     section: "Streaming Server Options",
     field: "streaming.limits.backoff",
+    default: [],
     kind: "strings",
     flags: ["backoff"],
     keys: ["backoff"],
@@ -91,6 +99,7 @@ export const limitRows: readonly OptionRow[] = [
     group: "streaming.store_limits",
     section: "Streaming Server Options",
     field: "streaming.limits.deadLetter",
+    default: "",
     kind: "string",
     flags: ["dead_letter"],
     keys: ["dead_letter"],
@@ -101,6 +110,7 @@ export const limitRows: readonly OptionRow[] = [
   {
     group: "streaming.store_limits",
     field: "streaming.limits.channels",
+    default: [],
     kind: "special",
     keys: ["channels", "channels_limits", "channelslimits", "per_channel", "per_channel_limits"],
     help: "Per-channel limits, by channel name",

@@ -1,5 +1,5 @@
 /**
- * All options, each as a row that defines its flag, its key in files, its help line, its check and its documentation.
+ * All options, each as a row that defines its names, default, bounds, behaviour in a reload and documentation.
  * Knows names, kinds and sentences.
  * Must not know how options are read or used.
  */

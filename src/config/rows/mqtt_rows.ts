@@ -9,12 +9,20 @@ const AUTHORIZATION = { group: "nats.mqtt.authorization", kind: "special", defau
 export const mqttRows: readonly OptionRow[] = [
   { group: "nats", kind: "special", keys: ["mqtt"], type: "map", help: "The MQTT port; see below", defaultText: "off" },
   { ...MQTT, keys: ["listen"], help: "Address to listen on: `host:port` or a port", defaultText: "off" },
-  { ...MQTT, field: "nats.mqtt.host", keys: ["host", "net"], help: "Host to listen on", defaultText: "0.0.0.0" },
+  {
+    ...MQTT,
+    field: "nats.mqtt.host",
+    default: "",
+    keys: ["host", "net"],
+    help: "Host to listen on",
+    defaultText: "0.0.0.0",
+  },
   {
     ...MQTT,
     section: "JetStream Options",
     kind: "int",
     field: "nats.mqtt.port",
+    default: 0,
     flags: ["mqtt"],
     keys: ["port"],
     placeholder: "port",
@@ -60,6 +68,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...MQTT,
     field: "nats.mqtt.noAuthUser",
+    default: "",
     keys: ["no_auth_user"],
     help: "User for clients without credentials",
     defaultText: "the one of other clients",
@@ -67,6 +76,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...DURATION,
     field: "nats.mqtt.ackWait",
+    default: 0,
     keys: ["ack_wait", "ackwait"],
     help: "Send an unacknowledged message again after this time. MQTT 5 forbids that, and is exempt",
     defaultText: "only after a reconnect",
@@ -74,6 +84,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...NUMBER,
     field: "nats.mqtt.maxAckPending",
+    default: 1_024,
     keys: ["max_ack_pending", "max_pending", "max_inflight"],
     help: "Unacknowledged messages to one client",
     defaultText: "1024",
@@ -81,6 +92,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...DURATION,
     field: "nats.mqtt.streamTimeout",
+    default: 5_000,
     keys: ["js_api_timeout", "api_timeout"],
     help: "How long a stream may take to store a message that it captures",
     defaultText: "5s",
@@ -88,6 +100,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...MQTT,
     field: "nats.mqtt.domain",
+    default: "",
     keys: ["js_domain"],
     help: "Only this server's own JetStream domain is accepted",
     defaultText: "none",
@@ -95,6 +108,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...NUMBER,
     field: "nats.mqtt.streamReplicas",
+    default: 0,
     keys: ["stream_replicas"],
     help: "The replicas that select the account's tier. Every node stores the sessions",
     defaultText: "the voters, at most 3",
@@ -102,6 +116,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...DURATION,
     field: "nats.mqtt.inactiveThreshold",
+    default: 0,
     keys: ["consumer_inactive_threshold", "consumer_auto_cleanup"],
     help: "The longest time that a session outlives its connection",
     defaultText: "unlimited",
@@ -109,6 +124,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...MQTT,
     field: "nats.mqtt.rejectsQos2",
+    default: false,
     keys: ["reject_qos2_publish"],
     help: "Close a connection that publishes with QoS 2",
     defaultText: "false",
@@ -116,6 +132,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...MQTT,
     field: "nats.mqtt.downgradesQos2",
+    default: false,
     keys: ["downgrade_qos2_subscribe"],
     help: "Grant subscriptions at most QoS 1",
     defaultText: "false",
@@ -123,14 +140,23 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...NUMBER,
     field: "nats.mqtt.maxKeepAlive",
+    default: 0,
     keys: ["max_keep_alive"],
     help: "The longest keep-alive of an MQTT 5 client, in seconds",
     defaultText: "unlimited",
   },
-  { ...NUMBER, field: "nats.mqtt.maxSessions", keys: ["max_sessions"], help: "Sessions", defaultText: "100000" },
+  {
+    ...NUMBER,
+    field: "nats.mqtt.maxSessions",
+    default: 100_000,
+    keys: ["max_sessions"],
+    help: "Sessions",
+    defaultText: "100000",
+  },
   {
     ...NUMBER,
     field: "nats.mqtt.maxRetained",
+    default: 1_000_000,
     keys: ["max_retained_messages"],
     help: "Retained messages",
     defaultText: "1000000",
@@ -138,6 +164,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...NUMBER,
     field: "nats.mqtt.maxSubscriptions",
+    default: 10_000,
     keys: ["max_subscriptions"],
     help: "Subscriptions of one session",
     defaultText: "10000",
@@ -145,6 +172,7 @@ export const mqttRows: readonly OptionRow[] = [
   {
     ...NUMBER,
     field: "nats.mqtt.maxQueuedMessages",
+    default: 100_000,
     keys: ["max_queued_messages"],
     help: "Messages in one session's queue",
     defaultText: "100000",
@@ -153,16 +181,18 @@ export const mqttRows: readonly OptionRow[] = [
     ...MQTT,
     type: "size",
     field: "nats.mqtt.maxQueuedBytes",
+    default: 256 * 1024 * 1024,
     keys: ["max_queued_bytes"],
     help: "Bytes in one session's queue",
     defaultText: "256MB",
   },
-  { ...AUTHORIZATION, field: "nats.mqtt.user", keys: ["user", "username"], help: "User name" },
-  { ...AUTHORIZATION, field: "nats.mqtt.password", keys: ["password", "pass"], help: "Password" },
-  { ...AUTHORIZATION, field: "nats.mqtt.token", keys: ["token"], help: "Token" },
+  { ...AUTHORIZATION, field: "nats.mqtt.user", default: "", keys: ["user", "username"], help: "User name" },
+  { ...AUTHORIZATION, field: "nats.mqtt.password", default: "", keys: ["password", "pass"], help: "Password" },
+  { ...AUTHORIZATION, field: "nats.mqtt.token", default: "", keys: ["token"], help: "Token" },
   {
     ...AUTHORIZATION,
     field: "nats.mqtt.authTimeout",
+    default: 0,
     keys: ["timeout"],
     help: "Timeout in seconds",
     defaultText: "the top-level one if set, or 10",

@@ -20,6 +20,7 @@ const authorizationRows: readonly OptionRow[] = [
   {
     ...AUTHORIZATION,
     field: "nats.authTimeout",
+    default: 0,
     keys: ["timeout"],
     help: "Seconds that a client has to authenticate",
     type: "number",
@@ -28,6 +29,7 @@ const authorizationRows: readonly OptionRow[] = [
   {
     ...AUTHORIZATION,
     field: "nats.users",
+    default: [],
     keys: ["users"],
     help: "Users; see below",
     type: "list",
@@ -220,6 +222,7 @@ const jetstreamRows: readonly OptionRow[] = [
   {
     ...JETSTREAM,
     field: "nats.jetstreamDomain",
+    default: "",
     keys: ["domain"],
     help: "JetStream domain; the API is also served under `$JS.<domain>.API`",
   },
@@ -320,6 +323,7 @@ const clusterRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "nats.cluster.name",
+    default: "",
     kind: "string",
     flags: ["cluster_name"],
     keys: ["name"],
@@ -337,6 +341,7 @@ const clusterRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "nats.cluster.host",
+    default: "",
     kind: "string",
     keys: ["host", "net"],
     help: "Address for routes",
@@ -345,6 +350,7 @@ const clusterRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "nats.cluster.port",
+    default: 0,
     kind: "int",
     keys: ["port"],
     help: "Port for routes; -1 picks a free one",
@@ -353,6 +359,8 @@ const clusterRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "nats.routes",
+    default: null,
+    reload: { appliedAs: "cluster routes" },
     kind: "special",
     keys: ["routes"],
     help: "URLs of other servers' route ports; every address that a host name resolves to is dialed",
@@ -370,6 +378,7 @@ const clusterRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "nats.cluster.permissions",
+    default: null,
     kind: "special",
     keys: ["permissions"],
     help: "Subjects that routes may `import` and `export`",
@@ -387,6 +396,7 @@ const clusterRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "nats.cluster.advertise",
+    default: "",
     kind: "string",
     flags: ["cluster_advertise"],
     keys: ["cluster_advertise", "advertise"],
@@ -396,6 +406,7 @@ const clusterRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "nats.cluster.noAdvertise",
+    default: false,
     kind: "bool",
     flags: ["no_advertise"],
     keys: ["no_advertise"],
@@ -405,6 +416,7 @@ const clusterRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "nats.cluster.connectRetries",
+    default: 0,
     kind: "int",
     flags: ["connect_retries"],
     keys: ["connect_retries"],
@@ -414,6 +426,7 @@ const clusterRows: readonly OptionRow[] = [
   {
     ...CLUSTER,
     field: "nats.cluster.unused",
+    default: [],
     kind: "special",
     keys: ["compression"],
     help: "No effect: routes are not compressed",
@@ -430,11 +443,24 @@ const clusterRows: readonly OptionRow[] = [
       defaultText: "none",
     }),
   ),
-  { ...CLUSTER_AUTHORIZATION, field: "nats.cluster.user", keys: ["user", "username"], help: "User name for routes" },
-  { ...CLUSTER_AUTHORIZATION, field: "nats.cluster.password", keys: ["password", "pass"], help: "Password for routes" },
+  {
+    ...CLUSTER_AUTHORIZATION,
+    field: "nats.cluster.user",
+    default: "",
+    keys: ["user", "username"],
+    help: "User name for routes",
+  },
+  {
+    ...CLUSTER_AUTHORIZATION,
+    field: "nats.cluster.password",
+    default: "",
+    keys: ["password", "pass"],
+    help: "Password for routes",
+  },
   {
     ...CLUSTER_AUTHORIZATION,
     field: "nats.cluster.authTimeout",
+    default: 0,
     keys: ["timeout"],
     help: "Seconds that a route has to authenticate",
     type: "number",

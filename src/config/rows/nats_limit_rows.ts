@@ -1,5 +1,7 @@
 /** Rows of the embedded NATS server: limits, timers, security and the rest of its top-level keys. */
-import type { OptionRow } from "./option_row.ts";
+import { type OptionRow, SECOND } from "./option_row.ts";
+
+const MAX_INT32 = 2 ** 31 - 1;
 
 const KEY = { group: "nats" } as const;
 const IDLE = { ...KEY, kind: "special", idle: true } as const;
@@ -8,6 +10,10 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.maxConnections",
+    default: 65536,
+    zeroIsDefault: true,
+    reload: "applied",
+    isLimit: true,
     kind: "int",
     keys: ["max_connections", "max_conn"],
     help: "Maximum number of client connections",
@@ -16,6 +22,9 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.maxSubscriptions",
+    default: 0,
+    reload: { refusedAs: "MaxSubs" },
+    isLimit: true,
     kind: "int",
     keys: ["max_subscriptions", "max_subs"],
     help: "Maximum number of subscriptions per connection; 0 is unlimited",
@@ -23,7 +32,12 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.maxSubTokens",
-    kind: "special",
+    default: 0,
+    min: 1,
+    max: 255,
+    reload: { refusedAs: "MaxSubTokens" },
+    isLimit: true,
+    kind: "int",
     keys: ["max_sub_tokens", "max_subscription_tokens"],
     help: "Maximum number of tokens in a subscription's subject, 1 to 255",
     defaultText: "0, unlimited",
@@ -31,7 +45,12 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.maxControlLine",
-    kind: "special",
+    default: 4096,
+    zeroIsDefault: true,
+    max: MAX_INT32,
+    reload: "applied",
+    isLimit: true,
+    kind: "int",
     keys: ["max_control_line"],
     help: "Maximum length of a protocol line",
     type: "size",
@@ -39,7 +58,12 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.maxPayload",
-    kind: "special",
+    default: 1024 * 1024,
+    zeroIsDefault: true,
+    max: MAX_INT32,
+    reload: "applied",
+    isLimit: true,
+    kind: "int",
     keys: ["max_payload"],
     help: "Maximum size of a message",
     type: "size",
@@ -48,6 +72,10 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.maxPending",
+    default: 64 * 1024 * 1024,
+    zeroIsDefault: true,
+    reload: { refusedAs: "MaxPending" },
+    isLimit: true,
     kind: "int",
     keys: ["max_pending"],
     help: "Maximum number of bytes buffered for a client",
@@ -56,7 +84,12 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.pingInterval",
-    kind: "special",
+    default: 120 * SECOND,
+    zeroIsDefault: true,
+    takesSeconds: true,
+    reload: "applied",
+    isLimit: true,
+    kind: "duration",
     keys: ["ping_interval"],
     help: "Interval between pings on an idle connection",
     more: "A plain number is taken as seconds, with a warning.",
@@ -64,6 +97,10 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.pingMax",
+    default: 2,
+    zeroIsDefault: true,
+    reload: "applied",
+    isLimit: true,
     kind: "int",
     keys: ["ping_max"],
     help: "Number of unanswered pings after which a connection is closed",
@@ -71,13 +108,20 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.writeDeadline",
-    kind: "special",
+    default: 10 * SECOND,
+    zeroIsDefault: true,
+    takesSeconds: true,
+    reload: "applied",
+    isLimit: true,
+    kind: "duration",
     keys: ["write_deadline"],
     help: "Timeout for a write to a client",
     more: "A plain number is taken as seconds, with a warning.",
   },
   {
     ...KEY,
+    field: "nats.retriesWrites",
+    reload: { appliedAs: "write_timeout" },
     kind: "special",
     keys: ["write_timeout"],
     help: "`retry` keeps a client that exceeds `write_deadline`, until it exceeds `max_pending`",
@@ -87,20 +131,35 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.lameDuckDuration",
-    kind: "special",
+    default: 120 * SECOND,
+    zeroIsDefault: true,
+    min: 30 * SECOND,
+    belowMin: (value) => `invalid lame_duck_duration of ${value}, minimum is 30 seconds`,
+    reload: { refusedAs: "LameDuckDuration" },
+    isLimit: true,
+    kind: "duration",
     keys: ["lame_duck_duration"],
     help: "Time over which clients are closed in lame duck mode; at least 30s",
   },
   {
     ...KEY,
     field: "nats.lameDuckGracePeriod",
-    kind: "special",
+    default: 10 * SECOND,
+    zeroIsDefault: true,
+    min: 0,
+    belowMin: () => "invalid lame_duck_grace_period, needs to be positive",
+    reload: { refusedAs: "LameDuckGracePeriod" },
+    isLimit: true,
+    kind: "duration",
     keys: ["lame_duck_grace_period"],
     help: "Delay before the first client is closed in lame duck mode; less than `lame_duck_duration`",
   },
   {
     ...KEY,
     field: "nats.connectErrorReports",
+    default: 3600,
+    zeroIsDefault: true,
+    reload: "applied",
     kind: "int",
     keys: ["connect_error_reports"],
     help: "Log every nth failed attempt to connect a route or leaf node",
@@ -108,6 +167,9 @@ const limitRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.reconnectErrorReports",
+    default: 3600,
+    zeroIsDefault: true,
+    reload: "applied",
     kind: "int",
     keys: ["reconnect_error_reports"],
     help: "Log every nth failed attempt to reconnect a route or leaf node",
@@ -119,6 +181,8 @@ const securityRows: readonly OptionRow[] = [
     section: "Authorization Options",
     group: "nats.authorization",
     field: "nats.user",
+    default: "",
+    reload: { appliedAs: "authorization username" },
     kind: "string",
     flags: ["user"],
     keys: ["user", "username"],
@@ -128,6 +192,8 @@ const securityRows: readonly OptionRow[] = [
     section: "Authorization Options",
     group: "nats.authorization",
     field: "nats.password",
+    default: "",
+    reload: { appliedAs: "authorization password" },
     kind: "string",
     flags: ["pass"],
     keys: ["password", "pass"],
@@ -137,6 +203,8 @@ const securityRows: readonly OptionRow[] = [
     section: "Authorization Options",
     group: "nats.authorization",
     field: "nats.token",
+    default: "",
+    reload: { appliedAs: "authorization token" },
     kind: "string",
     flags: ["auth"],
     keys: ["token"],
@@ -153,6 +221,7 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.accounts",
+    default: [],
     kind: "special",
     keys: ["accounts"],
     help: "Accounts by name, or a list of names; see below",
@@ -162,6 +231,7 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.noAuthUser",
+    default: "",
     kind: "string",
     keys: ["no_auth_user"],
     help: "User assigned to connections without credentials, including the streaming server's",
@@ -169,12 +239,15 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.defaultSentinel",
+    default: "",
     kind: "string",
     keys: ["default_sentinel"],
     help: "In operator mode, the bearer JWT for connections that present none, usually for an auth callout",
   },
   {
     ...KEY,
+    field: "nats.trustedProxies",
+    reload: { appliedAs: "proxies" },
     kind: "special",
     keys: ["proxies"],
     help:
@@ -185,6 +258,7 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.operators.keys",
+    default: [],
     kind: "special",
     keys: ["operator", "operators", "root", "roots", "root_operator", "root_operators"],
     help: "Operator JWT, or the file that contains it",
@@ -203,6 +277,7 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.operators.resolver",
+    default: undefined,
     kind: "special",
     keys: ["resolver", "account_resolver", "accounts_resolver"],
     help:
@@ -213,6 +288,7 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.operators.resolverTls",
+    default: undefined,
     kind: "special",
     keys: ["resolver_tls"],
     help: "TLS for a `URL(…)` resolver, with the keys of `tls`",
@@ -222,6 +298,7 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.operators.preload",
+    default: [],
     kind: "special",
     keys: ["resolver_preload"],
     help: "Account JWTs by account public key",
@@ -231,6 +308,7 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.operators.pinnedAccounts",
+    default: [],
     kind: "special",
     keys: ["resolver_pinned_accounts"],
     help: "Public keys of the only accounts whose users may connect",
@@ -240,6 +318,9 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.systemAccount",
+    default: "$SYS",
+    zeroIsDefault: true,
+    reload: { refusedAs: "SystemAccount", hidesDefault: true },
     kind: "special",
     keys: ["system_account", "system"],
     help: "Name of the system account; this key must be written in lower case",
@@ -247,6 +328,8 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.noSystemAccount",
+    default: false,
+    reload: { refusedAs: "NoSystemAccount" },
     kind: "bool",
     keys: ["no_system_account", "no_system", "no_sys_acc"],
     help: "Disable the system account",
@@ -262,6 +345,8 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.proxyProtocol",
+    default: false,
+    reload: { appliedAs: "proxy_protocol" },
     kind: "bool",
     keys: ["proxy_protocol"],
     help: "Take a client's address from a PROXY header of version 1 or 2, on the client port",
@@ -271,6 +356,8 @@ const securityRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.allowNonTls",
+    default: false,
+    reload: { refusedAs: "AllowNonTLS" },
     kind: "bool",
     keys: ["allow_non_tls"],
     help: "Accept plain-text clients as well as TLS clients",
@@ -281,6 +368,8 @@ const otherRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.noHeaderSupport",
+    default: false,
+    reload: { refusedAs: "NoHeaderSupport" },
     kind: "bool",
     keys: ["no_header_support"],
     help: "Disable message headers",
@@ -288,6 +377,8 @@ const otherRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.disableSublistCache",
+    default: false,
+    reload: { refusedAs: "NoSublistCache" },
     kind: "bool",
     keys: ["disable_sublist_cache", "no_sublist_cache"],
     help: "the subscription cache is bounded",
@@ -307,6 +398,8 @@ const otherRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.serverTags",
+    default: [],
+    reload: { appliedAs: "tags" },
     kind: "special",
     keys: ["server_tags"],
     help: "Server tags",
@@ -316,6 +409,8 @@ const otherRows: readonly OptionRow[] = [
   },
   {
     ...KEY,
+    field: "nats.serverMetadata",
+    reload: { appliedAs: "metadata" },
     kind: "special",
     keys: ["server_metadata"],
     help: "Strings by name, shown in `/varz` and in system messages",
@@ -325,6 +420,9 @@ const otherRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.maxClosedClients",
+    default: 10_000,
+    reload: "applied",
+    isLimit: true,
     kind: "int",
     keys: ["max_closed_clients"],
     help: "Number of closed connections that `/connz` remembers",
@@ -342,6 +440,7 @@ const otherRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.mappings",
+    default: [],
     kind: "special",
     keys: ["mappings", "maps"],
     help: "Subject mappings: for each source, a destination subject or a list of maps with `destination` and `weight`",
@@ -363,6 +462,7 @@ const otherRows: readonly OptionRow[] = [
     ...KEY,
     section: "JetStream Options",
     field: "nats.storeDir",
+    default: "",
     kind: "string",
     flags: ["sd", "store_dir"],
     keys: ["store_dir", "storedir"],
@@ -372,6 +472,7 @@ const otherRows: readonly OptionRow[] = [
   {
     section: "JetStream Options",
     field: "nats.jetstream",
+    default: false,
     kind: "bool",
     flags: ["js", "jetstream"],
     help: "Enable JetStream: streams, key-value buckets and object stores",
@@ -380,6 +481,7 @@ const otherRows: readonly OptionRow[] = [
   {
     section: "JetStream Options",
     field: "nats.jetstreamImport",
+    default: "auto",
     kind: "string",
     flags: ["js_import"],
     help: "Import a nats-server's streams from `store_dir`: `auto` (on the first start), `on`, `partial` or `off`",
@@ -392,6 +494,7 @@ const otherRows: readonly OptionRow[] = [
   {
     section: "JetStream Options",
     field: "nats.jetstreamImportSkip",
+    default: [],
     kind: "strings",
     flags: ["js_import_skip"],
     help: "Streams that the import leaves out, as `STREAM` or `ACCOUNT/STREAM`",

@@ -18,6 +18,9 @@ const addressRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "nats.host",
+    default: "0.0.0.0",
+    zeroIsDefault: true,
+    reload: { refusedAs: "Host" },
     kind: "string",
     flags: ["a", "net", "addr"],
     keys: ["host", "net"],
@@ -27,6 +30,9 @@ const addressRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "nats.port",
+    default: 4222,
+    zeroIsDefault: true,
+    reload: { refusedAs: "Port" },
     kind: "int",
     flags: ["p", "port"],
     keys: ["port"],
@@ -35,6 +41,8 @@ const addressRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.serverName",
+    default: "",
+    reload: { refusedAs: "ServerName" },
     kind: "string",
     flags: ["n", "name", "server_name"],
     keys: ["server_name"],
@@ -45,6 +53,8 @@ const addressRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.clientAdvertise",
+    default: "",
+    reload: "applied",
     kind: "string",
     flags: ["client_advertise"],
     keys: ["client_advertise"],
@@ -54,6 +64,8 @@ const addressRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "nats.pidFile",
+    default: "",
+    reload: "applied",
     kind: "string",
     flags: ["P", "pid"],
     keys: ["pid_file", "pidfile"],
@@ -62,6 +74,8 @@ const addressRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.portsFileDir",
+    default: "",
+    reload: "applied",
     kind: "string",
     flags: ["ports_file_dir"],
     keys: ["ports_file_dir"],
@@ -74,6 +88,8 @@ const monitoringRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "nats.httpPort",
+    default: 0,
+    reload: { refusedAs: "HTTPPort" },
     kind: "int",
     flags: ["m", "http_port"],
     keys: ["http_port", "monitor_port"],
@@ -83,6 +99,8 @@ const monitoringRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "nats.httpsPort",
+    default: 0,
+    reload: { refusedAs: "HTTPSPort" },
     kind: "int",
     flags: ["ms", "https_port"],
     keys: ["https_port"],
@@ -99,6 +117,10 @@ const monitoringRows: readonly OptionRow[] = [
   },
   {
     ...KEY,
+    field: "nats.httpBasePath",
+    default: "/",
+    zeroIsDefault: true,
+    reload: { refusedAs: "HTTPBasePath", hidesDefault: true },
     kind: "special",
     keys: ["http_base_path"],
     help: "Path prefix of the NATS monitoring endpoints; `/streaming` stays at the root",
@@ -107,6 +129,8 @@ const monitoringRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.profPort",
+    default: 0,
+    reload: { refusedAs: "ProfPort" },
     kind: "int",
     flags: ["profile"],
     keys: ["prof_port"],
@@ -119,6 +143,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...LOGGING,
     field: "nats.logFile",
+    default: "",
+    reload: "reopens log",
     kind: "string",
     flags: ["l", "log"],
     keys: ["log_file", "logfile"],
@@ -127,6 +153,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.logSizeLimit",
+    default: 0,
+    reload: { refusedAs: "LogSizeLimit" },
     kind: "int",
     flags: ["log_size_limit"],
     keys: ["log_size_limit", "logfile_size_limit"],
@@ -136,6 +164,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.logMaxFiles",
+    default: 0,
+    reload: "reopens log",
     kind: "int",
     keys: ["logfile_max_num", "log_max_num"],
     help: "Number of log files that a rotation keeps, including the current one",
@@ -144,6 +174,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.traceHeaders",
+    default: false,
+    reload: "reopens log",
     kind: "bool",
     keys: ["trace_headers"],
     help: "Enable tracing, with headers but without payloads",
@@ -152,6 +184,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...LOGGING,
     field: "nats.logtime",
+    default: true,
+    reload: "reopens log",
     kind: "bool",
     flags: ["T", "logtime"],
     keys: ["logtime"],
@@ -160,6 +194,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.logtimeUtc",
+    default: false,
+    reload: "reopens log",
     kind: "bool",
     flags: ["logtime_utc"],
     keys: ["logtime_utc"],
@@ -170,6 +206,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...LOGGING,
     field: "nats.syslog",
+    default: false,
+    reload: "reopens log",
     kind: "bool",
     flags: ["s", "syslog"],
     keys: ["syslog"],
@@ -178,6 +216,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...LOGGING,
     field: "nats.remoteSyslog",
+    default: "",
+    reload: "reopens log",
     kind: "string",
     flags: ["r", "remote_syslog"],
     keys: ["remote_syslog"],
@@ -186,6 +226,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...LOGGING,
     field: "nats.debug",
+    default: false,
+    reload: "reopens log",
     kind: "bool",
     flags: ["D", "debug"],
     keys: ["debug"],
@@ -194,6 +236,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...LOGGING,
     field: "nats.trace",
+    default: false,
+    reload: "reopens log",
     kind: "bool",
     flags: ["V", "trace"],
     keys: ["trace"],
@@ -209,6 +253,8 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.traceVerbose",
+    default: false,
+    reload: "reopens log",
     kind: "bool",
     flags: ["VV"],
     keys: ["trace_verbose"],
@@ -225,6 +271,9 @@ const loggingRows: readonly OptionRow[] = [
   {
     ...KEY,
     field: "nats.maxTracedMsgLen",
+    default: 0,
+    reload: "reopens log",
+    isLimit: true,
     kind: "int",
     flags: ["max_traced_msg_len"],
     keys: ["max_traced_msg_len"],
@@ -270,6 +319,7 @@ const routingFlagRows: readonly OptionRow[] = [
   {
     section: "NATS Clustering Options",
     field: "nats.routesFlag",
+    default: "",
     kind: "string",
     flags: ["routes"],
     placeholder: "<string, ...>",
@@ -278,6 +328,7 @@ const routingFlagRows: readonly OptionRow[] = [
   {
     section: "NATS Clustering Options",
     field: "nats.cluster.listenFlag",
+    default: "",
     kind: "string",
     flags: ["cluster_listen", "cluster"],
     help: "Listen URL for routes, e.g. nats://0.0.0.0:6222; empty disables routes",

@@ -26,7 +26,6 @@ Deno.test("each field is set by one row, and every leaf of the options is covere
   const others = [
     "nats.configFile",
     "nats.httpHost",
-    "nats.httpBasePath",
     "nats.tls",
     "nats.nkeys",
     "nats.operators.strictKeys",

@@ -5,6 +5,7 @@ export const processRows: readonly OptionRow[] = [
   {
     section: "Embedded NATS Server Options",
     field: "process.configFile",
+    default: "",
     kind: "string",
     flags: ["c", "config"],
     help: "Configuration file; also holds the streaming options unless `-sc` is given",
@@ -12,12 +13,14 @@ export const processRows: readonly OptionRow[] = [
   {
     section: "Streaming Server Options",
     field: "process.streamingConfigFile",
+    default: "",
     kind: "string",
     flags: ["sc", "stan_config"],
     help: "Streaming configuration file; also holds the NATS options unless `-c` is given",
   },
   {
     field: "process.strict",
+    default: false,
     kind: "bool",
     flags: ["t"],
     help:

@@ -1,5 +1,5 @@
 /** Rows of the file store and the SQL store. */
-import type { OptionRow } from "./option_row.ts";
+import { type OptionRow, SECOND } from "./option_row.ts";
 
 const FILE = { group: "streaming.file_options", section: "Streaming Server File Store Options" } as const;
 const SLICES = "slice max values must be positive numbers";
@@ -8,6 +8,7 @@ const compactionRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.compact",
+    default: true,
     kind: "bool",
     flags: ["file_compact_enabled"],
     keys: ["compact", "compact_enabled"],
@@ -16,6 +17,7 @@ const compactionRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.compactFragmentation",
+    default: 50,
     kind: "int",
     flags: ["file_compact_frag"],
     keys: ["compact_fragmentation", "compact_frag"],
@@ -25,6 +27,7 @@ const compactionRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.compactInterval",
+    default: 300,
     kind: "int",
     flags: ["file_compact_interval"],
     keys: ["compact_interval"],
@@ -34,6 +37,7 @@ const compactionRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.compactMinSize",
+    default: 1024 * 1024,
     kind: "size",
     flags: ["file_compact_min_size"],
     keys: ["compact_min_size"],
@@ -46,6 +50,7 @@ const bufferRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.bufferSize",
+    default: 2 * 1024 * 1024,
     kind: "size",
     flags: ["file_buffer_size"],
     keys: ["buffer_size"],
@@ -55,6 +60,7 @@ const bufferRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.crc",
+    default: true,
     kind: "bool",
     flags: ["file_crc"],
     keys: ["crc", "do_crc"],
@@ -63,6 +69,7 @@ const bufferRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.crcPolynomial",
+    default: 3988292384,
     kind: "int",
     flags: ["file_crc_poly"],
     keys: ["crc_poly"],
@@ -73,6 +80,7 @@ const bufferRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.syncOnFlush",
+    default: true,
     kind: "bool",
     flags: ["file_sync"],
     keys: ["sync_on_flush", "sync", "do_sync"],
@@ -85,6 +93,7 @@ const sliceRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.sliceMaxMessages",
+    default: 0,
     kind: "int",
     flags: ["file_slice_max_msgs"],
     keys: ["slice_max_msgs", "slice_max_count", "slice_msgs", "slice_count"],
@@ -94,6 +103,7 @@ const sliceRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.sliceMaxBytes",
+    default: 64 * 1024 * 1024,
     kind: "size",
     flags: ["file_slice_max_bytes"],
     keys: ["slice_max_bytes", "slice_max_size", "slice_bytes", "slice_size"],
@@ -103,6 +113,7 @@ const sliceRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.sliceMaxAge",
+    default: 0n,
     kind: "age",
     flags: ["file_slice_max_age"],
     keys: ["slice_max_age", "slice_age", "slice_max_time", "slice_time_limit"],
@@ -112,6 +123,7 @@ const sliceRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.sliceArchiveScript",
+    default: "",
     kind: "string",
     flags: ["file_slice_archive_script"],
     keys: ["slice_archive_script", "slice_archive", "slice_script"],
@@ -123,6 +135,7 @@ const resourceRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.fileDescriptorsLimit",
+    default: 0,
     kind: "int",
     flags: ["file_fds_limit"],
     keys: ["file_descriptors_limit", "fds_limit"],
@@ -132,6 +145,7 @@ const resourceRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.parallelRecovery",
+    default: 1,
     kind: "int",
     flags: ["file_parallel_recovery"],
     keys: ["parallel_recovery"],
@@ -140,6 +154,7 @@ const resourceRows: readonly OptionRow[] = [
   },
   {
     field: "streaming.file.truncateUnexpectedEof",
+    default: false,
     section: "Streaming Server File Store Options",
     kind: "bool",
     flags: ["file_truncate_bad_eof"],
@@ -149,6 +164,7 @@ const resourceRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.readBufferSize",
+    default: 2 * 1024 * 1024,
     kind: "size",
     flags: ["file_read_buffer_size"],
     keys: ["read_buffer_size", "file_read_buffer_size"],
@@ -158,6 +174,7 @@ const resourceRows: readonly OptionRow[] = [
   {
     ...FILE,
     field: "streaming.file.autoSync",
+    default: 60 * SECOND,
     kind: "duration",
     flags: ["file_auto_sync"],
     keys: ["auto_sync", "file_auto_sync"],
@@ -173,6 +190,7 @@ export const sqlStoreRows: readonly OptionRow[] = [
   {
     ...SQL,
     field: "streaming.sql.driver",
+    default: "",
     kind: "string",
     flags: ["sql_driver"],
     keys: ["driver"],
@@ -181,6 +199,7 @@ export const sqlStoreRows: readonly OptionRow[] = [
   {
     ...SQL,
     field: "streaming.sql.source",
+    default: "",
     kind: "string",
     flags: ["sql_source"],
     keys: ["source"],
@@ -190,6 +209,7 @@ export const sqlStoreRows: readonly OptionRow[] = [
   {
     ...SQL,
     field: "streaming.sql.noCaching",
+    default: false,
     kind: "bool",
     flags: ["sql_no_caching"],
     keys: ["no_caching"],
@@ -199,6 +219,7 @@ export const sqlStoreRows: readonly OptionRow[] = [
   {
     ...SQL,
     field: "streaming.sql.maxOpenConnections",
+    default: 0,
     kind: "int",
     flags: ["sql_max_open_conns"],
     keys: ["max_open_conns", "max_conns"],
@@ -207,6 +228,7 @@ export const sqlStoreRows: readonly OptionRow[] = [
   {
     ...SQL,
     field: "streaming.sql.bulkInsertLimit",
+    default: 0,
     kind: "int",
     flags: ["sql_bulk_insert_limit"],
     keys: ["bulk_insert_limit"],

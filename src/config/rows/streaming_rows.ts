@@ -1,5 +1,5 @@
 /** Rows of the streaming part: identity, connection to NATS, heartbeats, logging, encryption. */
-import type { OptionRow } from "./option_row.ts";
+import { type OptionRow, SECOND } from "./option_row.ts";
 
 const MAIN = { group: "streaming", section: "Streaming Server Options" } as const;
 const KEY_ONLY = { group: "streaming" } as const;
@@ -9,6 +9,7 @@ const identityRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.clusterId",
+    default: "test-cluster",
     kind: "string",
     flags: ["cid", "cluster_id"],
     keys: ["id", "cid", "cluster_id"],
@@ -18,6 +19,7 @@ const identityRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.store",
+    default: "",
     kind: "special",
     flags: ["st", "store"],
     keys: ["store", "st", "store_type", "storetype"],
@@ -29,6 +31,7 @@ const identityRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.dir",
+    default: "",
     kind: "string",
     flags: ["dir"],
     keys: ["dir", "datastore"],
@@ -38,6 +41,7 @@ const identityRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.discoverPrefix",
+    default: "_STAN.discover",
     kind: "string",
     keys: ["discover_prefix"],
     help: "Subject prefix for STAN connect requests",
@@ -46,6 +50,7 @@ const identityRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.previousAccount",
+    default: "",
     kind: "string",
     keys: ["previous_account"],
     help: "Hand the store over from this account to the account of the streaming login",
@@ -55,6 +60,7 @@ const identityRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.partitioning",
+    default: false,
     kind: "bool",
     keys: ["partitioning"],
     help: "Serve only the channels listed in `store_limits.channels`",
@@ -63,6 +69,7 @@ const identityRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.ftGroup",
+    default: "",
     kind: "string",
     flags: ["ft_group"],
     keys: ["ft_group", "ft_group_name"],
@@ -72,6 +79,7 @@ const identityRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.replaceDurable",
+    default: false,
     kind: "bool",
     flags: ["replace_durable"],
     keys: ["replace_durable", "replace_durables", "replace_duplicate_durable", "replace_duplicate_durables"],
@@ -81,6 +89,7 @@ const identityRows: readonly OptionRow[] = [
     ...KEY_ONLY,
     section: "Streaming Server Options",
     field: "streaming.administration",
+    default: true,
     kind: "bool",
     flags: ["administration"],
     keys: ["administration"],
@@ -91,6 +100,7 @@ const identityRows: readonly OptionRow[] = [
     ...KEY_ONLY,
     section: "Streaming Server Options",
     field: "streaming.pageLogin",
+    default: false,
     kind: "bool",
     flags: ["page_login"],
     keys: ["page_login"],
@@ -103,6 +113,7 @@ const connectionRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.natsServer",
+    default: "",
     kind: "string",
     flags: ["ns", "nats_server"],
     keys: ["ns", "nats_server", "nats_server_url"],
@@ -112,6 +123,7 @@ const connectionRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.credentials",
+    default: "",
     kind: "string",
     keys: ["credentials"],
     help: "Credentials file (JWT and seed) for the streaming server's NATS connections",
@@ -119,6 +131,7 @@ const connectionRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.nkeySeedFile",
+    default: "",
     kind: "string",
     keys: ["nkey_seed_file"],
     help: "User nkey seed file for the streaming server's NATS connections",
@@ -126,6 +139,7 @@ const connectionRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.username",
+    default: "",
     kind: "string",
     keys: ["username", "user"],
     help: "User name for the streaming server's NATS connections",
@@ -135,6 +149,7 @@ const connectionRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.password",
+    default: "",
     kind: "string",
     keys: ["password", "pass"],
     help: "Password for the streaming server's NATS connections",
@@ -142,6 +157,7 @@ const connectionRows: readonly OptionRow[] = [
   {
     ...KEY_ONLY,
     field: "streaming.token",
+    default: "",
     kind: "string",
     keys: ["token"],
     help: "Token for the streaming server's NATS connections",
@@ -151,6 +167,7 @@ const connectionRows: readonly OptionRow[] = [
     ...MAIN,
     section: "Streaming Server TLS Options",
     field: "streaming.secure",
+    default: false,
     kind: "bool",
     flags: ["secure"],
     keys: ["secure"],
@@ -161,6 +178,7 @@ const connectionRows: readonly OptionRow[] = [
     ...TLS,
     section: "Streaming Server TLS Options",
     field: "streaming.tls.clientKey",
+    default: "",
     kind: "string",
     flags: ["tls_client_key"],
     keys: ["client_key"],
@@ -171,6 +189,7 @@ const connectionRows: readonly OptionRow[] = [
     ...TLS,
     section: "Streaming Server TLS Options",
     field: "streaming.tls.clientCert",
+    default: "",
     kind: "string",
     flags: ["tls_client_cert"],
     keys: ["client_cert"],
@@ -180,6 +199,7 @@ const connectionRows: readonly OptionRow[] = [
     ...TLS,
     section: "Streaming Server TLS Options",
     field: "streaming.tls.clientCa",
+    default: "",
     kind: "string",
     flags: ["tls_client_cacert"],
     keys: ["client_ca", "client_cacert"],
@@ -188,6 +208,7 @@ const connectionRows: readonly OptionRow[] = [
   {
     ...TLS,
     field: "streaming.tls.serverName",
+    default: "",
     kind: "string",
     keys: ["server_name", "server_hostname"],
     help: "Host name expected in the NATS server's certificate",
@@ -195,6 +216,7 @@ const connectionRows: readonly OptionRow[] = [
   {
     ...TLS,
     field: "streaming.tls.insecure",
+    default: false,
     kind: "bool",
     keys: ["insecure", "skip_verify"],
     help: "Do not verify the NATS server's certificate",
@@ -212,6 +234,7 @@ const heartbeatRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.heartbeatInterval",
+    default: 30 * SECOND,
     kind: "duration",
     flags: ["hbi", "hb_interval"],
     keys: ["hb_interval", "hbi", "server_to_client_hb_interval"],
@@ -220,6 +243,7 @@ const heartbeatRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.heartbeatTimeout",
+    default: 10 * SECOND,
     kind: "duration",
     flags: ["hbt", "hb_timeout"],
     keys: ["hb_timeout", "hbt", "server_to_client_hb_timeout"],
@@ -228,6 +252,7 @@ const heartbeatRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.heartbeatFailCount",
+    default: 10,
     kind: "int",
     flags: ["hbf", "hb_fail_count"],
     keys: ["hb_fail_count", "hbf", "server_to_client_hb_fail_count"],
@@ -239,6 +264,7 @@ const encryptionRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.encrypt",
+    default: false,
     kind: "bool",
     flags: ["encrypt"],
     keys: ["encrypt"],
@@ -248,6 +274,7 @@ const encryptionRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.encryptionCipher",
+    default: "",
     kind: "string",
     flags: ["encryption_cipher"],
     keys: ["encryption_cipher"],
@@ -257,6 +284,7 @@ const encryptionRows: readonly OptionRow[] = [
   {
     ...MAIN,
     field: "streaming.encryptionKey",
+    default: null,
     kind: "string",
     flags: ["encryption_key"],
     keys: ["encryption_key"],
@@ -272,6 +300,7 @@ const loggingRows: readonly OptionRow[] = [
     group: "streaming",
     section: "Streaming Server Logging Options",
     field: "streaming.debug",
+    default: false,
     kind: "bool",
     flags: ["SD", "stan_debug"],
     keys: ["sd", "stan_debug"],
@@ -281,6 +310,7 @@ const loggingRows: readonly OptionRow[] = [
     group: "streaming",
     section: "Streaming Server Logging Options",
     field: "streaming.trace",
+    default: false,
     kind: "bool",
     flags: ["SV", "stan_trace"],
     keys: ["sv", "stan_trace"],
@@ -297,6 +327,7 @@ const loggingRows: readonly OptionRow[] = [
     group: "streaming",
     section: "Streaming Server Logging Options",
     field: "streaming.syslogName",
+    default: "",
     kind: "string",
     flags: ["syslog_name"],
     keys: ["syslog_name"],
@@ -308,12 +339,14 @@ const tuningRows: readonly OptionRow[] = [
   {
     section: "Streaming Server Options",
     field: "streaming.ioBatchSize",
+    default: 1024,
     kind: "int",
     flags: ["io_batch_size"],
     help: "Maximum number of publishes in one write batch",
   },
   {
     field: "streaming.ioSleepTime",
+    default: 0,
     kind: "int",
     flags: ["io_sleep_time"],
     help: "publishes that arrive during a write are batched without a delay",

@@ -17,6 +17,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.host",
+    default: "",
     keys: ["host", "net"],
     help: "Host to listen on",
     defaultText: "0.0.0.0",
@@ -24,6 +25,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.port",
+    default: 0,
     keys: ["port"],
     help: "Port to listen on; -1 picks a free one",
     defaultText: "off",
@@ -31,6 +33,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.advertise",
+    default: "",
     keys: ["advertise"],
     help: "`host[:port]` to advertise to clients",
     defaultText: "none",
@@ -45,6 +48,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.noTls",
+    default: false,
     keys: ["no_tls"],
     help: "Accept unencrypted connections",
     defaultText: "false",
@@ -52,6 +56,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.sameOrigin",
+    default: false,
     keys: ["same_origin"],
     help: "Allow only pages with the same scheme, host and port as the request",
     defaultText: "false",
@@ -59,6 +64,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.allowedOrigins",
+    default: [],
     keys: ["allowed_origins", "allowed_origin", "allow_origins", "allow_origin", "origins", "origin"],
     type: "string or list",
     help: "Allow only pages from these origins, as `https://host[:port]`",
@@ -67,6 +73,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.compression",
+    default: false,
     keys: ["compression", "compress"],
     help: "Compress messages if the client offers it",
     defaultText: "false",
@@ -74,6 +81,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.handshakeTimeout",
+    default: 0,
     keys: ["handshake_timeout"],
     help: "Timeout of the TLS and WebSocket handshakes, in seconds or as a duration",
     type: "duration",
@@ -82,6 +90,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.noAuthUser",
+    default: "",
     keys: ["no_auth_user"],
     help: "User for clients without credentials",
     defaultText: "the one of other clients",
@@ -96,6 +105,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.jwtCookie",
+    default: "",
     keys: ["jwt_cookie"],
     help: "Name of the cookie with a bearer JWT, for clients that send none; needs an `operator`",
     defaultText: "none",
@@ -103,6 +113,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.userCookie",
+    default: "",
     keys: ["user_cookie"],
     help: "Name of the cookie with the user, for clients that name none",
     defaultText: "none",
@@ -110,6 +121,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.passwordCookie",
+    default: "",
     keys: ["pass_cookie"],
     help: "Name of the cookie with the password",
     defaultText: "none",
@@ -117,6 +129,7 @@ export const webSocketRows: readonly OptionRow[] = [
   {
     ...WEB_SOCKET,
     field: "nats.webSocket.tokenCookie",
+    default: "",
     keys: ["token_cookie"],
     help: "Name of the cookie with the token",
     defaultText: "none",
@@ -129,22 +142,25 @@ export const webSocketRows: readonly OptionRow[] = [
     defaultText: "none",
   },
   { ...WEB_SOCKET, keys: ["ping_interval"], help: "No effect", type: "duration", defaultText: "that of all clients" },
-  { ...AUTHORIZATION, field: "nats.webSocket.user", keys: ["user", "username"], help: "User name" },
+  { ...AUTHORIZATION, field: "nats.webSocket.user", default: "", keys: ["user", "username"], help: "User name" },
   {
     ...AUTHORIZATION,
     field: "nats.webSocket.password",
+    default: "",
     keys: ["password", "pass"],
     help: "Password, plain or a bcrypt hash",
   },
   {
     ...AUTHORIZATION,
     field: "nats.webSocket.token",
+    default: "",
     keys: ["token"],
     help: "Token instead of user and password, plain or a bcrypt hash",
   },
   {
     ...AUTHORIZATION,
     field: "nats.webSocket.authTimeout",
+    default: 0,
     keys: ["timeout"],
     help: "Authentication timeout, in seconds",
     defaultText: "as for others",

@@ -7,6 +7,7 @@ import { hubOptions, leafed, leafOptions, leafPort } from "../../../tests/suppor
 import { bytes, closeAll, meshed, routePort, startMember } from "../../../tests/support/nats/mesh.ts";
 import { quietConnect, RawNatsClient } from "../../../tests/support/nats/raw_nats_client.ts";
 import type { NatsServer } from "./mod.ts";
+import { DEFAULT_NATS_LIMITS } from "../../../tests/support/nats/default_limits.ts";
 
 const HERE = { host: "127.0.0.1", port: 0 };
 const VIOLATION = "-ERR 'Authorization Violation'\r\n";
@@ -226,7 +227,7 @@ Deno.test("a reload leaves a connection its time to log in, and repeats a login 
   ];
   const removed = early.ask(quietConnect({ user: "a", pass: "p" }));
   await asked.promise;
-  server.reload({ ...HERE, authorization: users("b") });
+  server.reload({ ...DEFAULT_NATS_LIMITS, ...HERE, authorization: users("b") });
   compared.resolve(true);
   assert.equal(await removed, VIOLATION);
   assert.equal(await late.ask(quietConnect({ user: "b", pass: "p" })), "");
@@ -237,7 +238,7 @@ Deno.test("a reload leaves a connection its time to log in, and repeats a login 
 Deno.test("a reload can close and refuse all clients", async () => {
   await withEmbedded({}, async (server) => {
     const client = await open(server, "");
-    server.reload({ ...HERE, refusesClients: true });
+    server.reload({ ...DEFAULT_NATS_LIMITS, ...HERE, refusesClients: true });
     for (const each of [client, await RawNatsClient.connect(server.address.port)]) {
       assert.equal(await each.untilClosed(), "-ERR 'maximum connections exceeded'\r\n");
     }

@@ -5,14 +5,13 @@ import type { Address, TlsOptions } from "../../ports/network.ts";
 import type { ImportingAccount } from "../../protocol/accounts/imports_exports.ts";
 import type { SubjectMapping } from "../../protocol/subjects/subject_mappings.ts";
 import type { SubjectAccess } from "../../protocol/subjects/topic_rules.ts";
+import type { NatsLimits } from "../../protocol/nats_limits.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import type { LeafNodeOptions } from "./leaf_options.ts";
 import type { MqttOptions } from "./mqtt_options.ts";
 
 export type * from "./leaf_options.ts";
-
-const MAX_CONNECTIONS = 65_536;
 
 /** Which subjects a user may publish or subscribe to. Entries for subscribing may be `subject queue`. */
 export interface SubjectRules {
@@ -261,7 +260,7 @@ export interface OperatorOptions {
   readonly pinnedAccounts?: readonly string[];
 }
 
-export interface EmbeddedNatsOptions {
+export interface EmbeddedNatsOptions extends Readonly<NatsLimits> {
   /** Address to listen on, e.g. `0.0.0.0`. */
   readonly host: string;
   /** 0 takes any free port. */
@@ -274,34 +273,8 @@ export interface EmbeddedNatsOptions {
   readonly clientAdvertise?: string;
   /** This machine's addresses, which a cluster advertises if `host` is the wildcard address. */
   readonly localAddresses?: readonly string[];
-  /** Bytes; 1 MiB by default. */
-  readonly maxPayload?: number;
-  /** Bytes of a command's arguments; 4096 by default. */
-  readonly maxControlLine?: number;
-  /** The pending bytes at which a client is closed as a slow consumer; 64 MiB by default. */
-  readonly maxPending?: number;
-  /** 65536 by default; 0 or less: no limit. */
-  readonly maxConnections?: number;
   /** Refuses all clients, whatever `maxConnections` is. */
   readonly refusesClients?: boolean;
-  /** Per connection; 0 (the default): no limit. */
-  readonly maxSubscriptions?: number;
-  /** Tokens in a subscription's subject; 0 (the default): no limit. */
-  readonly maxSubTokens?: number;
-  /** 2 minutes by default. */
-  readonly pingInterval?: Millis;
-  /** Pings that may stay unanswered; 2 by default. */
-  readonly pingMax?: number;
-  /** How long one write may be stuck; 10 s by default. */
-  readonly writeDeadline?: Millis;
-  /** The period over which lame duck mode closes the clients; 2 minutes by default. */
-  readonly lameDuckDuration?: Millis;
-  /** How long lame duck mode waits before it closes the first client; 10 s by default. */
-  readonly lameDuckGracePeriod?: Millis;
-  /** Bytes of a payload that the log shows at trace level; 0 (the default): all. */
-  readonly maxTracedMsgLen?: number;
-  /** Closed connections that are remembered for monitoring; 10,000 by default. */
-  readonly maxClosedClients?: number;
   /** The bytes in flight on a route, which are kept until the peer confirms them; at least 2 MiB. */
   readonly maxUnconfirmed?: number;
   readonly authorization?: AuthorizationOptions;
@@ -346,21 +319,8 @@ export interface EmbeddedNatsOptions {
   readonly http?: { readonly address?: Address; readonly secureAddress?: Address; readonly basePath?: string };
 }
 
-/** Limits with their defaults filled in. */
-export interface Limits {
-  maxPayload: number;
-  maxControlLine: number;
-  maxPending: number;
-  maxConnections: number;
-  maxSubscriptions: number;
-  maxSubTokens: number;
-  pingInterval: Millis;
-  pingMax: number;
-  writeDeadline: Millis;
-  lameDuckDuration: Millis;
-  lameDuckGracePeriod: Millis;
-  maxTracedMsgLen: number;
-  maxClosedClients: number;
+/** The configured limits, and those that follow from other options. */
+export interface Limits extends NatsLimits {
   maxUnconfirmed: number;
   authTimeout: Millis;
   tlsTimeout: Millis;
@@ -372,27 +332,14 @@ export function demandsCertificates(tls: ClientTlsOptions | undefined): boolean 
 }
 
 /** Returns how many clients may be connected. */
-export function clientLimitOf({ refusesClients, maxConnections = MAX_CONNECTIONS }: EmbeddedNatsOptions): number {
+export function clientLimitOf({ refusesClients, maxConnections }: EmbeddedNatsOptions): number {
   return refusesClients === true ? 0 : maxConnections > 0 ? maxConnections : Infinity;
 }
 
-/** Returns the limits, with defaults for those that the options omit. */
 export function limitsOf(options: EmbeddedNatsOptions): Limits {
   const tlsTimeout = options.tls?.timeout ?? 2_000;
   return {
-    maxPayload: options.maxPayload ?? 1_048_576,
-    maxControlLine: options.maxControlLine ?? 4_096,
-    maxPending: options.maxPending ?? 67_108_864,
-    maxConnections: options.maxConnections ?? MAX_CONNECTIONS,
-    maxSubscriptions: options.maxSubscriptions ?? 0,
-    maxSubTokens: options.maxSubTokens ?? 0,
-    pingInterval: options.pingInterval ?? 120_000,
-    pingMax: options.pingMax ?? 2,
-    writeDeadline: options.writeDeadline ?? 10_000,
-    lameDuckDuration: options.lameDuckDuration ?? 120_000,
-    lameDuckGracePeriod: options.lameDuckGracePeriod ?? 10_000,
-    maxTracedMsgLen: options.maxTracedMsgLen ?? 0,
-    maxClosedClients: options.maxClosedClients ?? 10_000,
+    ...options,
     maxUnconfirmed: options.maxUnconfirmed ?? bufferSizes().unconfirmed,
     authTimeout: options.authorization?.timeout ?? (options.tls === undefined ? 2_000 : tlsTimeout + 1_000),
     tlsTimeout,

@@ -7,6 +7,7 @@ import { BrowserPage, hasBrowser } from "../../support/processes/browser.ts";
 import { authority, certificatePath, clientIdentity, serverIdentity } from "../../support/certificates.ts";
 import { withConfigured } from "../../support/nats/configured_nats.ts";
 import type { NatsServer } from "../../../src/nats/embedded/mod.ts";
+import { DEFAULT_NATS_LIMITS } from "../../support/nats/default_limits.ts";
 import { startEmbedded } from "../../support/nats/embedded_nats.ts";
 import { eventually } from "../../support/deadline.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
@@ -119,10 +120,13 @@ Deno.test("WebSocket: a reload changes who may connect, and leaves the port", as
     const before = await connect(server);
     const { port } = server.webSocketAddress!;
     const authorization = { token: "secret" };
-    assert.deepEqual(server.reload({ host: "127.0.0.1", port: 0, webSocket: { ...webSocket, authorization } }), []);
+    assert.deepEqual(
+      server.reload({ ...DEFAULT_NATS_LIMITS, host: "127.0.0.1", port: 0, webSocket: { ...webSocket, authorization } }),
+      [],
+    );
     await before.closed();
     await (await connect(server, { token: "secret" })).close();
-    assert.deepEqual(server.reload({ host: "127.0.0.1", port: 0 }), ["websocket"]);
+    assert.deepEqual(server.reload({ ...DEFAULT_NATS_LIMITS, host: "127.0.0.1", port: 0 }), ["websocket"]);
     assert.equal(server.webSocketAddress!.port, port);
     await assert.rejects(connect(server), /Authorization Violation/i);
   } finally {

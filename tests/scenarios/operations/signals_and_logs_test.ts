@@ -13,6 +13,7 @@ import { freePort } from "../../support/ports.ts";
 import { quietConnect, RawNatsClient } from "../../support/nats/raw_nats_client.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { isOwnServer, serverCommand, type ServerProcess } from "../../support/processes/server_process.ts";
+import { DEFAULT_NATS_LIMITS } from "../../support/nats/default_limits.ts";
 
 const loopback = ["-a", "127.0.0.1", "-p", "-1"];
 
@@ -167,7 +168,7 @@ scenario("signals that arrive during the start take effect after it", async (fix
   // The start waits until this external NATS server greets its clients.
   const [opening, network] = [Promise.withResolvers<void>(), systemNetwork()];
   const ports = { network, clock: systemClock(), random: systemRandom(), log: silentLog };
-  const nats = await startNatsServer({ host: "127.0.0.1", port: 0 }, ports, opening.promise);
+  const nats = await startNatsServer({ ...DEFAULT_NATS_LIMITS, host: "127.0.0.1", port: 0 }, ports, opening.promise);
   fixture.finally(() => nats.close());
   const server = fixture.launch(["-ns", nats.url]);
   await server.line(/Starting nats-streaming-server/);

@@ -11,6 +11,7 @@ import { withEmbedded, withStillTime } from "../../support/nats/embedded_nats.ts
 import { RecordingLog } from "../../support/recording_log.ts";
 import { makeUserKey } from "../../support/nats/nats_credentials.ts";
 import { StillClock } from "../../support/virtual/still_clock.ts";
+import { DEFAULT_NATS_LIMITS } from "../../support/nats/default_limits.ts";
 
 const violation = "-ERR 'Authorization Violation'\r\n";
 
@@ -392,11 +393,11 @@ Deno.test("security: a reload that changes no permissions affects no client", as
     await r.ask("SUB req 1\r\n");
     await root.ask("PUB req rep 1\r\nq\r\n");
     await r.ask("");
-    server.reload({ ...base, maxPayload: 50 });
+    server.reload({ ...DEFAULT_NATS_LIMITS, ...base, maxPayload: 50 });
     // The reply permission survives, and the stricter limit applies to connected clients.
     assert.equal(await r.ask("PUB rep 1\r\nR\r\n"), "");
     assert.equal(await root.ask("PUB x 51\r\n"), "-ERR 'Maximum Payload Violation'\r\n");
-    server.reload({ ...base, accounts: [{ name: "A", maxPayload: 10 }, { name: "B" }] });
+    server.reload({ ...DEFAULT_NATS_LIMITS, ...base, accounts: [{ name: "A", maxPayload: 10 }, { name: "B" }] });
     assert.equal(await old.ask("PUB a 10\r\n0123456789\r\n"), "MSG a 1 10\r\n0123456789\r\n");
     assert.equal(await old.ask("PUB a 11\r\n"), "-ERR 'Maximum Payload Violation'\r\n");
     for (const client of [r, root, old]) await client.close();
@@ -410,7 +411,11 @@ Deno.test("security: a removed or moved user is disconnected silently; a wrong p
   const users = [user("gone", "gone", "A"), user("moved", "moved", "A"), user("other", "other", "A")];
   await withEmbedded({ ...base, authorization: { users } }, async (server) => {
     const clients = [await as(server, "gone"), await as(server, "moved"), await as(server, "other")];
-    server.reload({ ...base, authorization: { users: [user("moved", "moved", "B"), user("other", "new", "A")] } });
+    server.reload({
+      ...DEFAULT_NATS_LIMITS,
+      ...base,
+      authorization: { users: [user("moved", "moved", "B"), user("other", "new", "A")] },
+    });
     const texts = await Promise.all(clients.map((client) => client.untilClosed()));
     assert.deepEqual(texts, ["", "", violation]);
     for (const client of clients) await client.close();
@@ -429,7 +434,10 @@ Deno.test("security: a reload removes users, permissions and subscriptions of co
     const goes = await as(server, "goes");
     await stays.ask("SUB a 1\r\nSUB b 2\r\n");
     const users = [user("stays", ["a"])];
-    assert.deepEqual(server.reload({ ...base, port: 4, maxPayload: 10, authorization: { users } }), ["port"]);
+    assert.deepEqual(
+      server.reload({ ...DEFAULT_NATS_LIMITS, ...base, port: 4, maxPayload: 10, authorization: { users } }),
+      ["port"],
+    );
     assert.equal(await goes.untilClosed(), "");
     const told = await stays.ask("");
     assert.match(told, /-ERR 'Permissions Violation for Subscription to "b" \(sid "2"\)'\r\n/);

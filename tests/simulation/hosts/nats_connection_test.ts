@@ -5,6 +5,7 @@ import { SeededRandom } from "../../support/seeded_random.ts";
 import { SocketNet } from "../../support/virtual/socket_net.ts";
 import { ProcessClock, VirtualClock } from "../../support/virtual/virtual_clock.ts";
 import { NatsConnection } from "./nats_connection.ts";
+import { DEFAULT_NATS_LIMITS } from "../../support/nats/default_limits.ts";
 import "../../support/virtual/preloaded.ts";
 
 Deno.test("concurrent requests each get their own reply", async () => {
@@ -12,7 +13,10 @@ Deno.test("concurrent requests each get their own reply", async () => {
   const sockets = new SocketNet(clock);
   const network = sockets.process("a", new ProcessClock(clock));
   const ports = { network, clock, random: new SeededRandom(1), log: silentLog };
-  const server = await startNatsServer({ host: network.host, port: 4222, serverName: "a" }, ports);
+  const server = await startNatsServer(
+    { ...DEFAULT_NATS_LIMITS, host: network.host, port: 4222, serverName: "a" },
+    ports,
+  );
   const connect = (name: string) => new NatsConnection(name, network, server.address, clock);
   const [echo, ...clients] = ["echo", "b", "c", "d"].map(connect);
   echo!.subscribe("echo", ({ buffer, replyStart, replyEnd, payloadStart, payloadEnd }) => {

@@ -12,6 +12,7 @@ import { SimulatedNode } from "../servers/simulated_node.ts";
 import { PausablePart } from "../../../src/disk_stall/mod.ts";
 import type { HostSimulation } from "./host_simulation.ts";
 import { NatsConnection } from "./nats_connection.ts";
+import { DEFAULT_NATS_LIMITS } from "../../support/nats/default_limits.ts";
 import "../../support/virtual/preloaded.ts";
 
 const ROUTE_PORT = 6222;
@@ -45,6 +46,7 @@ export class SimulatedHost {
     const { clock, sockets: network, files, name } = this;
     const sim = this.#sim;
     const nats = await startNatsServer({
+      ...DEFAULT_NATS_LIMITS,
       host: network.host,
       port: 4222,
       serverName: name,

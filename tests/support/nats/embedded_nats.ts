@@ -7,6 +7,7 @@ import type { Network } from "../../../src/ports/network.ts";
 import type { PasswordHasher } from "../../../src/ports/password_hasher.ts";
 import { RawNatsClient } from "./raw_nats_client.ts";
 import { StillClock } from "../virtual/still_clock.ts";
+import { DEFAULT_NATS_LIMITS } from "./default_limits.ts";
 
 const passwords = systemPasswordHasher();
 addEventListener("unload", () => passwords.close());
@@ -25,7 +26,7 @@ export function startEmbedded(
   ports: TestPorts = {},
 ): Promise<NatsServer> {
   return startNatsServer(
-    { host: "127.0.0.1", port: 0, ...options },
+    { ...DEFAULT_NATS_LIMITS, host: "127.0.0.1", port: 0, ...options },
     { network: systemNetwork(), clock: systemClock(), random: systemRandom(), log: silentLog, passwords, ...ports },
   );
 }

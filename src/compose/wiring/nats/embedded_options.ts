@@ -1,5 +1,5 @@
 /** Translates the NATS configuration into the embedded server's options, and reads the files that it names. */
-import type { NatsOptions, NatsTlsOptions, Options } from "../../../config/mod.ts";
+import { natsLimitsOf, type NatsOptions, type NatsTlsOptions, type Options } from "../../../config/mod.ts";
 import type { AccountOptions, EmbeddedNatsOptions, RouteTlsOptions, TlsRules } from "../../../nats/embedded/mod.ts";
 import type { TlsOptions } from "../../../ports/network.ts";
 import { bufferSizes, fittingPending } from "../../../protocol/buffer_sizes.ts";
@@ -15,14 +15,16 @@ const SECOND: Millis = 1000;
 
 export function embeddedOptions({ nats, streaming }: Options, system: System): EmbeddedNatsOptions {
   const { host, port, serverName, clientAdvertise, systemAccount, serverTags, noHeaderSupport, jetstream } = nats;
-  const { jetstreamDomain, maxClosedClients, serverMetadata, defaultDomains } = nats;
-  const { maxPayload, maxControlLine, maxConnections, maxSubscriptions, maxSubTokens } = nats;
-  const maxPending = fittingPending(nats.maxPending, maxPayload, system.usage?.());
-  const { pingInterval, pingMax, writeDeadline, lameDuckDuration, lameDuckGracePeriod, maxTracedMsgLen } = nats;
+  const { jetstreamDomain, serverMetadata, defaultDomains } = nats;
   return {
-    ...{ host, port: portOf(port), serverTags, noHeaderSupport, jetstream, jetstreamDomain, maxClosedClients },
-    ...{ maxPayload, maxControlLine, maxPending, maxConnections, maxSubscriptions, maxSubTokens },
-    ...{ pingInterval, pingMax, writeDeadline, lameDuckDuration, lameDuckGracePeriod, maxTracedMsgLen },
+    ...natsLimitsOf(nats),
+    maxPending: fittingPending(nats.maxPending, nats.maxPayload, system.usage?.()),
+    host,
+    port: portOf(port),
+    serverTags,
+    noHeaderSupport,
+    jetstream,
+    jetstreamDomain,
     ...given({
       serverName: serverName || undefined,
       clientAdvertise: clientAdvertise || undefined,
@@ -162,7 +164,7 @@ function mqttOf({ nats, streaming }: Pick<Options, "nats" | "streaming">, system
 
 /** Returns the intervals at which failed connection attempts are logged. */
 export function reportsOf({ connectErrorReports, reconnectErrorReports }: NatsOptions) {
-  return { first: connectErrorReports || 3_600, again: reconnectErrorReports || 3_600 };
+  return { first: connectErrorReports, again: reconnectErrorReports };
 }
 
 function clusterOf(nats: NatsOptions, system: System): EmbeddedNatsOptions["cluster"] | undefined {

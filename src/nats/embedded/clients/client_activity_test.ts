@@ -5,6 +5,7 @@ import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { silentLog } from "../../../ports/log.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
+import { DEFAULT_NATS_LIMITS } from "../../../../tests/support/nats/default_limits.ts";
 
 const MINUTE = 60_000;
 
@@ -21,7 +22,7 @@ async function withFixture(test: (fixture: Fixture) => Promise<void>): Promise<v
   const clock = new VirtualClock();
   const network = new MemoryNetwork().host("10.0.0.1");
   const ports = { network, clock, random: new SeededRandom(1), log: silentLog };
-  const server = await startNatsServer({ host: "10.0.0.1", port: 4222 }, ports);
+  const server = await startNatsServer({ ...DEFAULT_NATS_LIMITS, host: "10.0.0.1", port: 4222 }, ports);
   const clients: RawNatsClient[] = [];
   await test({
     clock,

@@ -1,12 +1,19 @@
 import assert from "node:assert/strict";
 import { clientInfo, type InfoSource } from "./client_info.ts";
 import { infoFrame } from "../../wire/frames.ts";
+import { DEFAULT_NATS_LIMITS } from "../../../../tests/support/nats/default_limits.ts";
 
 const source: InfoSource = {
   serverId: `N${"A".repeat(55)}`,
   serverName: "s".repeat(200),
   version: "2.9.24",
-  options: { host: "10.0.0.1", port: 4222, tls: { verify: true }, cluster: { host: "10.0.0.1", port: 6222 } },
+  options: {
+    ...DEFAULT_NATS_LIMITS,
+    host: "10.0.0.1",
+    port: 4222,
+    tls: { verify: true },
+    cluster: { host: "10.0.0.1", port: 6222 },
+  },
   port: 4222,
   maxPayload: 1_048_576,
   authRequired: true,

@@ -3,6 +3,7 @@ import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_
 import { silentLog } from "../../../ports/log.ts";
 import { type EmbeddedNatsOptions, startNatsServer } from "../mod.ts";
 import { systemClock, systemNetwork, systemRandom } from "../../../system/mod.ts";
+import { DEFAULT_NATS_LIMITS } from "../../../../tests/support/nats/default_limits.ts";
 
 /** Returns the trace lines of a session that sends `text`. */
 async function traceOf(text: string, connect: object, options: Partial<EmbeddedNatsOptions> = {}): Promise<string[]> {
@@ -10,7 +11,7 @@ async function traceOf(text: string, connect: object, options: Partial<EmbeddedN
   const note = (line: string) => lines.push(line.replace(/^.* - cid:\d+ - /, ""));
   const log = { ...silentLog, tracing: true, debugging: true, trace: note, debug: note };
   const ports = { network: systemNetwork(), clock: systemClock(), random: systemRandom(), log };
-  const server = await startNatsServer({ host: "127.0.0.1", port: 0, ...options }, ports);
+  const server = await startNatsServer({ ...DEFAULT_NATS_LIMITS, host: "127.0.0.1", port: 0, ...options }, ports);
   const client = await RawNatsClient.connect(server.address.port);
   await client.ask(quietConnect(connect) + text);
   const [session] = server.sessions.values();

@@ -6,6 +6,7 @@ import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { type EmbeddedNatsOptions, type NatsServer, startNatsServer } from "../mod.ts";
+import { DEFAULT_NATS_LIMITS } from "../../../../tests/support/nats/default_limits.ts";
 import "../../../../tests/support/virtual/preloaded.ts";
 
 const DAY = 86_400_000;
@@ -30,7 +31,9 @@ class Fixture {
       log: this.log,
     };
     let server: NatsServer | undefined;
-    void startNatsServer({ host, port: 4_222, serverName: host, ...options }, parts).then((one) => server = one);
+    void startNatsServer({ ...DEFAULT_NATS_LIMITS, host, port: 4_222, serverName: host, ...options }, parts).then((
+      one,
+    ) => server = one);
     await this.clock.until(() => server !== undefined, 1_000, "the start");
     return server!;
   }

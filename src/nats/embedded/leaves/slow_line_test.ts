@@ -8,6 +8,7 @@ import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts
 import type { Connection, Network } from "../../../ports/network.ts";
 import type { LeafCompression } from "../embedded_nats_options.ts";
 import { type LeafNodeOptions, type NatsServer, startNatsServer } from "../mod.ts";
+import { DEFAULT_NATS_LIMITS } from "../../../../tests/support/nats/default_limits.ts";
 import "../../../../tests/support/virtual/preloaded.ts";
 
 const BYTES_PER_MILLI = 6.25;
@@ -35,7 +36,7 @@ class SlowLine {
       },
     };
     const ports = { network, clock: this.clock, random: new SeededRandom(Number(host.at(-1))), log: this.log };
-    return await startNatsServer({ host, port: 4_222, serverName: host, leafNodes }, ports);
+    return await startNatsServer({ ...DEFAULT_NATS_LIMITS, host, port: 4_222, serverName: host, leafNodes }, ports);
   }
 
   #slow(connection: Connection): Connection {

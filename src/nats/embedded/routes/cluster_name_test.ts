@@ -9,6 +9,7 @@ import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts
 import { silentLog } from "../../../ports/log.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
 import { LASTING_NAME } from "./cluster_name.ts";
+import { DEFAULT_NATS_LIMITS } from "../../../../tests/support/nats/default_limits.ts";
 import "../../../../tests/support/virtual/preloaded.ts";
 
 const HOSTS = [1, 2, 3];
@@ -25,6 +26,7 @@ class Mesh {
   async start(host: number, name = ""): Promise<NatsServer> {
     const others = HOSTS.filter((other) => other !== host);
     const server = await startNatsServer({
+      ...DEFAULT_NATS_LIMITS,
       host: "0.0.0.0",
       port: 4222,
       cluster: { name, host: "0.0.0.0", port: 6222, routes: others.map((other) => `nats://10.0.0.${other}:6222`) },

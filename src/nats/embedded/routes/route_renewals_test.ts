@@ -10,6 +10,7 @@ import { ProcessClock, VirtualClock } from "../../../../tests/support/virtual/vi
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
+import { DEFAULT_NATS_LIMITS } from "../../../../tests/support/nats/default_limits.ts";
 import "../../../../tests/support/virtual/preloaded.ts";
 
 class Member {
@@ -29,7 +30,12 @@ class Member {
     const routes = others.map(({ server }) => `nats-route://${server.address.host}:6222`);
     const cluster = { name: "c", host: network.host, port: 6222, routes };
     const options = { host: network.host, port: 4222, serverName: this.name, cluster };
-    this.server = await startNatsServer(options, { network, clock: this.clock, random, log: this.log });
+    this.server = await startNatsServer({ ...DEFAULT_NATS_LIMITS, ...options }, {
+      network,
+      clock: this.clock,
+      random,
+      log: this.log,
+    });
     this.bus = this.server.openBus("test");
     this.heard = collect(this.bus, `to.${this.name}`);
   }

@@ -6,6 +6,7 @@ import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { type Network, NetworkFailed } from "../../../ports/network.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
+import { DEFAULT_NATS_LIMITS } from "../../../../tests/support/nats/default_limits.ts";
 import "../../../../tests/support/virtual/preloaded.ts";
 
 const MINUTE = 60_000;
@@ -26,6 +27,7 @@ class Service {
 
   async start(host: number): Promise<NatsServer> {
     const server = await startNatsServer({
+      ...DEFAULT_NATS_LIMITS,
       host: "0.0.0.0",
       port: 4222,
       serverName: `n${host}`,
