@@ -22,8 +22,6 @@ const HANDSHAKE_READ_SIZE = 4_096;
 const NOTHING = new Uint8Array(0);
 
 export class TlsConnection implements Connection {
-  readonly local: Address;
-  readonly remote: Address;
   tls: TlsInfo | undefined;
   /** The stream on which the caller starts the handshake. */
   readonly encrypted: Duplex;
@@ -43,8 +41,6 @@ export class TlsConnection implements Connection {
 
   constructor(raw: Connection) {
     this.#raw = raw;
-    this.local = raw.local;
-    this.remote = raw.remote;
     this.encrypted = new Duplex({
       read() {},
       write: (ciphertext: Uint8Array, _encoding, done) => {
@@ -52,6 +48,15 @@ export class TlsConnection implements Connection {
         done();
       },
     });
+  }
+
+  get local(): Address {
+    return this.#raw.local;
+  }
+
+  /** A PROXY header can change it during the handshake. */
+  get remote(): Address {
+    return this.#raw.remote;
   }
 
   /**
