@@ -6,17 +6,19 @@
 interface Figures {
   readonly rate: number;
   readonly cpu: number;
-  readonly p50: number;
   readonly p99: number;
+}
+
+interface Comparison {
+  readonly ours: Figures;
+  /** nats-server with `sync_interval: always`. */
+  readonly peer: Figures;
 }
 
 interface Row {
   readonly name: string;
-  readonly ours: Figures;
-  /** nats-server with `sync_interval: always`. */
-  readonly fsync: Figures;
-  /** nats-server with its defaults. */
-  readonly usual: Figures;
+  plain?: Comparison;
+  tls?: Comparison;
 }
 
 interface Section {
@@ -26,18 +28,26 @@ interface Section {
 
 /** The benchmark pads a workload's name to this length. */
 const NAME_LENGTH = 32;
-const WIDTH = 760, ROW_HEIGHT = 22;
+const WIDTH = 760, ROW_HEIGHT = 28, BAR_HEIGHT = 11;
 /** The scale is logarithmic: the position of ratio 1, and the distance between a ratio and its double. */
 const PARITY_X = 370, DOUBLING = 66;
 const TICKS = [0.25, 0.5, 1, 2, 4, 8, 16, 32];
+const SERIES = [["plain", "Without TLS", "#9db9d3"], ["tls", "With TLS", "#1f5f96"]] as const;
 
 /** Throws if the output has no results, or if a run has failed. */
 export function readResults(output: string): Section[] {
   const sections: Section[] = [];
+  let current: { rows: Row[]; series: "plain" | "tls" } | undefined;
   for (const line of output.split("\n")) {
-    const nodes = /^(\d+) node\(s\); per second/.exec(line)?.[1];
-    if (nodes !== undefined) sections.push({ title: nodes === "1" ? "Standalone" : `${nodes} nodes`, rows: [] });
-    else if (line.split("|").length === 4) sections.at(-1)?.rows.push(rowOf(line));
+    const [, nodes, isSecure] = /^(\d+) node\(s\), TLS (\w+); .*: ours \| nats-server syncing /.exec(line) ?? [];
+    if (nodes !== undefined) {
+      const title = nodes === "1" ? "Standalone" : `${nodes} nodes`;
+      const { rows } = foundOrAdded(sections, (each) => each.title === title, { title, rows: [] });
+      current = { rows, series: isSecure === "true" ? "tls" : "plain" };
+    } else if (current !== undefined && line.split("|").length >= 3) {
+      const name = line.slice(0, NAME_LENGTH).trim().replace(/^kv|^./, (start) => start.toUpperCase());
+      foundOrAdded(current.rows, (each) => each.name === name, { name })[current.series] = comparisonOf(name, line);
+    }
   }
   if (!sections.some(({ rows }) => rows.length > 0)) {
     throw new Error("this is no output of `deno task bench jetstream`");
@@ -45,15 +55,19 @@ export function readResults(output: string): Section[] {
   return sections;
 }
 
-function rowOf(line: string): Row {
-  const name = line.slice(0, NAME_LENGTH).trim().replace(/^kv|^./, (start) => start.toUpperCase());
+function foundOrAdded<T>(list: T[], matches: (each: T) => boolean, added: T): T {
+  if (!list.some(matches)) list.push(added);
+  return list.find(matches) ?? added;
+}
+
+function comparisonOf(name: string, line: string): Comparison {
   const figuresAt = (place: number): Figures => {
-    const [rate = 0, cpu = 0, p50 = 0, p99 = 0] =
-      line.slice(NAME_LENGTH).split("|")[place]?.trim().split(/ +/).map(Number) ?? [];
+    const [rate = 0, cpu = 0, , p99 = 0] = line.slice(NAME_LENGTH).split("|")[place]?.trim().split(/ +/).map(Number) ??
+      [];
     if (!(rate > 0)) throw new Error(`a run of "${name}" has failed; run the benchmark again`);
-    return { rate, cpu, p50, p99 };
+    return { rate, cpu, p99 };
   };
-  return { name, ours: figuresAt(0), usual: figuresAt(1), fsync: figuresAt(2) };
+  return { ours: figuresAt(0), peer: figuresAt(1) };
 }
 
 /** Such a workload measures latency only. */
@@ -62,16 +76,37 @@ function hasFixedRate({ name }: Row): boolean {
 }
 
 export function tableOf({ title, rows }: Section): string {
-  const lines = rows.map((row) => {
-    const { name, ours, fsync, usual } = row;
-    const ratios = [fsync, usual].map(({ rate }) => hasFixedRate(row) ? "" : (ours.rate / rate).toFixed(2));
-    const all = (figure: keyof Figures, digits: number) =>
-      ours[figure] === 0 ? "" : [ours, fsync, usual].map((each) => each[figure].toFixed(digits)).join(" / ");
-    const rate = ours.rate.toLocaleString("en-US", { maximumSignificantDigits: 3 });
-    return [name, rate, ...ratios, all("cpu", 0), all("p50", 1), all("p99", 1)];
-  });
-  const head = ["Workload", "Per second", "Ratio to fsync", "Ratio to default", "CPU, µs", "p50, ms", "p99, ms"];
+  const lines = rows.map((row) => [
+    row.name,
+    ...SERIES.flatMap(([series]) => {
+      if (row[series] === undefined) return ["", "", "", ""];
+      const { ours, peer } = row[series];
+      const both = (figure: keyof Figures) =>
+        ours[figure] === 0 ? "" : [ours, peer].map((each) => rounded(each[figure], 2)).join("/");
+      return [
+        rounded(ours.rate, 3),
+        hasFixedRate(row) ? "" : (ours.rate / peer.rate).toFixed(2),
+        both("cpu"),
+        both("p99"),
+      ];
+    }),
+  ]);
+  const head = [
+    "Workload",
+    "Per second",
+    "Ratio",
+    "CPU, µs",
+    "p99, ms",
+    "TLS: per second",
+    "Ratio",
+    "CPU, µs",
+    "p99, ms",
+  ];
   return `${title}:\n\n${[head, head.map(() => "-"), ...lines].map((cells) => `| ${cells.join(" | ")} |\n`).join("")}`;
+}
+
+function rounded(value: number, maximumSignificantDigits: number): string {
+  return value.toLocaleString("en-US", { maximumSignificantDigits });
 }
 
 export function chartOf(sections: readonly Section[]): string {
@@ -82,15 +117,16 @@ export function chartOf(sections: readonly Section[]): string {
   let y = 2 * ROW_HEIGHT;
   for (const { title, rows } of sections) {
     marks.push(text(10, y += 1.5 * ROW_HEIGHT, title, `font-weight="bold"`));
-    for (const { name, ours, fsync } of rows.filter((row) => !hasFixedRate(row))) {
-      const ratio = ours.rate / fsync.rate;
-      const x = xOf(ratio);
-      const place = `x="${Math.min(x, PARITY_X)}" y="${(y += ROW_HEIGHT) - 12}" width="${Math.abs(x - PARITY_X)}"`;
-      marks.push(
-        text(10, y, name),
-        `<rect ${place} height="15" fill="${ratio < 1 ? "#d9822b" : "#2b7bba"}"/>`,
-        text(Math.max(x, PARITY_X) + 5, y, ratio.toFixed(2)),
-      );
+    for (const row of rows.filter((each) => !hasFixedRate(each))) {
+      marks.push(text(10, y += ROW_HEIGHT, row.name));
+      SERIES.forEach(([series, , color], place) => {
+        if (row[series] === undefined) return;
+        const ratio = row[series].ours.rate / row[series].peer.rate;
+        const [x, top] = [xOf(ratio), y - 16 + place * (BAR_HEIGHT + 1)];
+        const box = `x="${Math.min(x, PARITY_X)}" y="${top}" width="${Math.abs(x - PARITY_X)}" height="${BAR_HEIGHT}"`;
+        const label = text(Math.max(x, PARITY_X) + 5, top + 10, ratio.toFixed(2), `font-size="11"`);
+        marks.push(`<rect ${box} fill="${color}"/>`, label);
+      });
     }
   }
   const height = y + ROW_HEIGHT;
@@ -98,9 +134,13 @@ export function chartOf(sections: readonly Section[]): string {
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" font-family="sans-serif" font-size="13">`,
     `<rect width="${WIDTH}" height="${height}" fill="white"/>`,
     text(10, ROW_HEIGHT, "Throughput divided by that of nats-server with sync_interval: always", `font-weight="bold"`),
+    ...SERIES.flatMap(([, label, color], place) => [
+      `<circle cx="${15 + 110 * place}" cy="${2 * ROW_HEIGHT - 4}" r="5" fill="${color}"/>`,
+      text(25 + 110 * place, 2 * ROW_HEIGHT, label),
+    ]),
     ...TICKS.flatMap((tick) => [
       text(xOf(tick), 2 * ROW_HEIGHT, `${tick}`, `text-anchor="middle"`),
-      `<path d="M${xOf(tick)} ${2 * ROW_HEIGHT + 6}V${y + 8}" stroke="${tick === 1 ? "#333" : "#e4e4e4"}"/>`,
+      `<path d="M${xOf(tick)} ${2 * ROW_HEIGHT + 6}V${y + 10}" stroke="${tick === 1 ? "#333" : "#e4e4e4"}"/>`,
     ]),
     ...marks,
     "</svg>\n",

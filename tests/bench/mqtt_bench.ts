@@ -1,11 +1,12 @@
 /**
  * MQTT 3.1.1 with 128 B messages, side by side: QoS 1 to a persistent session beside nats-server with
- * `sync_interval: always`, QoS 0 beside Mosquitto, and 10,000 persistent sessions. Each figure is the median of the rounds,
+ * `sync_interval: always`, QoS 0 and TLS beside Mosquitto, and 10,000 persistent sessions. Each figure is the median of the rounds,
  * on a new server. Needs Linux, Go, Mosquitto, and a nats-server in `NATS_SERVER` or on PATH.
  *
  *     deno run -A tests/bench/mqtt_bench.ts [part of a row's name] [rounds]
  */
 import { fileURLToPath } from "node:url";
+import { authority, certificatePath } from "../support/certificates.ts";
 import { eventually } from "../support/deadline.ts";
 import { connectDevice, startMosquitto } from "../support/mqtt/mqtt_clients.ts";
 import { freePorts } from "../support/ports.ts";
@@ -35,12 +36,23 @@ const ROWS: readonly Row[] = [
   ]),
   ["QoS 0, one subscriber", "Mosquitto", 1, "-qos 0"],
   ["QoS 0, ten subscribers", "Mosquitto", 1, "-qos 0 -subscribers 10"],
+  ["TLS, QoS 0, one subscriber", "Mosquitto", 1, "-qos 0"],
+  ["TLS, QoS 0, ten subscribers", "Mosquitto", 1, "-qos 0 -subscribers 10"],
+  ["TLS, QoS 1, 100 in flight", "Mosquitto", 1, "-window 100"],
+  ["TLS, QoS 1, 30 publishers", "Mosquitto", 1, "-publishers 30"],
   ["10,000 sessions", "nats-server", 1, "-sessions 10000"],
 ];
 
 /** Returns the MQTT ports, once each accepts a client. */
-async function start(fixture: Scenario, broker: Broker, nodes: number, isLimited: boolean): Promise<number[]> {
-  if (broker === "Mosquitto") return [await startMosquitto(fixture, mosquitto!, "max_queued_messages 0")];
+async function start(fixture: Scenario, broker: Broker, [name, , nodes, args]: Row): Promise<number[]> {
+  const [isSecure, isLimited] = [name.startsWith("TLS"), args.includes("-sessions")];
+  const [certificate, key] = [certificatePath("server.pem"), certificatePath("server.key")];
+  if (broker === "Mosquitto") {
+    // Started as root, Mosquitto would change to a user who cannot read the key.
+    const files = isSecure ? `certfile ${certificate}\nkeyfile ${key}\nuser root\n` : "";
+    return [await startMosquitto(fixture, mosquitto!, `${files}max_queued_messages 0\nset_tcp_nodelay ${isSecure}`)];
+  }
+  const tls = isSecure ? `, tls { cert_file: "${certificate}", key_file: "${key}" }` : "";
   const [ports, routes] = [freePorts(nodes), freePorts(nodes)];
   ports.forEach((port, i) => {
     const isOurs = broker === "ours";
@@ -52,7 +64,7 @@ async function start(fixture: Scenario, broker: Broker, nodes: number, isLimited
       ${isOurs ? `streaming { cluster { node_id: n${i}, peers: [${peers}] } }` : ""}`;
     Deno.writeTextFileSync(
       `${fixture.folder}/${i}.conf`,
-      `server_name: n${i}, listen: "127.0.0.1:-1", mqtt { listen: "127.0.0.1:${port}" }
+      `server_name: n${i}, listen: "127.0.0.1:-1", mqtt { listen: "127.0.0.1:${port}"${tls} }
       jetstream { store_dir: "data${i}"${
         isOurs ? "" : ", sync_interval: always, limits { default_max_consumers: -1 }"
       } }${cluster}`,
@@ -65,7 +77,10 @@ async function start(fixture: Scenario, broker: Broker, nodes: number, isLimited
   });
   for (const port of ports) {
     const connect = () =>
-      connectDevice(fixture, `mqtt://127.0.0.1:${port}`, { protocolVersion: 4 }).catch(() => undefined);
+      connectDevice(fixture, `${isSecure ? "mqtts" : "mqtt"}://127.0.0.1:${port}`, {
+        protocolVersion: 4,
+        ca: authority,
+      }).catch(() => undefined);
     await (await eventually(connect, `${broker} on port ${port}`)).client.endAsync();
   }
   return ports;
@@ -79,12 +94,16 @@ function usageOf(pid: number): [memory: number, peak: number, cpu: number] {
   return [megabytes("VmRSS"), megabytes("VmHWM"), 10 * (Number(user) + Number(system))];
 }
 
-async function measure(client: string, broker: Broker, [, , nodes, args]: Row): Promise<Record<string, number>> {
+async function measure(client: string, broker: Broker, row: Row): Promise<Record<string, number>> {
+  const [name, , , args] = row;
+  const trust = name.startsWith("TLS") ? ["-authority", certificatePath("authority.pem")] : [];
   const fixture = new Scenario();
   try {
-    const servers = (await start(fixture, broker, nodes, args.includes("-sessions"))).map((port) => `127.0.0.1:${port}`)
+    const servers = (await start(fixture, broker, row)).map((port) => `127.0.0.1:${port}`)
       .join();
-    const load = fixture.launch(["-servers", servers, ...args.split(" ").filter(Boolean)], { command: [client] });
+    const load = fixture.launch(["-servers", servers, ...trust, ...args.split(" ").filter(Boolean)], {
+      command: [client],
+    });
     const [, what, value] = await load.line(/^(messages per second|reconnected in):? (\S+)$/);
     if (what !== "reconnected in") return { "messages/s": Number(value) };
     const idle = (seconds: number) => new Promise((resolve) => setTimeout(resolve, seconds * 1_000));

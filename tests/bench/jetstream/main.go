@@ -1,4 +1,4 @@
-// JetStream workloads on this server and on nats-server, in turn, on warm servers. ../jetstream_bench.ts runs it.
+// JetStream and core NATS workloads on this server and on nats-server, in turn, on warm servers. ../jetstream_bench.ts runs it.
 package main
 
 import (
@@ -53,14 +53,15 @@ func freePorts(count int) (ports []int) {
 
 func start(command string, nodes int, jetstreamOptions string) *cluster {
 	c := &cluster{dir: must(os.MkdirTemp("", "jsbench")), replicas: nodes, ports: freePorts(2 * nodes)}
+	tls := tlsBlock(c.dir)
 	var routes []string
 	for _, port := range c.ports[nodes:] {
 		routes = append(routes, fmt.Sprintf("nats://127.0.0.1:%d", port))
 	}
 	for i := range nodes {
-		conf := fmt.Sprintf("server_name: n%d\nlisten: 127.0.0.1:%d\njetstream { store_dir: \"%s/n%d\"\n%s }\n", i, c.ports[i], c.dir, i, jetstreamOptions)
+		conf := fmt.Sprintf("server_name: n%d\nlisten: 127.0.0.1:%d\n%s\njetstream { store_dir: \"%s/n%d\"\n%s }\n", i, c.ports[i], tls, c.dir, i, jetstreamOptions)
 		if nodes > 1 {
-			conf += fmt.Sprintf("cluster { name: bench, listen: 127.0.0.1:%d, routes: [%s] }\n", c.ports[nodes+i], strings.Join(routes, ", "))
+			conf += fmt.Sprintf("cluster { name: bench, listen: 127.0.0.1:%d, routes: [%s]\n%s }\n", c.ports[nodes+i], strings.Join(routes, ", "), tls)
 		}
 		path := fmt.Sprintf("%s/n%d.conf", c.dir, i)
 		must(0, os.WriteFile(path, []byte(conf), 0o600))
@@ -71,7 +72,7 @@ func start(command string, nodes int, jetstreamOptions string) *cluster {
 	}
 	for range 200 {
 		time.Sleep(200 * time.Millisecond)
-		if nc, err := nats.Connect(c.address(0)); err == nil {
+		if nc, err := c.connect(0); err == nil {
 			wait, cancel := context.WithTimeout(ctx, time.Second)
 			_, err = must(js.New(nc)).CreateStream(wait, js.StreamConfig{Name: "ready", Replicas: nodes})
 			cancel()
@@ -113,7 +114,7 @@ func (c *cluster) cpu() (total float64) {
 
 // client connects to node i, so that clients spread over the nodes as they do in production.
 func (c *cluster) client(i int, options ...js.JetStreamOpt) js.JetStream {
-	nc := must(nats.Connect(c.address(i)))
+	nc := must(c.connect(i))
 	c.clients = append(c.clients, nc)
 	return must(js.New(nc, options...))
 }
@@ -291,6 +292,11 @@ var rows = []struct {
 		kv := bucket(c, j)
 		return func(client, i int) { must(kv.Get(ctx, fmt.Sprint("k", (client*67+i*31)%keys))) }
 	})},
+	{"core 128 B, one subscriber", broadcasting(128, 5000, 1)},
+	{"core 128 B, ten subscribers", broadcasting(128, 2000, 10)},
+	{"core 16 kB, one subscriber", broadcasting(16384, 200, 1)},
+	{"core request, 15 clients", closedLoop(15, requesting)},
+	{"core connect, 15 clients", closedLoop(15, connecting)},
 }
 
 type result struct{ rate, cpu, p50, p99 float64 }
@@ -328,16 +334,22 @@ func main() {
 	d, only := flag.Duration("time", 3*time.Second, "of each run"), flag.String("rows", "", "parts of names, with semicolons between")
 	warm := flag.Duration("warm", 12*time.Second, "the same workload runs at least this long first, on every side")
 	calls := flag.Int("calls", -1, "count this server's JavaScript calls instead, and list this many functions")
-	synced := flag.Bool("synced", true, "also nats-server with sync_interval: always")
+	unsynced := flag.Bool("default", false, "also nats-server with its default, which acks before it fsyncs")
+	connections := flag.Int("connections", 0, "measure the memory and descriptors of this many connections instead")
 	flag.Parse()
-	sides := [][2]string{{*ours, ""}, {*peer, ""}}
-	if *synced {
-		sides = append(sides, [2]string{*peer, "sync_interval: always"})
+	if *connections > 0 {
+		holdConnections("ours", *ours, *connections, *warm)
+		holdConnections("nats-server", *peer, *connections, *warm)
+		return
+	}
+	sides, names := [][2]string{{*ours, ""}, {*peer, "sync_interval: always"}}, "ours | nats-server syncing"
+	if *unsynced {
+		sides, names = append(sides, [2]string{*peer, ""}), names+" | nats-server"
 	}
 	if *calls >= 0 {
 		fmt.Printf("%d node(s); JavaScript calls per operation: all nodes [each node]\n", *nodes)
 	} else {
-		fmt.Printf("%d node(s); per second, CPU µs each, p50 and p99 ms: ours | nats-server | nats-server syncing | ratios of rates\n", *nodes)
+		fmt.Printf("%d node(s), TLS %t; per second, CPU µs each, p50 and p99 ms: %s | ratios of rates\n", *nodes, *secure, names)
 	}
 	for _, row := range rows {
 		if !slices.ContainsFunc(strings.Split(*only, ";"), func(part string) bool { return strings.Contains(row.name, part) }) {

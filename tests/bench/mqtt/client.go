@@ -2,10 +2,13 @@ package main
 
 import (
 	"bufio"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"io"
 	"log"
 	"net"
+	"os"
 	"time"
 )
 
@@ -35,9 +38,20 @@ func text(s string) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(len(s))), s...)
 }
 
+func secured(conn net.Conn) net.Conn {
+	pem, err := os.ReadFile(*authority)
+	must(err)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(pem)
+	return tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: "localhost"})
+}
+
 func connect(address, id string, clean bool, bufferSize int) *client {
 	conn, err := net.Dial("tcp", address)
 	must(err)
+	if *authority != "" {
+		conn = secured(conn)
+	}
 	must(conn.SetDeadline(time.Now().Add(10 * time.Minute)))
 	c := &client{conn: conn, in: bufio.NewReaderSize(conn, bufferSize), out: bufio.NewWriterSize(conn, bufferSize)}
 	flags := byte(0)

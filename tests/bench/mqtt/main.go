@@ -16,6 +16,7 @@ const buffer = 64 * 1024
 
 var (
 	servers     = flag.String("servers", "", "host:port of each node, separated by commas")
+	authority   = flag.String("authority", "", "a CA file, which turns TLS on")
 	qos         = flag.Int("qos", 1, "0 or 1")
 	publishers  = flag.Int("publishers", 1, "")
 	subscribers = flag.Int("subscribers", 1, "each gets every message")
