@@ -1,6 +1,6 @@
 /** The command: arguments → options → a server, until a signal ends it. What `deno compile` compiles. */
 import { runCommand } from "./src/commands/mod.ts";
-import { STORES } from "./src/compose/mod.ts";
+import { loadConfigPlugin, STORES } from "./src/compose/mod.ts";
 import {
   configurationProblems,
   configurationWarnings,
@@ -8,7 +8,7 @@ import {
   signalServer,
   systemWith,
 } from "./src/process/mod.ts";
-import { type CommandLineResult, interpretCommandLine, needsFileReader, type Options } from "./src/config/mod.ts";
+import type { Options } from "./src/config/mod.ts";
 import {
   applyRuntimeEnvironment,
   confirm,
@@ -32,14 +32,6 @@ import {
 
 const io = { read: readText, env: environment, refusalOfKeyPair, stores: STORES, sourceCommit };
 
-/** Loads the reader of configuration files only if the command line needs it. */
-async function readCommandLine(): Promise<CommandLineResult> {
-  if (!needsFileReader(processArguments)) return interpretCommandLine(processArguments, io);
-  // A reload must also work after an upgrade has replaced the program's files.
-  await import("./src/config/reload.ts");
-  return (await import("./src/config/with_files.ts")).parseCommandLine(processArguments, io);
-}
-
 async function main(): Promise<number> {
   silenceDeprecations();
   endWithWrapper();
@@ -60,7 +52,8 @@ async function main(): Promise<number> {
   const command = runCommand(processArguments, commandIo);
   if (command !== undefined) return await command;
   applyRuntimeEnvironment();
-  const parsed = await readCommandLine();
+  const config = await loadConfigPlugin(processArguments);
+  const parsed = config.read(processArguments, io);
   if (parsed.kind === "exit") {
     print(parsed.stdout);
     printError(parsed.stderr);
@@ -78,8 +71,7 @@ async function main(): Promise<number> {
     return problems.length === 0 ? 0 : 1;
   }
   printError(parsed.stderr);
-  const reread = async (inUse: Options) =>
-    (await import("./src/config/reload.ts")).reloadOptions(processArguments, inUse, io);
+  const reread = (inUse: Options) => config.reread(processArguments, inUse, io);
   return await runProcess({ options: parsed.options, warnings: parsed.warnings, reread });
 }
 

@@ -1,5 +1,5 @@
 /**
- * Turns options into a running server. A new store, NATS transport or journal is a file in `plugins/` and a row in
+ * Turns options into a running server. A new configuration, store, NATS transport or journal is a file in `plugins/` and a row in
  * `plugin_list.ts`. `wiring/` has the code that plugins share: it translates options and adapts drivers.
  * Knows each component through its plugin, and the server that they are assembled into.
  * Must not access the system or the process directly: both come with {@link Host}.
@@ -8,7 +8,7 @@
  * start needs.
  */
 export { machineLimits } from "./channel_limits.ts";
-export { choiceOf, loadPlugins, STORES } from "./plugin_list.ts";
+export { choiceOf, loadConfigPlugin, loadPlugins, STORES } from "./plugin_list.ts";
 export { listenFailure, readTextFile } from "./wiring/texts.ts";
 export {
   type BusPlugin,

@@ -2,8 +2,8 @@
  * The table of built-in plugins and their loaders. To add one, write a file in `plugins/` and a row here; the command
  * line, its help and the library all use the row.
  */
-import type { Options, StoreType } from "../config/mod.ts";
-import { type Kinds, Registry } from "./registry.ts";
+import { needsFileReader, type Options, type StoreType } from "../config/mod.ts";
+import { type ConfigPlugin, type Kinds, Registry } from "./registry.ts";
 
 interface PartRow<K extends keyof Kinds> {
   readonly name: string;
@@ -18,6 +18,10 @@ export const STORES: readonly (PartRow<"store"> & StoreType)[] = [
 ];
 
 const PLUGINS: { readonly [K in keyof Kinds]: readonly PartRow<K>[] } = {
+  config: [
+    { name: "files", load: async () => (await import("./plugins/file_config.ts")).fileConfig },
+    { name: "flags", load: async () => (await import("./plugins/flag_config.ts")).flagConfig },
+  ],
   store: STORES,
   encryption: [{ name: "at rest", load: async () => (await import("./plugins/encryption.ts")).encryption }],
   bus: [
@@ -50,14 +54,20 @@ export function choiceOf({ streaming }: Options): Choice {
   };
 }
 
+/** Loads the configuration plugin that a command line needs. The options that it reads choose the other plugins. */
+export async function loadConfigPlugin(args: readonly string[]): Promise<ConfigPlugin> {
+  const config = needsFileReader(args) ? "files" : "flags";
+  return (await loadPlugins({ config })).get("config", config);
+}
+
 /** Loads the chosen built-in plugins, or all of them. {@link Registry.get} reports unknown names. */
-export async function loadPlugins(choice?: Choice): Promise<Registry> {
+export async function loadPlugins(choice?: { readonly [K in keyof Kinds]?: string | undefined }): Promise<Registry> {
   const registry = new Registry();
   const load = async <K extends keyof Kinds>(kind: K) => {
     const rows = PLUGINS[kind].filter(({ name }) => choice === undefined || choice[kind] === name);
     const loaded = await Promise.all(rows.map((row) => row.load()));
     rows.forEach(({ name }, i) => registry.add(kind, name, loaded[i]!));
   };
-  await Promise.all([load("store"), load("encryption"), load("bus"), load("journal")]);
+  await Promise.all([load("config"), load("store"), load("encryption"), load("bus"), load("journal")]);
   return registry;
 }

@@ -2,7 +2,7 @@
  * The plugin interfaces, and a registry of plugins by kind. Two servers in one process can have different registries.
  */
 import type { MetaHandler } from "../protocol/meta_requests.ts";
-import type { Options } from "../config/mod.ts";
+import type { CommandLineIo, CommandLineResult, Options, ReloadResult } from "../config/mod.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Commands } from "../ports/commands.ts";
 import type { Files } from "../ports/files.ts";
@@ -49,6 +49,13 @@ export interface System {
   readonly log: Log;
   /** The NATS server's log. */
   readonly natsLog: Log;
+}
+
+/** Makes the options from a command line. A mistake is a result: neither method throws for one. */
+export interface ConfigPlugin {
+  read(args: readonly string[], io: CommandLineIo): CommandLineResult;
+  /** Reads the same command line again for a reload, and compares the result with the options in use. */
+  reread(args: readonly string[], inUse: Options, io: CommandLineIo): ReloadResult;
 }
 
 /** Makes a store from the options. Throws StartFailed or StoreFailed. */
@@ -178,16 +185,18 @@ export interface EncryptionPlugin {
 
 /** The kinds of plugins. */
 export interface Kinds {
+  config: ConfigPlugin;
   encryption: EncryptionPlugin;
   store: StorePlugin;
   bus: BusPlugin;
   journal: JournalPlugin;
 }
 
-const KINDS: readonly (keyof Kinds)[] = ["encryption", "store", "bus", "journal"];
+const KINDS: readonly (keyof Kinds)[] = ["config", "encryption", "store", "bus", "journal"];
 
 export class Registry {
   readonly #plugins: { [K in keyof Kinds]: Map<string, Kinds[K]> } = {
+    config: new Map(),
     encryption: new Map(),
     store: new Map(),
     bus: new Map(),

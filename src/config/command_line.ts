@@ -66,6 +66,10 @@ export function needsFileReader(args: readonly string[]): boolean {
     flags.given.some(({ row }) => row.kind === "size" || FILE_SETTINGS.includes(settingOf(row)));
 }
 
+/** The line of a reload when there is no file to read again; an error. */
+export const RELOAD_WITHOUT_FILE =
+  "STREAM: Reload: can only reload config when a file is provided using -c or --config";
+
 const RESTORE_MODE = "-restore_mode: declared streams, MQTT, WebSocket and leaf connections are off. " +
   "Run restore, then start the server without this flag";
 

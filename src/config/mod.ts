@@ -5,9 +5,9 @@
  *
  * `with_files.ts` and `reload.ts` are imported directly, because a start without files does not need them.
  */
-export { interpretCommandLine, needsFileReader } from "./command_line.ts";
+export { interpretCommandLine, needsFileReader, RELOAD_WITHOUT_FILE } from "./command_line.ts";
 export { parseListenAddress } from "./addresses.ts";
-export type { CommandLineResult, RunRequest } from "./command_line.ts";
+export type { CommandLineIo, CommandLineResult, RunRequest } from "./command_line.ts";
 export { checkFiles } from "./file_checks.ts";
 export { hasMqttUsers, mqttAccountsOf } from "./login_checks.ts";
 export { isNatsOnly } from "./nats_only.ts";

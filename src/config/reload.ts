@@ -1,6 +1,6 @@
 /** Configuration reload: which options change, which cannot, and what is logged. */
 import { checkValues } from "./start_checks.ts";
-import type { CommandLineIo } from "./command_line.ts";
+import { type CommandLineIo, RELOAD_WITHOUT_FILE } from "./command_line.ts";
 import { defaultOptions, mqttDefaults } from "./defaults.ts";
 import { effectiveOptions, withStoreOf } from "./effective_options.ts";
 import { ConfigError, millisText } from "./language/mod.ts";
@@ -33,10 +33,6 @@ export interface ReloadRefused {
   readonly kind: "refused";
   readonly line: string;
 }
-
-/** The line when there is no file to read again; an error. */
-export const RELOAD_WITHOUT_FILE =
-  "STREAM: Reload: can only reload config when a file is provided using -c or --config";
 
 /**
  * Reads files and flags again and compares them with the options in use. `args` are those that the process was started

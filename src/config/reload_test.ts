@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { fnv1a } from "../protocol/bytes/text.ts";
 import { parseCommandLine } from "./with_files.ts";
+import { RELOAD_WITHOUT_FILE } from "./command_line.ts";
 import { defaultOptions } from "./defaults.ts";
 import { effectiveOptions } from "./effective_options.ts";
 import type { Options } from "./options.ts";
 import type { ConfigIo } from "./language/parser.ts";
-import { RELOAD_WITHOUT_FILE, type ReloadApplied, reloadOptions, type ReloadResult } from "./reload.ts";
+import { type ReloadApplied, reloadOptions, type ReloadResult } from "./reload.ts";
 
 const BASE = "port: 4222\nstreaming { id: x }\n";
 

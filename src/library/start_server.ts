@@ -8,7 +8,6 @@ import {
   type StoreType,
   syslogTarget,
 } from "../config/mod.ts";
-import { parseCommandLine } from "../config/with_files.ts";
 import { type Log, silentLog } from "../ports/log.ts";
 import { hostOf, openServerLog, ProcessFiles } from "../process/mod.ts";
 import { messageOf, StartFailed } from "../protocol/errors.ts";
@@ -134,7 +133,9 @@ class InProgram implements StreamingServer {
 /** Parses and checks the flags as the command line does. */
 function optionsOf(flags: ServerFlags, registry: Registry): { options: Options; warnings: readonly string[] } {
   const stores = storeTypes(registry);
-  const parsed = parseCommandLine(argumentsOf(flags), { read: readText, env: environment, stores });
+  // A program that was written for 1.5.0 or earlier may pass a registry without this kind.
+  const config = (registry.list("config").includes("files") ? registry : builtIns()).get("config", "files");
+  const parsed = config.read(argumentsOf(flags), { read: readText, env: environment, stores });
   if (parsed.kind !== "run") {
     const refusal = parsed.kind === "exit" ? parsed.stderr || parsed.stdout : "";
     throw new StartFailed(withRemedy(refusal.trim(), defaultOptions()));

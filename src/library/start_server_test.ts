@@ -164,3 +164,14 @@ Deno.test("a fatal error stops the server and rejects `ended`", async () => {
 Deno.test("an empty registry names the missing plugin", async () => {
   await assert.rejects(startServer(here, { plugins: new Registry() }), /^StartFailed: unsupported store type: MEMORY/);
 });
+
+Deno.test("a program can replace the configuration plugin", async () => {
+  const files = builtIns().get("config", "files");
+  const plugins = builtIns().add("config", "files", {
+    read: (args, io) => files.read([...args, "-cluster_id=replaced"], io),
+    reread: files.reread,
+  });
+  const log = new RecordingLog();
+  await using _server = await startServer(here, { plugins, logger: log });
+  assert.ok(log.lines.some((line) => line.includes("[replaced]")), log.lines.join("\n"));
+});

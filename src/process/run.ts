@@ -52,7 +52,7 @@ export interface ProcessRequest {
   /** Configuration warnings to log. */
   readonly warnings: readonly string[];
   /** Reads the options again and compares them with those in use. */
-  readonly reread: (inUse: Options) => Promise<ReloadResult>;
+  readonly reread: (inUse: Options) => ReloadResult;
 }
 
 /** Runs a server until a signal or a failure ends it, and returns the exit code. */

@@ -49,7 +49,9 @@ async function neededBy(...paths: string[]): Promise<Set<string>> {
 }
 
 Deno.test("a start with a memory store loads no optional part, and no Node module except the one for buffers", async () => {
-  const parts = ["embedded_nats", "memory_store", "solo_journal"].map((name) => `src/compose/plugins/${name}.ts`);
+  const parts = ["flag_config", "embedded_nats", "memory_store", "solo_journal"].map((name) =>
+    `src/compose/plugins/${name}.ts`
+  );
   const modules = [...await neededBy("cli.ts", ...parts)];
   assert.ok(modules.some((specifier) => specifier.endsWith("/src/nats/embedded/mod.ts")), "the graph was read");
   assert.deepEqual(modules.filter((specifier) => !specifier.startsWith("file:")), ["node:buffer"]);
