@@ -207,6 +207,8 @@ function moduleViolation(importer: string, specifier: string): string | undefine
   if (isPure(importer)) return `a pure file imports no package; pass what ${specifier} gives as an argument`;
   if (!specifier.startsWith("node:") || harmlessModules.includes(specifier)) return undefined;
   if (importer.startsWith("src/system/")) return undefined;
+  // This file takes only the address functions, which have no I/O.
+  if (importer.endsWith("/operators/address_ranges.ts") && specifier === "node:net") return undefined;
   return `only src/system/ touches the machine; use a port in src/ports instead of ${specifier}`;
 }
 

@@ -4,7 +4,13 @@ import type { Jwt } from "../../../protocol/accounts/nats_jwt.ts";
 import { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import { type Account, GLOBAL_ACCOUNT } from "../delivery/mod.ts";
 import type { CalloutOptions, EmbeddedNatsOptions, PermissionRules } from "../embedded_nats_options.ts";
-import { calloutRights, type Callouts, inCalloutAccount, recalledRules } from "../operators/mod.ts";
+import {
+  type Callouts,
+  inCalloutAccount,
+  loadOperatorMode,
+  type OperatorMode,
+  recalledRules,
+} from "../operators/mod.ts";
 import type {
   Admission,
   Authenticator,
@@ -96,7 +102,8 @@ export class CalloutAuthorization implements Authenticator {
       maySign: (key: string) => key === issuer,
     };
     if (authUsers.includes(user)) return callouts.refuse(callout, "Authentication Failure");
-    return await callouts.admit(callout, (issued) => this.#grant(issued, attempt, user));
+    const mode = await loadOperatorMode();
+    return await callouts.admit(callout, (issued) => this.#grant(issued, attempt, user, mode));
   }
 
   /** Returns the admission of a configured user, unless the service decides on that user. */
@@ -112,7 +119,7 @@ export class CalloutAuthorization implements Authenticator {
     return isExempt ? local : undefined;
   }
 
-  #grant({ claims }: Jwt, attempt: LoginAttempt, user: string): Admission | string {
+  #grant({ claims }: Jwt, attempt: LoginAttempt, user: string, { calloutRights }: OperatorMode): Admission | string {
     const { issuer, account: own } = this.#callout;
     const { clock, connectionType } = this.#deps;
     const { accounts = [], systemAccount, authorization } = this.#deps.options();

@@ -1,16 +1,13 @@
 /** What auth callout has in common in a configuration file and in operator mode. */
 import type { Clock } from "../../../ports/clock.ts";
-import type { Claims, Jwt } from "../../../protocol/accounts/nats_jwt.ts";
-import { Fields } from "../../../protocol/json/unchecked_fields.ts";
+import type { Jwt } from "../../../protocol/accounts/nats_jwt.ts";
+import type { Fields } from "../../../protocol/json/unchecked_fields.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
 import type { Callout, CalloutExchange, CalloutHost } from "../callout/mod.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
-import type { Admission, ConnectionType, LoginAttempt, ServerKey } from "../security/mod.ts";
-import { Permissions, PROXY_REQUIRED, withoutReserved } from "../security/mod.ts";
+import type { Admission, ConnectionType, ServerKey } from "../security/mod.ts";
+import { Permissions } from "../security/mod.ts";
 import { CALLOUT_INBOX, CALLOUT_SUBJECT } from "../subjects/mod.ts";
-import { isAddressWithin } from "./address_ranges.ts";
-import { USER_CLAIMS } from "./claim_types.ts";
-import { secondsLeft } from "./times_of_day.ts";
 import { rulesOf, type TemplateValues } from "./user_rules.ts";
 
 export class Callouts {
@@ -63,40 +60,6 @@ export interface RightsContext {
   readonly scope?: { readonly rights: Fields; readonly account: TemplateValues["account"] } | undefined;
 }
 
-/** Returns what the claims of a service's user grant, or the reason to refuse the connection. */
-export function calloutRights(
-  claims: Claims,
-  attempt: LoginAttempt,
-  { clock, connectionType, reserved, defaultPermissions, scope }: RightsContext,
-): Pick<Admission, "permissions" | "until"> & Required<Pick<Admission, "limits">> | string {
-  const invalid = USER_CLAIMS(claims.nats, "nats");
-  if (invalid !== undefined) return `Error validating user JWT: ${invalid}`;
-  const own = new Fields(claims.nats);
-  const rights = scope?.rights ?? own;
-  const restriction = refusalOfConnection(rights, attempt, connectionType);
-  if (restriction !== undefined) return restriction;
-  const allowedTime = secondsLeft(rights, clock.wall());
-  if (allowedTime <= 0) return "Authorized user is outside of valid connect times";
-  let rules: PermissionRules | undefined;
-  try {
-    const values = scope &&
-      { name: claims.name, subject: claims.subject, tags: own.texts("tags"), account: scope.account };
-    rules = rulesOf(rights, values) ?? defaultPermissions;
-  } catch (cause) {
-    if (cause instanceof RangeError) return `User JWT generated invalid permissions: ${cause.message}`;
-    throw cause;
-  }
-  const untilExpiry = claims.expires === 0 ? Infinity : claims.expires * 1_000 - Number(clock.wall() / 1_000_000n);
-  const left = Math.min(allowedTime * 1_000, untilExpiry);
-  // nats-server ignores these limits in a response, so services may leave them at 0.
-  const limit = (name: string) => rights.number(name) > 0 ? rights.number(name) : Infinity;
-  return {
-    permissions: rules && new Permissions(reserved === undefined ? rules : withoutReserved(rules, reserved), clock),
-    limits: { maxSubscriptions: limit("subs"), maxPayload: limit("payload") },
-    ...(left === Infinity ? {} : { until: clock.now() + left }),
-  };
-}
-
 /** Returns the rules of a stored login's claims, or `undefined` if they are invalid. */
 export function recalledRules(
   claims: Fields,
@@ -111,21 +74,6 @@ export function recalledRules(
     if (cause instanceof RangeError) return undefined;
     throw cause;
   }
-}
-
-/** Returns why a user's claims do not allow this connection, if they do not. */
-export function refusalOfConnection(
-  rights: Fields,
-  { address = "", isProxied }: LoginAttempt,
-  type: ConnectionType,
-): string | undefined {
-  if (rights.isSet("proxy_required") && isProxied !== true) return PROXY_REQUIRED;
-  const [types, ranges] = [rights.texts("allowed_connection_types"), rights.texts("src")];
-  if (types.length > 0 && !types.some((each) => each.toUpperCase() === type)) {
-    return `the user's "allowed_connection_types" lacks ${type}`;
-  }
-  const isAllowed = ranges.length === 0 || ranges.some((range) => isAddressWithin(address, range));
-  return isAllowed ? undefined : 'the address is outside the user\'s "src"';
 }
 
 /** In the service's account no user may send requests, and only the service may read them or respond. */

@@ -10,7 +10,8 @@ import type { Admission, Authenticator, ConnectionType, LoginAttempt, StoredLogi
 import { Permissions, REVOCATION, withoutReserved } from "../security/mod.ts";
 import { type AccountClaims, isCurrent, isRevoked, limitOf } from "./account_claims.ts";
 import type { ClaimedAccounts } from "./claimed_accounts.ts";
-import { calloutRights, type Callouts, inCalloutAccount, recalledRules, refusalOfConnection } from "./callouts.ts";
+import { type Callouts, inCalloutAccount, recalledRules } from "./callouts.ts";
+import { calloutRights, refusalOfConnection } from "./claimed_rights.ts";
 import { USER_CLAIMS } from "./claim_types.ts";
 import { secondsLeft } from "./times_of_day.ts";
 import { rulesOf } from "./user_rules.ts";

@@ -3,7 +3,7 @@
  * Knows the JWTs, which keys may sign them, and where account JWTs come from.
  * Must not know sessions, sockets or messages.
  */
-export { calloutRights, Callouts, inCalloutAccount, recalledRules } from "./callouts.ts";
+export { Callouts, inCalloutAccount, recalledRules } from "./callouts.ts";
 export type { AccountExchange, AccountLoader, ClaimedAccounts } from "./operator_mode.ts";
 
 export type OperatorMode = typeof import("./operator_mode.ts");
