@@ -13,6 +13,8 @@ const { dependencies } = require("../../package.json");
 
 /** These imports are mapped to npm's installed copies, so that the server downloads nothing at run time. */
 const packages = [
+  "@msgpack/msgpack",
+  "@msgpack/msgpack/dist.esm/index.mjs",
   "@nats-io/jetstream",
   "@nats-io/nats-core",
   "@nats-io/nats-core/internal",

@@ -1,6 +1,11 @@
 /** One entry of a Go node's log: a MessagePack map. */
+// deno-lint-ignore-file no-import-prefix
+// The package's main entry point is CommonJS, which takes twice as long to load.
+// @ts-types="npm:@msgpack/msgpack@3.1.3"
+import { Decoder } from "npm:@msgpack/msgpack@3.1.3/dist.esm/index.mjs";
+import { messageOf } from "../../protocol/errors.ts";
+import { isObject } from "../../protocol/json/unchecked_fields.ts";
 import { Malformed } from "../../protocol/bytes/varint.ts";
-import { PackReader } from "./message_pack.ts";
 
 /** The entry types. The Go server never wrote the deprecated membership types. */
 export const EntryType = { command: 0, noOp: 1, barrier: 4, configuration: 5 } as const;
@@ -23,50 +28,47 @@ export interface Server {
 
 const NOTHING = new Uint8Array(0);
 
+/** A decoder allocates an array by the length that the data claims. An entry has none, and a configuration has one. */
+const ENTRY_LIMITS = { maxArrayLength: 0 } as const;
+const CONFIGURATION_LIMITS = { maxArrayLength: 256 } as const;
+
 /** Throws Malformed. */
 export function readLogEntry(bytes: Uint8Array): LogEntry {
-  const reader = new PackReader(bytes);
-  let index = 0;
-  let term = 0;
-  let type = 0;
-  let data: Uint8Array = NOTHING;
-  for (let left = reader.map(); left > 0; left--) {
-    const key = reader.raw();
-    // Only Index, Term, Type and Data are needed. Keys are compared as bytes, because there may be a million entries.
-    const isIndex = key.length === 5 && key[0] === 0x49;
-    const isFour = key.length === 4;
-    if (isIndex) index = reader.number();
-    else if (isFour && key[0] === 0x44) data = reader.raw();
-    else if (isFour && key[0] === 0x54 && key[1] === 0x65) term = reader.number();
-    else if (isFour && key[0] === 0x54 && key[1] === 0x79) type = reader.number();
-    else reader.skip();
-  }
-  return { index, term, type, data };
+  const { Index, Term, Type, Data } = mapOf(decode(bytes, ENTRY_LIMITS));
+  return { index: numberOf(Index), term: numberOf(Term), type: numberOf(Type), data: bytesOf(Data) };
 }
 
 /** The members that an entry of type configuration names. Throws Malformed. */
 export function readConfiguration(data: Uint8Array): Server[] {
-  const reader = new PackReader(data);
-  const servers: Server[] = [];
-  for (let left = reader.map(); left > 0; left--) {
-    if (reader.text() !== "Servers") {
-      reader.skip();
-      continue;
-    }
-    for (let count = reader.array(); count > 0; count--) servers.push(readServer(reader));
-  }
-  if (servers.length === 0) throw new Malformed("a configuration without members", 0);
-  return servers;
+  const { Servers } = mapOf(decode(data, CONFIGURATION_LIMITS));
+  if (!Array.isArray(Servers) || Servers.length === 0) throw new Malformed("a configuration without members", 0);
+  const textOf = (value: unknown) => new TextDecoder().decode(bytesOf(value));
+  return Servers.map(mapOf).map(({ ID, Address, Suffrage }) => {
+    return { id: textOf(ID), address: textOf(Address), suffrage: numberOf(Suffrage) };
+  });
 }
 
-function readServer(reader: PackReader): Server {
-  const server = { id: "", address: "", suffrage: 0 };
-  for (let left = reader.map(); left > 0; left--) {
-    const key = reader.text();
-    if (key === "ID") server.id = reader.text();
-    else if (key === "Address") server.address = reader.text();
-    else if (key === "Suffrage") server.suffrage = reader.number();
-    else reader.skip();
+/** The Go server writes bytes as strings, so strings are returned as views. */
+function decode(bytes: Uint8Array, limits: { readonly maxArrayLength: number }): unknown {
+  try {
+    return new Decoder({ ...limits, rawStrings: true }).decode(bytes);
+  } catch (error) {
+    throw new Malformed(messageOf(error), 0);
   }
-  return server;
+}
+
+function mapOf(value: unknown): Record<string, unknown> {
+  if (isObject(value) && !(value instanceof Uint8Array)) return value;
+  throw new Malformed("a value is not a map", 0);
+}
+
+function numberOf(value: unknown = 0): number {
+  if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
+  throw new Malformed("a value is not a number from 0 to 2^53", 0);
+}
+
+function bytesOf(value: unknown): Uint8Array {
+  if (value === undefined || value === null) return NOTHING;
+  if (value instanceof Uint8Array) return value;
+  throw new Malformed("a value is not text or bytes", 0);
 }
