@@ -1,4 +1,7 @@
-/** The head of an HTTP/1.x request or response: enough for a WebSocket upgrade and a proxy's CONNECT. */
+/**
+ * The head of an HTTP/1.x request or response: enough for a WebSocket upgrade and a proxy's CONNECT.
+ * The runtime's HTTP parser cannot hand a connection back after the head.
+ */
 
 /** Bytes. `node:http` has the same limit. */
 export const MAX_HTTP_HEAD = 16_384;

@@ -1,4 +1,7 @@
-/** The checksum of a Go node's snapshots: CRC-64 (ECMA-182, reflected), in two halves of 32 bits. */
+/**
+ * The checksum of a Go node's snapshots: CRC-64 (ECMA-182, reflected), in two halves of 32 bits.
+ * The runtime has no CRC-64, and it is too short for a dependency.
+ */
 
 const HIGH = 0xc96c5795, LOW = 0xd7870f42;
 const highs = new Uint32Array(256);

@@ -1,4 +1,8 @@
-/** The part of the tar format that backups use: regular files, and PAX headers for long names. */
+/**
+ * The part of the tar format that backups use: regular files, and PAX headers for long names.
+ * `modern-tar` is not used, because it reads ahead. Reading a chunk of a restore acknowledges the previous one, and the
+ * client learns of an error only from the reply to a chunk that is not yet acknowledged.
+ */
 import { latin1 } from "../../protocol/bytes/bytes.ts";
 import { type ArchiveInput, BadArchive } from "./archive_input.ts";
 

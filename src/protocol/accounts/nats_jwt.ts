@@ -1,4 +1,7 @@
-/** The JWTs of NATS operators, accounts and users: JSON that is signed by an nkey. */
+/**
+ * The JWTs of NATS operators, accounts and users: JSON that is signed by an nkey.
+ * `@nats-io/jwt` is not used: the configuration reads JWTs in pure code, which imports no package.
+ */
 import { parseClientJson } from "../json/client_json.ts";
 import { isObject } from "../json/unchecked_fields.ts";
 

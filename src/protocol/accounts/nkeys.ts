@@ -1,4 +1,7 @@
-/** The text form of public nkeys: a prefix byte, 32 key bytes and a CRC-16, in base32 without padding. */
+/**
+ * The text form of public nkeys: a prefix byte, 32 key bytes and a CRC-16, in base32 without padding.
+ * `@nats-io/nkeys` is not used: the configuration checks keys at every start, and pure code imports no package.
+ */
 
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const KEY_BYTES = 32;

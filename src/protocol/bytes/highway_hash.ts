@@ -1,4 +1,7 @@
-/** HighwayHash-64, the checksum of nats-server's files. Each 64-bit word is held as two 32-bit halves. */
+/**
+ * HighwayHash-64, the checksum of nats-server's files. Each 64-bit word is held as two 32-bit halves.
+ * The runtime has no such hash, and pure code imports no package.
+ */
 
 const PACKET = 32;
 /** Each word's lower half first. */

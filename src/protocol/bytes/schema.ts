@@ -6,6 +6,7 @@
  *     const Ping = message({ connId: bytes(1) });
  *     type Ping = Message<typeof Ping>;
  *     Ping.encode({ connId });  Ping.decode(payload);
+ * A protobuf library would need generated code, and a new version of it could change the bytes that are stored.
  */
 import type { Steps } from "../steps.ts";
 import { decodeText, encodeText } from "./text.ts";

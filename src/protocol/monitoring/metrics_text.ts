@@ -1,4 +1,7 @@
-/** The Prometheus text exposition format. */
+/**
+ * The Prometheus text exposition format.
+ * `prom-client` is not used: it keeps a registry of metrics, and the server only formats values that it has.
+ */
 import type { Histogram } from "./histogram.ts";
 
 /** `untyped` is for established names that contradict their type: a counter without `_total`, or a gauge with it. */

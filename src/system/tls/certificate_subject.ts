@@ -1,4 +1,7 @@
-/** Reads a certificate's subject from its DER form, because the runtime omits some attributes and repetitions. */
+/**
+ * Reads a certificate's subject from its DER form, because the runtime omits some attributes and repetitions.
+ * An X.509 library would add a whole ASN.1 stack for this one field.
+ */
 import { hexOf, latin1 } from "../../protocol/bytes/bytes.ts";
 import type { SubjectAttribute } from "./certificate_names.ts";
 import { certificateParts, childrenOf, type Element } from "./der.ts";
