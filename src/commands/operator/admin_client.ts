@@ -203,7 +203,8 @@ export class AdminClient {
   get #silence(): string {
     if (!this.#bus.connected) return "the connection to NATS is lost";
     return `no server replies for cluster ${JSON.stringify(this.clusterId)}: it has no leader, it has another ` +
-      "name (-cid), its servers are Go servers or of an older release, or admin commands are disabled (-administration=false)";
+      "name (-cid), this user is not in its streaming or system account, its servers are Go servers or of an older " +
+      "release, or admin commands are disabled (-administration=false)";
   }
 }
 

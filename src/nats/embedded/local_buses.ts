@@ -111,7 +111,9 @@ export class LocalBuses extends ServerComponent implements BusHost {
     const { operators, jetstream } = this.options;
     const isAnonymous = hasNoCredentials(request) &&
       (operators === undefined ? certificate === undefined : jetstream === true && !request.jwt);
-    const explain = (reason: string) => this.log.error(`The login of streaming is refused: ${reason}`);
+    // An anonymous login is admitted below, whatever the port decides.
+    const explain = (reason: string) =>
+      isAnonymous ? undefined : this.log.error(`The login of streaming is refused: ${reason}`);
     const admission = await this.#ports().authenticator.check({ request, nonce, certificate, explain }) ??
       (isAnonymous ? { account: this.#candidates[0]!, user: "" } : undefined);
     if (admission === undefined) return false;

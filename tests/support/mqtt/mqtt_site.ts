@@ -283,7 +283,9 @@ export class SiteNode {
  cluster { node_id: ${this.name}, peers: [${others.map(({ name }) => name)}] } }`;
     const text =
       `host: "${this.host}"\njetstream { store_dir: "/data" }\nmqtt { port: 1883\n${mqtt} }\n${config}${cluster}`;
-    const parsed = parseCommandLine(["-c", "x.conf"], { read: () => text, env: () => undefined });
+    // Any other file is empty.
+    const read = (path: string) => path === "x.conf" ? text : "";
+    const parsed = parseCommandLine(["-c", "x.conf"], { read, env: () => undefined });
     assert.ok(parsed.kind === "run", parsed.kind === "exit" ? parsed.stderr : "");
     return effectiveOptions(parsed.options, () => undefined);
   }

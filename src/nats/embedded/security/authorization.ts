@@ -23,9 +23,10 @@ import { signed } from "./nkeys.ts";
 import { overlap } from "../../../protocol/subjects/subjects.ts";
 import { covers } from "../subjects/mod.ts";
 
-const NO_USERS = 'this port has no users, and "mqtt" forbids anonymous logins: add "users" to "authorization"';
+const NO_USERS = 'this port has no users, and the "mqtt" block has closed it: add "users" to "authorization"';
 const CERTIFIED_USER = "a certificate identifies this user, so it can log in only at a port that maps certificates";
 const UNKNOWN_NAME = 'the common name of the certificate is not a user: add it to "users", or set "acl_file"';
+const NO_NAME = 'the certificate has no common name, which "use_identity_as_username" needs';
 const CERTIFICATE_NEEDED = "the protocol's own port requires a certificate, and this connection has none that fits: " +
   'set "verify" in "websocket.tls", or log in with a password';
 
@@ -171,7 +172,9 @@ export class Authorization implements Authenticator {
     const { request, certificate, peer, explain } = attempt;
     const user = this.#mapsCertificates ? this.#userOf(certificate) : this.#users.get(request.user);
     const usesCommonName = this.#options.commonNames !== undefined;
-    if (user === undefined && usesCommonName) explain?.(UNKNOWN_NAME);
+    if (user === undefined && usesCommonName) {
+      explain?.(certificate && !commonNameOf(certificate) ? NO_NAME : UNKNOWN_NAME);
+    }
     if (user === undefined || !mayLogIn(user, attempt)) return undefined;
     // The in-process buses have no peer, and need no secret.
     if (user.needsCertificate === true && !this.#mapsCertificates && peer !== undefined) {
