@@ -11,7 +11,7 @@ import { mqttDefaults } from "../defaults.ts";
 
 type Field<Type> = { [K in keyof NatsMqttOptions]: NatsMqttOptions[K] extends Type ? K : never }[keyof NatsMqttOptions];
 
-/** The field and the range of each integer. A 0 in the range selects the default. */
+/** The field and the range of each integer. A 0 in the range selects the default, except in {@link UNLIMITED_AT_0}. */
 const INTEGERS: ReadonlyMap<string, readonly [Field<number>, min: number, max: number]> = new Map([
   ["max_ack_pending", ["maxAckPending", 0, 65_535]],
   ["stream_replicas", ["streamReplicas", 0, 5]],
@@ -19,9 +19,11 @@ const INTEGERS: ReadonlyMap<string, readonly [Field<number>, min: number, max: n
   ["max_sessions", ["maxSessions", 1, Number.MAX_SAFE_INTEGER]],
   ["max_retained_messages", ["maxRetained", 1, Number.MAX_SAFE_INTEGER]],
   ["max_subscriptions", ["maxSubscriptions", 1, Number.MAX_SAFE_INTEGER]],
-  ["max_queued_messages", ["maxQueuedMessages", 1, Number.MAX_SAFE_INTEGER]],
-  ["max_queued_bytes", ["maxQueuedBytes", 1, Number.MAX_SAFE_INTEGER]],
+  ["max_queued_messages", ["maxQueuedMessages", 0, Number.MAX_SAFE_INTEGER]],
+  ["max_queued_bytes", ["maxQueuedBytes", 0, Number.MAX_SAFE_INTEGER]],
 ]);
+/** As in Mosquitto. */
+const UNLIMITED_AT_0 = ["max_queued_messages", "max_queued_bytes"];
 const DURATIONS: ReadonlyMap<string, Field<number>> = new Map([
   ["ack_wait", "ackWait"],
   ["js_api_timeout", "streamTimeout"],
@@ -86,6 +88,7 @@ function readNumber(key: string, part: Entry, to: NatsMqttOptions, problems: Nat
   if (value !== undefined && (value < min || value > max)) {
     const range = max === Number.MAX_SAFE_INTEGER ? `be at least ${min}` : `in [${min}..${max}] range`;
     problems.error(part, `invalid value ${value} of "${part.key}", should ${range}`);
-  } else to[field] = value || to[field];
+  } else if (value === 0 && UNLIMITED_AT_0.includes(key)) to[field] = max;
+  else to[field] = value || to[field];
   return true;
 }

@@ -31,3 +31,9 @@ Deno.test("an MQTT setting that cannot work is refused by name", () => {
   for (const [text, expected] of refusals) assert.match(String(read(text, "-js")), expected);
   assert.match(String(read("mqtt { port: 1 }")), /requires JetStream.*add -js/);
 });
+
+Deno.test("a queue limit of 0 is no limit", () => {
+  const options = read("mqtt { port: 1, max_queued_messages: 0, max_queued_bytes: 0 }", "-js");
+  assert.ok(typeof options === "object");
+  assert.equal(Math.min(options.maxQueuedMessages, options.maxQueuedBytes), Number.MAX_SAFE_INTEGER);
+});

@@ -174,7 +174,7 @@ export const mqttRows: readonly OptionRow[] = [
     field: "nats.mqtt.maxQueuedMessages",
     default: 100_000,
     keys: ["max_queued_messages"],
-    help: "Messages in one session's queue",
+    help: "Messages in one session's queue; 0 is unlimited",
     defaultText: "100000",
   },
   {
@@ -183,7 +183,7 @@ export const mqttRows: readonly OptionRow[] = [
     field: "nats.mqtt.maxQueuedBytes",
     default: 256 * 1024 * 1024,
     keys: ["max_queued_bytes"],
-    help: "Bytes in one session's queue",
+    help: "Bytes in one session's queue; 0 is unlimited",
     defaultText: "256MB",
   },
   { ...AUTHORIZATION, field: "nats.mqtt.user", default: "", keys: ["user", "username"], help: "User name" },
