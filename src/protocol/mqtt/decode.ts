@@ -70,9 +70,9 @@ export function decodePacket(
   const type = first >> 4;
   if (type === PacketType.publish) return readPublish(reader, first, version);
   const hasQos = type === PacketType.pubrel || type === PacketType.subscribe || type === PacketType.unsubscribe;
-  // MQTT 3.1 marks a repeated packet of these types as a duplicate.
-  const flags = first & (version === 3 && hasQos ? 0x07 : 0x0f);
-  if (flags !== (hasQos ? 2 : 0)) malformed(`packet type ${type} has the reserved flags ${flags}`);
+  const flags = first & 0x0f;
+  // MQTT 3.1 leaves unused flags undefined.
+  if (version > 3 && flags !== (hasQos ? 2 : 0)) malformed(`packet type ${type} has the reserved flags ${flags}`);
   const packet = type === PacketType.connect ? readConnect(reader, onVersion) : readBody(reader, type, version);
   return reader.isDone ? packet : malformed(`packet type ${type} has bytes after its last field`);
 }
@@ -124,7 +124,7 @@ function readList<T>(reader: FieldReader, read: () => T): T[] {
 
 function readPublish(reader: FieldReader, first: number, version: Version): PublishPacket {
   const qos = qosOf(first >> 1);
-  if (qos === 0 && (first & 8) !== 0) malformed("a message with QoS 0 is marked as a duplicate");
+  if (version > 3 && qos === 0 && (first & 8) !== 0) malformed("a message with QoS 0 is marked as a duplicate");
   const topic = reader.binary();
   const id = qos === 0 ? 0 : readId(reader);
   const properties = propertiesOf(reader, version, OF_PUBLISH);
@@ -190,11 +190,13 @@ function readConnect(reader: FieldReader, onVersion?: (version: Version) => void
   onVersion?.(version);
   const flags = reader.byte();
   const has = (bit: number) => (flags & bit) !== 0;
-  if (has(0x01) || (!has(0x04) && has(0x38))) malformed(`CONNECT has the invalid flags ${flags}`);
+  if (version > 3 && (has(0x01) || (!has(0x04) && has(0x38)))) malformed(`CONNECT has the invalid flags ${flags}`);
   if (version === 4 && has(0x40) && !has(0x80)) malformed("CONNECT has a password but no user name");
   const keepAlive = reader.short();
   const properties = propertiesOf(reader, version, OF_CONNECT);
   const cleanStart = has(0x02);
+  // In MQTT 3.1 the packet's length takes precedence over the flags of the credentials.
+  const hasField = (bit: number) => has(bit) && (version > 3 || !reader.isDone);
   return {
     type: PacketType.connect,
     version,
@@ -203,8 +205,8 @@ function readConnect(reader: FieldReader, onVersion?: (version: Version) => void
     keepAlive,
     clientId: reader.text(),
     will: has(0x04) ? readWill(reader, flags, version) : undefined,
-    user: has(0x80) ? reader.text() : "",
-    password: textOf(has(0x40) ? reader.binary() : NOTHING),
+    user: hasField(0x80) ? reader.text() : "",
+    password: textOf(hasField(0x40) ? reader.binary() : NOTHING),
     sessionExpiry: version < 5 && !cleanStart ? NEVER_EXPIRES : numberIn(properties, Property.sessionExpiry) ?? 0,
     receiveMaximum: positive(properties, Property.receiveMaximum) ?? PACKET_ID_MAX,
     maxPacketSize: positive(properties, Property.maximumPacketSize) ?? Infinity,

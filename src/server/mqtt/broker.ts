@@ -155,7 +155,8 @@ export class Broker implements MqttInspector {
   }
 
   #trafficOf(account: string): Traffic {
-    const traffic = this.#traffic.get(account) ?? { received: 0, receivedBytes: 0, sent: 0, sentBytes: 0, missed: 0 };
+    const traffic = this.#traffic.get(account) ??
+      { received: 0, receivedBytes: 0, sent: 0, sentBytes: 0, missed: 0, expired: 0, mostSessions: 0 };
     this.#traffic.set(account, traffic);
     return traffic;
   }

@@ -33,7 +33,7 @@ export interface AccountDependencies {
   readonly server: { readonly release: string; readonly startedAt: Millis };
 }
 
-/** An account's messages and their payload bytes, while this server has led. */
+/** An account's messages, their payload bytes and its sessions, while this server has led. */
 export interface Traffic {
   received: number;
   receivedBytes: number;
@@ -41,6 +41,10 @@ export interface Traffic {
   sentBytes: number;
   /** Those that a full queue has missed. */
   missed: number;
+  /** The sessions that have outlived their connection and then expired. */
+  expired: number;
+  /** The most sessions that `$SYS/broker` has counted. */
+  mostSessions: number;
 }
 
 /** Runs a task after all earlier ones of the account. No other starts until it has finished. */

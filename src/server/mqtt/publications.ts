@@ -98,17 +98,20 @@ export class Publications {
     if (replaced !== undefined) log.discard(replaced.sequence);
   }
 
-  /** PUBREL. The client may use the identifier again after the reply. */
+  /**
+   * PUBREL. The client may use the identifier again after the reply. An unknown one succeeds, as on Mosquitto: it is a
+   * repetition, and clients report 0x92 as a failed publish.
+   */
   release(peer: Peer, session: Session, number: number, id: number): void {
     const { log } = this.#parts;
-    const isKnown = this.#forget(session, id);
-    log.afterQuorum(() => peer.reply(number, isKnown ? SUCCESS : [Reason.unknownPacketId]));
+    this.#forget(session, id);
+    log.afterQuorum(() => peer.reply(number, SUCCESS));
   }
 
-  #forget(session: Session, id: number): boolean {
+  #forget(session: Session, id: number): void {
     const receipt = session.receipts.get(id);
     if (receipt !== undefined) this.#parts.log.remove(receipt.sequence);
-    return session.receipts.delete(id);
+    session.receipts.delete(id);
   }
 
   /** The client, or its node, has sent a QoS 2 message again. */

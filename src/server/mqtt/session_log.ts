@@ -127,7 +127,11 @@ export class SessionLog {
 
   /** By how much connections and their wills may exceed the storage limits. */
   get reserveBytes(): number {
-    return Math.max(RESERVE_MIN, Math.floor(this.#channel.stream.countedBytes * RESERVE_SHARE));
+    return Math.max(RESERVE_MIN, Math.floor(this.storedBytes * RESERVE_SHARE));
+  }
+
+  get storedBytes(): number {
+    return this.#channel.stream.countedBytes;
   }
 
   refuseUntil(time: Millis): void {

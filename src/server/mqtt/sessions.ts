@@ -209,7 +209,10 @@ export class Sessions {
     const now = this.#nowOf(session);
     if (isWritable && willTimeOf(session) <= now) this.#publishWill(session);
     const mayEnd = session.will === undefined && (isWritable || !hasSharedMessages(session));
-    if (mayEnd && endOf(session) <= now) return this.#end(session);
+    if (mayEnd && endOf(session) <= now) {
+      if (session.record.expiry > 0) this.#parts.traffic.expired++;
+      return this.#end(session);
+    }
     // The queue of an expired session may be what keeps its will from being stored.
     if (endOf(session) <= now && !hasSharedMessages(session)) log.after(() => session.queue.clear());
     if (isWritable && session.isUnsaved) this.#save(session);

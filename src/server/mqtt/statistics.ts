@@ -50,13 +50,14 @@ export class Statistics {
   }
 
   #values(): Map<string, string> {
-    const { clock, traffic, subscriptions, retained, server } = this.#parts;
+    const { clock, traffic, subscriptions, retained, server, log } = this.#parts;
     let [connected, queued] = [0, 0];
     for (const { peer, queue } of this.#sessions.values()) {
       connected += Number(peer !== undefined);
       queued += queue.count;
     }
     const total = this.#sessions.size;
+    traffic.mostSessions = Math.max(traffic.mostSessions, total);
     const values = {
       "version": `nats-streaming-deno version ${server.release}`,
       "uptime": `${Math.floor((clock.now() - server.startedAt) / 1_000)} seconds`,
@@ -65,10 +66,14 @@ export class Statistics {
       "clients.active": connected,
       "clients.disconnected": total - connected,
       "clients.inactive": total - connected,
+      "clients.maximum": traffic.mostSessions,
+      "clients.expired": traffic.expired,
       "subscriptions.count": subscriptions.count,
+      "shared_subscriptions.count": subscriptions.sharedCount,
       "retained/20messages.count": retained.count,
       "messages.stored": queued + retained.count,
       "store.messages.count": queued + retained.count,
+      "store.messages.bytes": log.storedBytes,
       "messages.received": traffic.received,
       "messages.sent": traffic.sent,
       "publish.messages.received": traffic.received,

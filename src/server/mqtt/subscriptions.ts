@@ -41,6 +41,7 @@ interface Node {
 
 export class Subscriptions {
   count = 0;
+  sharedCount = 0;
   /** Their estimated memory. */
   bytes = 0;
   readonly #tap: Pick<AccountTap, "listen">;
@@ -64,6 +65,7 @@ export class Subscriptions {
     (node.groups?.get(group) ?? node.plain).add(subscription);
     if (session.peer !== undefined) this.#countOnline(node, 1);
     this.count++;
+    if (group !== "") this.sharedCount++;
     this.bytes += ownMemoryOf(filter);
     if (replaced !== undefined) this.remove(replaced);
     session.subscriptions.set(filter, subscription);
@@ -79,6 +81,7 @@ export class Subscriptions {
     if (session.peer !== undefined) this.#countOnline(node, -1);
     session.subscriptions.delete(filter);
     this.count--;
+    if (group !== "") this.sharedCount--;
     this.bytes -= ownMemoryOf(filter);
     if (node.plain.size + (node.groups?.size ?? 0) > 0) return;
     this.#nodes.delete(pattern);

@@ -1,7 +1,7 @@
 /** What clients expect because Mosquitto does it. */
 import assert from "node:assert/strict";
 import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
-import { type MqttWire, PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
+import { MqttWire, PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
 
 const STATE = "$SYS/broker/connection/edge.hub/state";
 const BRIDGE = { bridgeMode: true, will: { topic: STATE, payload: "0", qos: 1, retain: true } };
@@ -76,6 +76,65 @@ siteTest("a repeated PUBREC gets its PUBREL", {}, async (site) => {
     client.send({ cmd: "pubrec", messageId });
     assert.equal((await client.next("pubrel")).reasonCode ?? 0, expected);
   }
+});
+
+siteTest("the server's own login reports no error if MQTT has closed the client port", {
+  mqtt: "password_file: empty",
+}, async (site) => {
+  const node = site.leader!;
+  assert.equal(node.log.count(/refused/), 0);
+  await node.nats().catch(() => {});
+  await site.until(() => node.log.count(/this port has no users/) === 1);
+});
+
+siteTest("a repeated PUBREL succeeds", {}, async (site) => {
+  const client = await site.connect("a");
+  await client.publish("a", "1", 2);
+  client.send({ cmd: "pubrel", messageId: 1 });
+  assert.equal((await client.next("pubcomp")).reasonCode ?? 0, 0);
+});
+
+siteTest("a will below $SYS is dropped, and its client is admitted", {}, async (site) => {
+  const watcher = await site.connect("watcher");
+  await watcher.subscribe("$SYS/broker/connection/#");
+  const will = { ...BRIDGE.will, topic: "$SYS/broker/connection/site/edge/state" };
+  (await site.connect("site/edge", { ...BRIDGE, will }, 4)).drop();
+  await site.sleep(100);
+  assert.deepEqual(await watcher.drain(), []);
+});
+
+siteTest("MQTT 3.1 ignores unused flags, and credentials that are only announced", {}, async (site) => {
+  const connect = async (version: 3 | 4, flags: number) => {
+    const wire = new MqttWire(await site.leader!.dial(1883), version);
+    const name = new TextEncoder().encode(version === 3 ? "MQIsdp" : "MQTT");
+    wire.sendBytes(Uint8Array.of(0x10, name.length + 9, 0, name.length, ...name, version, flags, 0, 0, 0, 1, 97));
+    return wire;
+  };
+  for (const flags of [0x82, 0xc2, 0x0a, 0x22, 0x03]) {
+    await assert.rejects((await connect(4, flags)).next("connack"));
+    assert.equal((await (await connect(3, flags)).next("connack")).returnCode, 0);
+  }
+  const client = await connect(3, 0x02);
+  const [subscribe, duplicate, pubrel] = [[0x80, 6, 0, 1, 0, 1, 97, 0], [0x38, 4, 0, 1, 97, 49], [0x60, 2, 0, 2]];
+  client.sendBytes(Uint8Array.of(...subscribe, ...duplicate, ...pubrel));
+  assert.equal(textOf(await client.receive()), "a 1");
+  assert.equal((await client.next("pubcomp")).messageId, 2);
+});
+
+siteTest("$SYS/broker counts expired sessions, the most sessions, shared subscriptions and bytes", {}, async (site) => {
+  const watcher = await site.connect("watcher");
+  const brief = await site.connect("brief", { properties: { sessionExpiryInterval: 15 } });
+  for (const client of [watcher, brief]) await client.subscribe("$share/g/a");
+  await brief.disconnect();
+  await (await site.connect("clean")).disconnect();
+  await watcher.publish("b", "x".repeat(10_000), 1, { retain: true });
+  await site.sleep(20_000);
+  await watcher.subscribe("$SYS/broker/#");
+  const texts = (await watcher.drain()).map((text) => text.slice("$SYS/broker/".length));
+  for (const text of ["clients/total 1", "clients/maximum 2", "clients/expired 1", "shared_subscriptions/count 1"]) {
+    assert.ok(texts.includes(text), text);
+  }
+  assert.match(texts.join("\n"), /^store\/messages\/bytes 1\d{4}$/m);
 });
 
 /** Moves the broker's stream on by 65,535 sequences from the entry of the first message, without other work. */

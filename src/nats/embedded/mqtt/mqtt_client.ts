@@ -4,7 +4,6 @@ import {
   type ConnectPacket,
   type DisconnectPacket,
   encodeConnack,
-  isBridgeState,
   isFailure,
   type MqttMessage,
   type Packet,
@@ -177,9 +176,9 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     }
     const message = admitMessage(this, this.#port.names, name, will);
     if (!("reason" in message)) return message;
-    // Mosquitto admits a client whose will its access file denies. A bridge's default will is seldom permitted.
+    // Mosquitto admits a client whose will its access file denies, or is below `$SYS`, like a bridge's default will.
     const isDeniedByFile = message.reason === Reason.notAuthorized && this.#port.options.accessFile !== undefined;
-    return isDeniedByFile || isBridgeState(name.subject) ? void this.report(message) : message;
+    return isDeniedByFile || name.subject.startsWith("$SYS.") ? void this.report(message) : message;
   }
 
   #accepted(packet: ConnectPacket, { reasons: [reason = Reason.success], text = "", filters }: Reply): void {
