@@ -118,10 +118,10 @@ siteTest("a hub's commands cross a leaf outage, a restart and the device's absen
   assert.equal((await (await edge.nats()).api("STREAM.INFO.COMMANDS")).state.messages, 0);
 });
 
-async function createFeed(nats: NatsWire): Promise<void> {
+async function createFeed(nats: NatsWire, more: object = {}): Promise<void> {
   await nats.api("STREAM.CREATE.COMMANDS", { name: "COMMANDS", subjects: ["cmd.>"], retention: "workqueue" });
   const config = { durable_name: "mqtt", deliver_subject: "$MQTT.feed", ack_policy: "explicit", max_ack_pending: 1 };
-  await nats.api("CONSUMER.CREATE.COMMANDS.mqtt", { stream_name: "COMMANDS", config });
+  await nats.api("CONSUMER.CREATE.COMMANDS.mqtt", { stream_name: "COMMANDS", config: { ...config, ...more } });
 }
 
 /** Returns what the device gets while the consumer repeats its deliveries. */
@@ -157,4 +157,23 @@ siteTest("a command expires while it waits in the stream", { mqtt: "max_queued_m
   await request(nats, "cmd.a", "fresh", "Mqtt-Message-Expiry: 60");
   await site.sleep(5_000);
   assert.deepEqual(await commandsOfDevice(site), ["cmd/a first", "cmd/a fresh"]);
+});
+
+siteTest("with an order by subject, a full queue holds up only its own commands", {
+  nodes: 3,
+  mqtt: "max_queued_messages: 2",
+}, async (site) => {
+  const nats = await site.leader!.nats();
+  await createFeed(nats, { max_ack_pending: 1_000, ack_wait: 5e9, metadata: { "nss.order_by": "subject" } });
+  const absent = await site.connect("device", PERSISTENT);
+  await absent.subscribe("cmd/a");
+  await absent.disconnect();
+  const present = await site.followers[0]!.connect("present", PERSISTENT);
+  await present.subscribe("cmd/b");
+  for (const text of "12345") await request(nats, "cmd.a", text);
+  await request(nats, "cmd.b", "open");
+  assert.equal(textOf(await present.receive()), "cmd/b open");
+  await site.leader!.restart();
+  await site.sleep(6_000);
+  assert.deepEqual((await commandsOfDevice(site)).map((text) => text.at(-1)), [..."12345"]);
 });
