@@ -73,6 +73,8 @@ export const Feature = {
   idCutoffs: 5,
   /** A mirror or source records up to which position its origin's clock was set back. */
   originSetbacks: 5,
+  /** A mirror or source records the creation time of its origin. */
+  originIdentities: 5,
 } as const;
 
 export type Feature = typeof Feature[keyof typeof Feature];

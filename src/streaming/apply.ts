@@ -8,6 +8,7 @@ import {
   deleteChannel,
   deleteMessage,
   expire,
+  identifyOrigin,
   markRestore,
   publish,
   purge,
@@ -67,6 +68,8 @@ export function applyOperation(context: Context, operation: Operation, index: nu
       return applyAcks(context, operation);
     case "restart source":
       return restartSource(context, operation);
+    case "identify origin":
+      return identifyOrigin(context, operation);
     case "mark restore":
       return markRestore(context, operation);
     case "purge":

@@ -43,6 +43,7 @@ const KINDS = {
   "import acks": 44,
   "restart source": 45,
   "mark restore": 46,
+  "identify origin": 47,
 } as const satisfies Record<Operation["kind"], number>;
 
 /**

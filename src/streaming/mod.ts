@@ -82,6 +82,7 @@ export {
   conditionsOfCopy,
   type Copied,
   copyMark,
+  createdKey,
   firingMark,
   firstRefusalOfBatch,
   goneAt,

@@ -133,6 +133,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.stream }} is {{ $value | humanize }} messages behind {{ $labels.source }} {{ $labels.api }}"
+      - alert: StreamingSourceMissedMessages
+        expr: max by (job, about) (nss_problem{code="source_missed"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.about }} lacks messages that its origin has removed: doctor says how many"
       - alert: StreamingMqttQueueFull
         expr: nss_mqtt_queue_full == 1
         labels: { severity: critical }

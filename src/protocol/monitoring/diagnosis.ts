@@ -22,6 +22,8 @@ export const FINDING_CODES = [
   "source_failing",
   "source_lagging",
   "source_silent",
+  "source_missed",
+  "source_unidentified",
   "queue_full",
   "limit_near",
   // The server or the cluster

@@ -61,6 +61,7 @@ const KINDS = [
   "import acks",
   "restart source",
   "mark restore",
+  "identify origin",
 ] as const satisfies readonly Operation["kind"][];
 /** A publish with preconditions. It has its own kind so that older releases do not apply it unconditionally. */
 const CONDITIONAL_PUBLISH = 32;
@@ -187,6 +188,7 @@ const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
     exhausted: packed(6),
   }),
   "restart source": message({ channel: string(1), incarnation: uint64(2), origin: string(3), position: uint64(4) }),
+  "identify origin": message({ channel: string(1), incarnation: uint64(2), origin: string(3), created: uint64(4) }),
   purge: message({
     channel: string(1),
     incarnation: uint64(2),

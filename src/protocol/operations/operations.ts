@@ -315,6 +315,17 @@ export interface RestartSource {
   readonly position: Sequence;
 }
 
+/** Records which stream a mirror or source copies from now on. Needs `Feature.originIdentities`. */
+export interface IdentifyOrigin {
+  readonly kind: "identify origin";
+  readonly channel: string;
+  readonly incarnation: number;
+  /** The origin's key. */
+  readonly origin: string;
+  /** The origin's creation time, in microseconds. */
+  readonly created: number;
+}
+
 /** The channel's newest message has a future timestamp because a clock was ahead. New timestamps restart at `time`. */
 export interface CorrectTime {
   readonly kind: "correct time";
@@ -342,6 +353,7 @@ export type Operation =
   | CommitAcks
   | ImportAcks
   | RestartSource
+  | IdentifyOrigin
   | MarkRestore
   | LoadOperation
   | CorrectTime;

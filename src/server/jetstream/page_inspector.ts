@@ -54,7 +54,8 @@ export function streamInspector(
       return log === undefined ? { first: 0, count: 0, bytes: 0, subjects: 0 } : contentsOf(channel, log);
     },
     sources(channel) {
-      const { mirror, sources = [] } = mirrors.shown(channel.name) as { mirror?: SourceState; sources?: SourceState[] };
+      const shown = mirrors.shown(channel.name, { withDoubts: true });
+      const { mirror, sources = [] } = shown as { mirror?: SourceState; sources?: SourceState[] };
       return mirror === undefined ? sources : [mirror];
     },
     hasConsumer(stream, name) {

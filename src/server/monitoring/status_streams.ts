@@ -20,6 +20,10 @@ export interface JetStreamState {
     readonly active: number;
     readonly error?: { readonly description: string; readonly err_code?: number };
     readonly external?: { readonly api: string };
+    /** The messages that the origin has recently removed before they were copied. */
+    readonly missed?: number;
+    /** The origin does not tell which stream it is. */
+    readonly isUnidentified?: boolean;
   }[];
   waitingPulls(consumer: Consumer): number | undefined;
   hasSubscriber(consumer: Consumer): boolean;

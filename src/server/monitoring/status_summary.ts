@@ -99,6 +99,7 @@ export function headlineOf(server: Monitored, summary: Summary): Health {
       "stream has no contact with its source",
       "streams have no contact with their sources",
     ),
+    ...counted(affected("source_missed"), "stream has missed messages", "streams have missed messages"),
     ...counted(affected("queue_full"), "MQTT queue is full", "MQTT queues are full"),
     ...counted(affected("limit_near"), "limit is near", "limits are near"),
     ...counted(affected("node_behind"), "node is behind", "nodes are behind"),

@@ -8,6 +8,7 @@ import type { JetStreamState } from "./status_streams.ts";
 import { counted, NEAR, placeOf } from "./wording.ts";
 
 type Cause = Omit<Finding, "about">;
+type Source = ReturnType<JetStreamState["sources"]>[number];
 
 /** A healthy mirror or source can have this many messages in flight. */
 const SOURCE_LAG_MAX = 1_000;
@@ -34,20 +35,48 @@ export function diagnoseStream({ jetstream, leader }: Monitored, channel: Channe
   const { stream } = channel;
   if (jetstream === undefined || stream === undefined) return [];
   const causes = [
-    ...jetstream.sources(channel).flatMap((source) => sourceCause(stream, source, leader === "here") ?? []),
+    ...jetstream.sources(channel).flatMap((source) =>
+      [sourceCause(stream, source, leader === "here") ?? [], sourceDoubts(stream, source)].flat()
+    ),
     ...limitCauses(stream, jetstream.contents(channel)),
     ...leader === "here" ? exhaustedCause(channel, stream) : [],
   ];
   return causes.map((cause) => ({ ...cause, about: placeOf(channel) }));
 }
 
-function sourceCause(
-  { config }: Stream,
-  { name, lag, active, error, external }: ReturnType<JetStreamState["sources"]>[number],
-  isLeader: boolean,
-): Cause | undefined {
+function copyText({ config }: Stream, { name, external }: Source): string {
   const place = external === undefined || external.api === "$JS.API" ? "" : ` at ${external.api}`;
-  const copy = `Its ${config.mirror === undefined ? "source" : "mirror of"} ${JSON.stringify(name)}${place}`;
+  return `Its ${config.mirror === undefined ? "source" : "mirror of"} ${JSON.stringify(name)}${place}`;
+}
+
+/** What may be wrong with a copy that is running. */
+function sourceDoubts(stream: Stream, source: Source): Cause[] {
+  const { missed = 0, isUnidentified = false } = source;
+  const causes: Cause[] = [];
+  if (missed > 0) {
+    causes.push({
+      code: "source_missed",
+      level: "warning",
+      cause: `${copyText(stream, source)} lacks ${counted(missed, "message", "messages")} that the origin has removed.`,
+      remedy: "Raise the origin's limits, or give it discard: new. This warning ends after an hour.",
+    });
+  }
+  if (isUnidentified) {
+    causes.push({
+      code: "source_unidentified",
+      level: "notice",
+      cause: `${
+        copyText(stream, source)
+      } would not notice that the origin was replaced, and would skip its first messages.`,
+      remedy: "Export or allow STREAM.INFO of the origin.",
+    });
+  }
+  return causes;
+}
+
+function sourceCause(stream: Stream, source: Source, isLeader: boolean): Cause | undefined {
+  const { lag, active, error } = source;
+  const copy = copyText(stream, source);
   const behind = counted(lag, "message", "messages");
   if (error !== undefined) {
     return {
@@ -58,7 +87,7 @@ function sourceCause(
     };
   }
   // A sealed stream has stopped copying.
-  if (isLeader && !config.sealed && (active < 0 || active > SOURCE_SILENCE_MAX)) {
+  if (isLeader && !stream.config.sealed && (active < 0 || active > SOURCE_SILENCE_MAX)) {
     const silence = active < 0 ? "yet" : `for ${Math.round(active / SECOND)} s`;
     const cause = `${copy} has had no contact with the origin ${silence}.`;
     return { code: "source_silent", level: "warning", cause, remedy: REACH_ORIGIN };

@@ -11,7 +11,13 @@
  */
 import { Feature, supports } from "../../protocol/features.ts";
 import { ApiErrors, type CounterSource, sourceKey } from "../../protocol/jetstream/core.ts";
-import { MARKS, messageKind, type PackedMessages, type RestartSource } from "../../protocol/operations/operations.ts";
+import {
+  type IdentifyOrigin,
+  MARKS,
+  messageKind,
+  type PackedMessages,
+  type RestartSource,
+} from "../../protocol/operations/operations.ts";
 import { type Outcome, refused } from "../../protocol/operations/outcomes.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { type Channel, checkpoint, type Context, type Stream, type StreamChannel } from "../core/mod.ts";
@@ -130,6 +136,22 @@ export function restartSource(context: Context, operation: RestartSource): Outco
   const keys = [origin, timeKey(origin)];
   for (const key of keys) origins.set(key, 0);
   recordOrigins(context, channel, keys);
+  return { kind: "done" };
+}
+
+/** Returns the key in `Stream.origins` of the creation time of the stream that the position refers to. */
+export function createdKey(origin: string): string {
+  return `${origin}/created`;
+}
+
+export function identifyOrigin(context: Context, operation: IdentifyOrigin): Outcome {
+  const channel = context.state.channels.get(operation.channel);
+  if (channel?.stream === undefined || channel.incarnation !== operation.incarnation) {
+    return refused(ApiErrors.streamNotFound.description);
+  }
+  const key = createdKey(operation.origin);
+  channel.stream.origins.set(key, operation.created);
+  recordOrigins(context, channel, [key]);
   return { kind: "done" };
 }
 

@@ -27,6 +27,8 @@ export { deleteMessage, forgetDeleted, recordAllDeleted, restoreDeleted } from "
 export {
   type Copied,
   copyMark,
+  createdKey,
+  identifyOrigin,
   isOriginTimeExact,
   isTimeOfPosition,
   lastOriginTime,

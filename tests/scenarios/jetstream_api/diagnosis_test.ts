@@ -198,12 +198,18 @@ virtualTest("a mirror lags by more than is in flight", started(), async (servers
   origin.held = Array.from({ length: 1_002 }, (_, i) => i + 1);
   await servers.client.createStream({ name: "M", mirror: { name: "O", external: { api: "$JS.API" } } });
   await servers.clock.advance(500);
+  // The scripted origin has no stream info.
+  const unidentified = /^notice source_unidentified stream "M": /;
   origin.deliver([1]);
   await servers.clock.advance(100);
-  await assertFindings(servers, /^warning source_lagging stream "M": Its mirror of "O" is 1001 messages behind\.$/);
+  await assertFindings(
+    servers,
+    /^warning source_lagging stream "M": Its mirror of "O" is 1001 messages behind\.$/,
+    unidentified,
+  );
   origin.deliver([2]);
   await servers.clock.advance(100);
-  await assertFindings(servers);
+  await assertFindings(servers, unidentified);
 });
 
 virtualTest("a node is silent and behind", started({}, "", ["a", "b", "c"]), async (servers) => {

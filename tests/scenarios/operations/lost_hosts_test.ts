@@ -1,6 +1,6 @@
 /** A hub or an edge host loses its disk. */
 import assert from "node:assert/strict";
-import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { admin, ALL, ask, createOutbox, HUB, order, payloadsOf, replaceDisk, startEdge } from "./edge_site.ts";
 
 const RECONNECT = 40_000;
@@ -22,6 +22,11 @@ async function otherCollector(site: MqttSite, domain: string) {
   await ask(other, "$JS.API.STREAM.CREATE.ALL", ALL);
   await site.sleep(RECONNECT);
   return other;
+}
+
+async function recreateOutbox(edge: SiteNode, settings: object): Promise<void> {
+  await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
+  await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"], ...settings });
 }
 
 const IN_DOMAIN = { config: `${HUB}\njetstream { store_dir: "/data", domain: hub }` };
@@ -62,11 +67,15 @@ siteTest("the hub follows a replaced edge host by itself", { config: HUB }, asyn
   assert.equal(await payloadsOf(hub, "ALL"), "abcde");
 });
 
-siteTest("a replaced edge host whose clock is behind needs one command", { config: HUB }, async (site) => {
-  const { hub, edge } = await collecting(site);
+siteTest("an origin that returns with fewer messages needs one command", { config: HUB }, async (site) => {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  await recreateOutbox(edge, { retention: "limits" });
+  const empty = edge.files.afterKill();
+  await order(edge, "abc");
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+  await site.until(async () => await payloadsOf(hub, "ALL") === "abc");
   edge.setClockError(-3_600_000_000_000n);
-  await replaceDisk(edge);
-  await createOutbox(edge);
+  await replaceDisk(edge, empty);
   await order(edge, "de");
   await site.sleep(RECONNECT);
   assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /"source reset"/);
@@ -81,41 +90,54 @@ siteTest("a replaced edge host whose clock is behind needs one command", { confi
   assert.match((await admin(hub, "source.reset", { ...request, id: "again" })).error, /origin does not reply/);
 });
 
-for (const [retention, restartsHub] of [["workqueue", true], ["limits", false], ["limits", true]] as const) {
-  const name = `a ${retention} origin that is replaced under a clock that is behind is reported${
-    restartsHub ? " after a restart" : ""
-  }`;
-  siteTest(name, { config: HUB }, async (site) => {
+for (const retention of ["workqueue", "limits"]) {
+  siteTest(`a crashed hub follows a ${retention} origin whose clock is behind`, { config: HUB }, async (site) => {
     const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
-    const fill = async (payloads: string) => {
-      await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
-      await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"], retention });
-      await order(edge, payloads);
-    };
-    await fill("abc");
+    await recreateOutbox(edge, { retention });
+    await order(edge, "abc");
     await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
     await site.until(async () => await payloadsOf(hub, "ALL") === "abc");
+    hub.kill();
     edge.setClockError(-3_600_000_000_000n);
     await replaceDisk(edge);
-    if (restartsHub) await hub.restart();
-    await fill("defgh");
+    await recreateOutbox(edge, { retention });
+    await order(edge, "de-fg");
+    // No message is left at the hub's position.
+    await ask(edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq: 3 });
+    await replaceDisk(hub, hub.files.afterKill());
     await site.sleep(RECONNECT);
-    assert.equal(await payloadsOf(hub, "ALL"), "abc");
-    const [{ cause, remedy }] = (await admin(hub, "doctor.info")).findings;
-    assert.match(`${cause} ${remedy}`, /message 3 is not the one that is stored here.*"source reset"/);
-    await admin(hub, "source.reset", { stream: "ALL", source: "OUTBOX", id: "once" });
-    await site.sleep(1_000);
-    assert.equal(await payloadsOf(hub, "ALL"), "abcdefgh");
+    assert.equal(await payloadsOf(hub, "ALL"), "abcdefg");
+    assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
+  });
+}
+
+for (const [isReplaced, missed] of [[false, 2], [true, 5]] as const) {
+  const name = `a source reports what its ${isReplaced ? "new" : "same"} origin has removed during an outage`;
+  siteTest(name, { config: HUB }, async (site) => {
+    const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+    await recreateOutbox(edge, { max_msgs: 3 });
+    await order(edge, "abc");
+    await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+    await site.until(async () => await payloadsOf(hub, "ALL") === "abc");
+    hub.kill();
+    if (isReplaced) {
+      edge.setClockError(-3_600_000_000_000n);
+      await replaceDisk(edge);
+      await recreateOutbox(edge, { max_msgs: 3 });
+    }
+    await order(edge, `${"-".repeat(missed)}def`);
+    await replaceDisk(hub, hub.files);
+    await site.sleep(RECONNECT);
+    assert.equal(await payloadsOf(hub, "ALL"), "abcdef");
+    const [{ code, cause }] = (await admin(hub, "doctor.info")).findings;
+    assert.match(`${code} ${cause}`, new RegExp(`^source_missed .* lacks ${missed} messages`));
   });
 }
 
 /** The hub has copied a, b and c. Returns once the origin is replaced by an empty one whose clock is behind. */
 async function replacedOrigin(site: MqttSite, retention: string, copy: object) {
   const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
-  const create = async () => {
-    await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
-    await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"], retention });
-  };
+  const create = () => recreateOutbox(edge, { retention });
   await create();
   await ask(hub, "$JS.API.STREAM.CREATE.ALL", copy);
   await site.sleep(RECONNECT);
@@ -137,7 +159,7 @@ siteTest("a source follows an empty interest origin whose clock is behind", { co
   assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
 });
 
-siteTest("an interest origin is still reported when the skipped messages are gone", { config: HUB }, async (site) => {
+siteTest("a source follows an interest origin that has another consumer", { config: HUB }, async (site) => {
   const { hub, edge } = await replacedOrigin(site, "interest", ALL);
   const config = { durable_name: "local", ack_policy: "explicit" };
   await ask(edge, "$JS.API.CONSUMER.CREATE.OUTBOX.local", { stream_name: "OUTBOX", config });
@@ -147,8 +169,7 @@ siteTest("an interest origin is still reported when the skipped messages are gon
   await order(edge, "efgh");
   for (const node of [hub, edge]) await node.restart();
   await site.sleep(RECONNECT);
-  assert.equal(await payloadsOf(hub, "ALL"), "abc");
-  assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /"source reset"/);
+  assert.equal(await payloadsOf(hub, "ALL"), "abcdefgh");
 });
 
 for (const retention of ["limits", "interest"]) {
@@ -158,7 +179,7 @@ for (const retention of ["limits", "interest"]) {
     await order(edge, "defgh");
     await site.sleep(RECONNECT);
     assert.equal(await payloadsOf(hub, "ALL"), "abc");
-    assert.match((await ask(hub, "$JS.API.STREAM.INFO.ALL", "")).mirror.error.description, /recreated or restored/);
+    assert.match((await ask(hub, "$JS.API.STREAM.INFO.ALL", "")).mirror.error.description, /stream was recreated/);
   });
 }
 

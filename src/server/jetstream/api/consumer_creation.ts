@@ -118,7 +118,7 @@ function createOn(deps: ConsumerDependencies, channel: StreamChannel, asked: Ask
     isDurableSourcing(config)
       ? createOrReset(deps, channel, config)
       : createOrUpdate(deps, channel, { ...asked, name, config });
-  const resumedAt = asked.config.direct === true ? asked.config.opt_start_seq : undefined;
+  const resumedAt = asked.config.direct === true ? asked.config.opt_start_seq ?? 1 : undefined;
   const run = resumedAt === undefined ? create : () => withHistory(deps, channel, resumedAt, create);
   return refusal ?? deps.mutations.run(keyOf(stream.name, name), run);
 }
@@ -133,13 +133,26 @@ async function withHistory(
   const { created, config, contents } = channel.stream;
   const first = contents.first || channel.last + 1;
   const oldest = await readStored(deps, channel, first, channel.last);
-  const { since } = historyOf({ created, isMirror: config.mirror !== undefined, first, firstTime: oldest?.time });
+  const found = historyOf({
+    created,
+    isMirror: config.mirror !== undefined,
+    isCompacted: config.max_msgs_per_subject > 0 || config.allow_rollup_hdrs === true,
+    configuredFirst: config.first_seq ?? 0,
+    first,
+    firstTime: oldest?.time,
+  });
   // The message can arrive during the read, and the end that is reported must not include it then.
   const { last } = channel;
-  const previous = await readStored(deps, channel, start - 1);
+  const previous = start > 1 ? await readStored(deps, channel, start - 1) : undefined;
   const reply = await create();
   if (reply === undefined || isApiError(reply)) return reply;
-  const history = { since: apiTime(since), first_seq: first, last_seq: last };
+  const history = {
+    since: apiTime(found.since),
+    created: apiTime(found.created),
+    begin_seq: found.begin,
+    first_seq: first,
+    last_seq: last,
+  };
   return { ...reply, stream_history: { ...history, ...(previous && { previous_ts: apiTime(previous.time) }) } };
 }
 

@@ -24,7 +24,14 @@ import {
   type Reply,
   timeIn,
 } from "./mirror_protocol.ts";
-import { type CopiedTime, holdsOnlyNewMessages, isOtherMessage, isRecreated } from "./origin_history.ts";
+import {
+  type CopiedTime,
+  holdsOnlyNewMessages,
+  isOtherMessage,
+  isOtherStream,
+  isRecreated,
+  isSameMessage,
+} from "./origin_history.ts";
 import { Predecessors } from "./predecessors.ts";
 
 /** The time that an origin has to handle a request, without the time on the link. */
@@ -68,6 +75,8 @@ export interface CopyProgress extends Pick<ConsumerRequest, "position" | "wasRes
   /** The latest origin time of the copied messages; 0 if that is not known. */
   readonly time: Micros;
   readonly atPosition: CopiedTime;
+  /** The creation time of the stream that the position refers to; 0 if that is not known. */
+  readonly created: Micros;
 }
 
 export interface CheckedConsumer extends OriginConsumer {
@@ -102,18 +111,24 @@ export class OriginApi {
   async createConsumer(progress: CopyProgress, inbox: string): Promise<CheckedConsumer | ApiError> {
     const { position, time } = progress;
     const own = this.#origin.consumer;
-    const consumer = await (own === undefined ? this.#createAfter(progress, inbox) : this.#reset(own.name));
-    if ("err_code" in consumer) return consumer;
-    const isBehind = own !== undefined && consumer.sequence < position;
-    // Only this server, since 1.6.0, reports its end and the message at the position in its reply.
-    const needsInfo = isBehind ||
-      (position > 0 && time > 0 && (consumer.history === undefined || consumer.originLast === undefined));
+    const made = await (own === undefined ? this.#createAfter(progress, inbox) : this.#reset(own.name));
+    if ("err_code" in made) return made;
+    const isBehind = own !== undefined && made.sequence < position;
+    // Only this server, since 1.6.0, describes the stream in its reply.
     // The origin need not export its stream info. It is read last, so that it is not of an earlier stream.
-    const info = needsInfo
+    const info = made.originLast === undefined
       ? await this.#request(apiSubject(this.#origin, "STREAM.INFO"), undefined, CHECK_TIMEOUT)
       : {};
-    const history = consumer.history ?? historyInInfo(info);
+    const history = historyInInfo(info) ?? made.history;
+    const consumer = { ...made, history };
     if (isRecreated(history, position, time)) return { ...consumer, isOfNewStream: true };
+    if (
+      history !== undefined && position > 0 && history.first <= position && isOtherStream(history, progress.created)
+    ) {
+      // A restore under a clock that is behind looks like a new stream.
+      const held = consumer.originLast === undefined ? await this.#timeOf(position) : consumer.previousTime;
+      return { ...consumer, isOfNewStream: !isSameMessage(held, progress.atPosition) };
+    }
     // Deliveries up to `position` would be acknowledged as duplicates, which they are not if the origin was restored.
     // A consumer that begins after `position` would skip them.
     const skips = consumer.start > position && position > 0;
@@ -214,7 +229,9 @@ export class OriginApi {
     for (let left = forms.length;; this.#form = (this.#form + 1) % forms.length) {
       const subject = forms[this.#form] ?? "";
       const body = createRequest({ ...wanted, ...(this.#form > 0 && { name }), roundTrip: this.#roundTrip });
+      const sentAt = this.#deps.clock.now();
       const received = await this.#exchange(subject, body, TIMEOUT);
+      this.#roundTrip = received.kind === "reply" ? this.#deps.clock.now() - sentAt : 0;
       if (received.kind === "no responders" && --left > 0) continue;
       if (received.kind === "no responders") this.#form = 0;
       const reply = parsed(received.kind === "no responders" ? forms.join(" or ") : subject, received);
@@ -230,17 +247,15 @@ export class OriginApi {
   #exchange(subject: string, body: object | undefined, timeout: Millis): Promise<BusReply> {
     const { bus, clock, overdue } = this.#deps;
     const { promise, resolve } = Promise.withResolvers<BusReply>();
-    const sentAt = clock.now();
     const end = () => {
       cancel();
       return this.#waits.delete(end);
     };
     const settle = (reply: BusReply) => {
       if (!end()) return;
-      this.#roundTrip = reply.kind === "reply" ? clock.now() - sentAt : 0;
       resolve(reply);
     };
-    let cancel = clock.wakeAt(sentAt + timeout, () => {
+    let cancel = clock.wakeAt(clock.now() + timeout, () => {
       overdue(failure(`timeout: ${subject}`));
       cancel = this.whenDrained((roundTrip) => {
         // The request may have reached the origin only just before the probe.

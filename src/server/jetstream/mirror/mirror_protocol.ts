@@ -151,17 +151,23 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
   };
 }
 
-function historyIn({ since, first_seq: first }: Reply): OriginHistory | undefined {
-  return typeof since === "string" ? { since: timeIn(since), first: countIn(first) } : undefined;
+function historyIn({ since, first_seq: first, created, begin_seq: begin }: Reply): OriginHistory | undefined {
+  if (typeof since !== "string") return undefined;
+  return { since: timeIn(since), first: countIn(first), created: timeIn(created), begin: countIn(begin) };
 }
 
 /** Returns `undefined` unless the reply is stream info. */
 export function historyInInfo({ created, config, state }: Reply): OriginHistory | undefined {
   if (state === undefined) return undefined;
   const { first_seq: first, first_ts: firstTime, messages } = objectIn(state);
+  const { mirror, max_msgs_per_subject: perSubject, allow_rollup_hdrs: hasRollups, first_seq: begin } = objectIn(
+    config,
+  );
   return historyOf({
     created: timeIn(created),
-    isMirror: objectIn(objectIn(config).mirror).name !== undefined,
+    isMirror: objectIn(mirror).name !== undefined,
+    isCompacted: countIn(perSubject) > 0 || hasRollups === true,
+    configuredFirst: countIn(begin),
     first: countIn(first),
     firstTime: countIn(messages) > 0 ? timeIn(firstTime) : undefined,
   });

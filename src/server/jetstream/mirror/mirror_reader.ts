@@ -21,10 +21,11 @@ import {
   type DeliveryInfo,
   HEARTBEAT,
   type OriginConsumer,
+  originFilters,
   type Status,
   statusIn,
 } from "./mirror_protocol.ts";
-import type { CopiedTime } from "./origin_history.ts";
+import { type CopiedTime, missedCount } from "./origin_history.ts";
 import type { RequestThrottle } from "./request_throttle.ts";
 
 const SILENCE_MAX: Millis = 3 * HEARTBEAT;
@@ -35,6 +36,7 @@ const REMOVAL_TIMEOUT: Millis = 3_600_000;
 const HEARTBEAT_OR_FLOW_CONTROL = 100;
 const SILENT = failure(`timeout: no heartbeat from the origin for ${SILENCE_MAX / 1_000} s`);
 const NO_FLOW_CONTROL = failure("flow control replies do not reach the origin: import or allow $JS.FC.>");
+const NOT_IDENTIFIED = failure("the origin's creation time could not be stored");
 const WITHHELD = failure(
   "the origin's next message does not arrive: a deny list such as deny_exports, or a lower max_payload, may withhold " +
     "it. See the logs of the servers on its way, and filter its subject out or allow it",
@@ -61,11 +63,17 @@ export interface MessageSink {
   readonly isOriginTimeExact: boolean;
   /** If the origin's clock was set back, `originTime` can be that of an earlier message. */
   readonly isTimeOfPosition: boolean;
+  /** The creation time of the stream that the position refers to; 0 if that is not known. */
+  readonly originCreated: Micros;
   readonly isMirror: boolean;
   /** Whether {@link restart} has set the position to 0. */
   readonly wasRestarted: boolean;
   /** Tries to set the position of a source to 0, durably. No message may be waiting. */
   restart(): Promise<void>;
+  /** Records the origin's creation time durably. Returns false if that has failed. */
+  identify(created: Micros): Promise<boolean>;
+  /** The origin has removed this many messages after the position before they were copied. */
+  missed(count: number): void;
   /** The consumer of an earlier stream of this name was deleted on the origin. */
   replaced(consumer: string): void;
   push(message: OriginMessage): void;
@@ -133,6 +141,8 @@ export class MirrorReader {
   pending = 0;
   /** Why nothing is being read. */
   error: ApiError | undefined;
+  /** At the last connection, the origin did not tell which stream it is. */
+  isUnidentified = false;
 
   constructor(deps: ReaderDependencies, { origin, identity, throttle }: ReadOrigin, sink: MessageSink) {
     this.#deps = deps;
@@ -166,14 +176,25 @@ export class MirrorReader {
     if (epoch !== this.#epoch) return;
     const inbox = this.#origin.consumer?.deliver_subject ??
       `${this.#origin.external?.deliver ?? "_INBOX"}.${nuid.next()}`;
-    const { originTime: time, wasRestarted } = this.#sink;
-    const progress = { position, time, wasRestarted, atPosition: this.#timeAt(position) };
+    const { originTime: time, originCreated: created, wasRestarted } = this.#sink;
+    const progress = { position, time, created, wasRestarted, atPosition: this.#timeAt(position) };
     const consumer = await this.#api.createConsumer(progress, inbox);
     if (epoch !== this.#epoch) return;
     if ("err_code" in consumer) return this.reconnect(consumer);
     if (consumer.isOfNewStream) return this.#followNewStream(consumer, epoch);
     // On that release a consumer excludes all others from a work queue until it is deleted.
     if (consumer.mayReorder) this.#staleConsumer = consumer.name;
+    const { history } = consumer;
+    this.isUnidentified = history === undefined;
+    if (history !== undefined) {
+      // The removed messages need not have matched a filter.
+      const isWhole = this.#origin.consumer === undefined && originFilters(this.#origin).every((each) => each === ">");
+      if (isWhole) this.#sink.missed(missedCount(history, position, created));
+      const found = microsFromNanos(history.created);
+      const isRecorded = found === created || await this.#sink.identify(found);
+      if (epoch !== this.#epoch) return;
+      if (!isRecorded) return this.reconnect(NOT_IDENTIFIED);
+    }
     const session: Session = this.#session = {
       consumer,
       position,

@@ -24,6 +24,7 @@ import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import {
   asStream,
   type Channel,
+  createdKey,
   isOriginTimeExact,
   isTimeOfPosition,
   lastOriginTime,
@@ -44,6 +45,8 @@ const MESSAGES_PER_COMMIT = 1_000;
 /** Backoff while the stream is full or the journal is busy. */
 const RETRY_FIRST: Millis = 50;
 const RETRY_LAST: Millis = 2_000;
+/** How long missed messages are reported. */
+const MISSED_LIFETIME: Millis = 3_600_000;
 /** nats-server's error codes for a mirror and a source that cannot read their origin. */
 const MIRROR_FAILED = 10029;
 const SOURCE_FAILED = 10045;
@@ -77,6 +80,8 @@ export class MirrorWriter implements MessageSink {
   #builder: BatchBuilder | undefined;
   /** Why the next message cannot be stored. */
   #refusal: ApiError | undefined;
+  /** The messages that the origin removed first: `count` after `position`, and `earlier` before it. */
+  #missed = { position: 0, count: 0, earlier: 0, at: -Infinity };
   #isWriting = false;
   #isStopped = false;
   /** The last request to start over. A command repeats its request until it has a reply. */
@@ -136,6 +141,10 @@ export class MirrorWriter implements MessageSink {
     return channel !== undefined && isTimeOfPosition(channel, sourceKey(this.#origin));
   }
 
+  get originCreated(): Micros {
+    return this.#stream?.origins.get(createdKey(sourceKey(this.#origin))) ?? 0;
+  }
+
   get isMirror(): boolean {
     return this.#stream?.config.mirror !== undefined;
   }
@@ -162,6 +171,41 @@ export class MirrorWriter implements MessageSink {
       `Stream "${stream.config.name}": its source "${this.#origin.name}" was recreated after message ${position}, ` +
         "and is copied from its beginning",
     );
+  }
+
+  async identify(created: Micros): Promise<boolean> {
+    const { machine, journal } = this.#deps;
+    const channel = machine.state.channels.get(this.#channel);
+    if (channel === undefined || this.#stream === undefined) return false;
+    if (!allSupport(journal, Feature.originIdentities)) return true;
+    const source = { channel: channel.name, incarnation: channel.incarnation, origin: sourceKey(this.#origin) };
+    try {
+      await journal.commit([{ kind: "identify origin", ...source, created }]);
+    } catch (error) {
+      if (!(error instanceof NotCommitted)) throw error;
+      return false;
+    }
+    return true;
+  }
+
+  missed(count: number): void {
+    const { position } = this;
+    // Every connection finds the same gap until a message is copied.
+    const known = this.#missed.position === position ? this.#missed.count : 0;
+    if (count <= known) return;
+    const earlier = Math.max(0, this.doubts().missed - known);
+    this.#missed = { position, count, earlier, at: this.#deps.clock.now() };
+    this.#deps.log.warn(
+      `Stream "${this.#stream?.config.name}": its origin "${this.#origin.name}" has removed ${count} message(s) ` +
+        "that are not stored here",
+    );
+  }
+
+  /** What `doctor` reports beyond {@link status}. */
+  doubts(): { readonly missed: number; readonly isUnidentified: boolean } {
+    const { count, earlier, at } = this.#missed;
+    const missed = this.#deps.clock.now() - at < MISSED_LIFETIME ? earlier + count : 0;
+    return { missed, isUnidentified: this.#reader.isUnidentified };
   }
 
   replaced(consumer: string): void {

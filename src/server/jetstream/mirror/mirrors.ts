@@ -103,13 +103,14 @@ export class Mirrors {
   }
 
   /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
-  shown(channel: string): object {
+  shown(channel: string, { withDoubts } = { withDoubts: false }): object {
     const stream = this.#streamOf(channel);
     const { mirror, sources } = stream?.config ?? {};
     const writers = this.#copies.get(channel)?.writers;
     const show = (origin: StreamSource) => {
       const { opt_start_seq: _sequence, opt_start_time: _time, consumer: _consumer, ...shown } = origin;
-      return { ...shown, ...writers?.get(sourceKey(origin))?.status() ?? { lag: 0, active: -1 } };
+      const writer = writers?.get(sourceKey(origin));
+      return { ...shown, ...writer?.status() ?? { lag: 0, active: -1 }, ...withDoubts && writer?.doubts() };
     };
     if (mirror !== undefined) return { mirror: show(mirror) };
     const positionOf = (origin: StreamSource) => stream?.origins.get(sourceKey(origin)) || undefined;

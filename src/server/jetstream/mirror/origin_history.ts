@@ -1,6 +1,10 @@
 /**
  * Recognizes that the origin of a mirror or source was deleted and created again, which its sequences need not show. All
  * times are the origin's own, so the clocks of the two sides need not agree.
+ *
+ * A copy records its origin's creation time before it stores a message, and any other creation time is another stream.
+ * The times of messages decide only where that cannot: for a restored origin, for a mirror as the origin, and for a
+ * position that an earlier release has stored.
  */
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { type Micros, microsFromNanos } from "../../../streaming/mod.ts";
@@ -10,20 +14,42 @@ export interface OriginHistory {
   readonly since: Nanos;
   /** The first sequence that it holds or will hold. */
   readonly first: Sequence;
+  /** 0 if it is not known, or if the stream is a mirror, whose sequences outlast it. */
+  readonly created: Nanos;
+  /** The sequence at which it began. 0 if it is not known, or if newer messages replace older ones by design. */
+  readonly begin: Sequence;
 }
 
 export interface OriginFacts {
   readonly created: Nanos;
   readonly isMirror: boolean;
+  /** It has a limit per subject, or allows rollups. */
+  readonly isCompacted: boolean;
+  /** Its setting `first_seq`; 0 if it has none. */
+  readonly configuredFirst: Sequence;
   readonly first: Sequence;
   /** `undefined` if the stream is empty. */
   readonly firstTime: Nanos | undefined;
 }
 
 /** A restored stream and a mirror can hold messages from before their creation, under the same sequences as before. */
-export function historyOf({ created, isMirror, first, firstTime }: OriginFacts): OriginHistory {
-  if (firstTime === undefined) return { since: isMirror ? 0n : created, first };
-  return { since: firstTime < created ? firstTime : created, first };
+export function historyOf(facts: OriginFacts): OriginHistory {
+  const { isMirror, isCompacted, configuredFirst, first, firstTime } = facts;
+  const created = isMirror ? 0n : facts.created;
+  const since = firstTime === undefined ? created : firstTime < facts.created ? firstTime : facts.created;
+  return { since, first, created, begin: isMirror || isCompacted ? 0 : configuredFirst || 1 };
+}
+
+/** Whether the origin is another stream than the one that was created at `known`, and was not restored from that. */
+export function isOtherStream({ created, since }: OriginHistory, known: Micros): boolean {
+  return known > 0 && created > 0n && microsFromNanos(created) !== known && since === created;
+}
+
+/** Returns how many messages the origin has removed before the copy could read them. */
+export function missedCount(history: OriginHistory, position: Sequence, known: Micros): number {
+  if (history.begin === 0 || position === 0) return 0;
+  const next = isOtherStream(history, known) ? history.begin : Math.max(history.begin, position + 1);
+  return Math.max(0, history.first - next);
 }
 
 /**
@@ -53,6 +79,11 @@ export interface CopiedTime {
 
 /** A restore can separate equal timestamps by a few nanoseconds each. */
 const TIME_TOLERANCE: Micros = 1_000;
+
+/** Whether the origin holds the copied message at the position. */
+export function isSameMessage(held: Nanos | undefined, { time }: CopiedTime): boolean {
+  return held !== undefined && Math.abs(microsFromNanos(held) - time) <= TIME_TOLERANCE;
+}
 
 /**
  * Whether the message that the origin holds at the position is not the one that was copied. This recognizes a new stream
