@@ -58,21 +58,28 @@ export const doctor = singleCommand({
   },
 });
 
-/** Repeats the examination while a finding is transient, for at most `wait`. */
+/**
+ * Repeats the examination while a finding is transient, for at most `wait`. A result without problems also needs a
+ * heartbeat that each origin has sent since the start; an origin that sends none becomes a finding within seconds.
+ */
 export async function examineUntilSettled(
   examine: () => Promise<Diagnosis>,
   clock: Clock,
   wait: Millis,
 ): Promise<Diagnosis> {
-  const end = clock.now() + wait;
+  const start = clock.now();
+  const end = start + wait;
   let settledAt: Millis | undefined;
   for (;;) {
+    const elapsed = clock.now() - start;
     const diagnosis = await examine();
+    const isStale = (diagnosis.contact_age ?? -1) > elapsed &&
+      diagnosis.findings.every(({ level }) => level === "notice");
     const codes = diagnosis.findings.map(({ code }) => code);
     const now = clock.now();
     settledAt = codes.some((code) => TRANSIENT.includes(code)) ? undefined : settledAt ?? now;
     const grace = codes.includes("upgrade_pending") ? ANNOUNCEMENT_TIME : 0;
-    if (now >= end || (settledAt !== undefined && now - settledAt >= grace)) return diagnosis;
+    if (!isStale && (now >= end || (settledAt !== undefined && now - settledAt >= grace))) return diagnosis;
     await sleep(clock, RETRY_PAUSE);
   }
 }
@@ -84,7 +91,9 @@ async function examine({ admin, words: [name, consumer] }: Invocation): Promise<
     : [await admin.ask<Diagnosis>("doctor.info", { name, consumer })];
   const sum = (of: (reply: Diagnosis) => number) => replies.reduce((total, reply) => total + of(reply), 0);
   const total = (key: keyof Examined) => sum(({ examined }) => examined[key]);
+  const ages = replies.flatMap(({ contact_age: age }) => age ?? []);
   return {
+    ...ages.length > 0 && { contact_age: Math.max(...ages) },
     findings: replies.flatMap(({ findings }) => findings).sort(bySeverity),
     omitted: sum(({ omitted }) => omitted),
     examined: {

@@ -29,3 +29,20 @@ Deno.test("doctor waits for a node's announcement, but not for the rest of a rol
   assert.equal(await waited({ node_silent: 30, upgrade_pending: 31 }), 31);
   assert.equal(await waited({ node_behind: 30, upgrade_pending: Infinity }), 35);
 });
+
+Deno.test("doctor passes only after a new heartbeat of each origin", async () => {
+  for (const [heartbeat, codes] of [[3_000, []], [Infinity, ["source_silent"]]] as const) {
+    const clock = new VirtualClock();
+    const start = clock.now();
+    const examine = async () => {
+      const elapsed = clock.now() - start;
+      const age = elapsed < heartbeat ? elapsed + 2_000 : elapsed - heartbeat;
+      const silent = { findings: [{ code: "source_silent", level: "warning" }] };
+      return (age > 7_000 ? silent : { findings: [], contact_age: age }) as unknown as Diagnosis;
+    };
+    const result = examineUntilSettled(examine, clock, 0).then(({ findings }) => ({ findings, at: clock.now() }));
+    await clock.advance(10_000);
+    const { findings, at } = await result;
+    assert.deepEqual([findings.map(({ code }) => code), at - start], [codes, Math.min(heartbeat, 5_250)]);
+  }
+});

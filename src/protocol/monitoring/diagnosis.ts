@@ -39,6 +39,7 @@ export const FINDING_CODES = [
   "leaf_dropping",
   "alarm",
   "configuration",
+  "not_examined",
 ] as const;
 
 export type FindingCode = typeof FINDING_CODES[number];
@@ -79,6 +80,11 @@ export interface Diagnosis {
   /** The number of findings that were left out of a long list. */
   readonly omitted: number;
   readonly examined: Examined;
+  /**
+   * The milliseconds since the least recent contact with an origin in another domain or account, among those that have no
+   * finding. Absent if there is no such origin.
+   */
+  readonly contact_age?: number;
 }
 
 const RANKS: Readonly<Record<Finding["level"], number>> = { error: 0, warning: 1, notice: 2 };

@@ -9,20 +9,30 @@ import { diagnoseSubscription } from "./consumer_diagnosis.ts";
 import { diagnoseMqtt } from "./mqtt_diagnosis.ts";
 import type { Monitored } from "./pages.ts";
 import { diagnoseAccounts, diagnoseNodes, diagnoseStorage, reportedProblems } from "./server_diagnosis.ts";
-import { diagnoseStream } from "./stream_diagnosis.ts";
+import { contactAge, diagnoseStream } from "./stream_diagnosis.ts";
 import { placeOf } from "./wording.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 
 /** The most findings in a diagnosis. */
 const FINDINGS_MAX = 1_000;
 
+const OTHER_ACCOUNTS: Finding = {
+  code: "not_examined",
+  level: "notice",
+  about: "other accounts",
+  cause: "Their streams, limits and MQTT queues were not examined.",
+  remedy: "Log in as a user of the system account, or open the status page.",
+};
+
 /** The server's own findings are always included, because they can be the cause of a consumer's. */
 export async function diagnose(server: Monitored, scope: DiagnosisScope, clock: Clock): Promise<Diagnosis | Refusal> {
   const channels = channelsIn(server, scope);
   if (!Array.isArray(channels)) return channels;
   const findings = serverFindings(server, scope.isSystem);
+  if (scope.name === "" && channels.length < server.streaming.channels.size) findings.push(OTHER_ACCOUNTS);
   const nodes = server.cluster?.members.length ?? 1;
   const examined = { nodes, streams: 0, consumers: 0, channels: 0, subscriptions: 0 };
+  let age = -1;
   const pauses = new Pauses(clock);
   // Other work runs meanwhile, and may delete what is yet to be examined.
   const exists = (channel: Channel) => server.streaming.channels.get(channel.name) === channel;
@@ -31,6 +41,7 @@ export async function diagnose(server: Monitored, scope: DiagnosisScope, clock: 
     if (!exists(channel)) continue;
     examined[channel.stream === undefined ? "channels" : "streams"]++;
     for (const finding of diagnoseStream(server, channel)) findings.push(finding);
+    age = Math.max(age, contactAge(server, channel));
     for (const subscription of [...channel.subscriptions.values()].filter((each) => isIn(each, scope))) {
       if (pauses.isDue) await pauses.pause();
       if (!exists(channel) || channel.subscriptions.get(subscription.id) !== subscription) continue;
@@ -40,7 +51,12 @@ export async function diagnose(server: Monitored, scope: DiagnosisScope, clock: 
     }
   }
   const omitted = Math.max(0, findings.length - FINDINGS_MAX);
-  return { findings: findings.sort(bySeverity).slice(0, FINDINGS_MAX), omitted, examined };
+  return {
+    findings: findings.sort(bySeverity).slice(0, FINDINGS_MAX),
+    omitted,
+    examined,
+    ...age >= 0 && { contact_age: age },
+  };
 }
 
 function channelsIn({ streaming }: Monitored, scope: DiagnosisScope): Channel[] | Refusal {
@@ -57,7 +73,9 @@ function channelsIn({ streaming }: Monitored, scope: DiagnosisScope): Channel[] 
 }
 
 function isIn({ id, durableName, group }: Subscription, { consumer: name }: DiagnosisScope): boolean {
-  if (name === "" || name === String(id) || name === durableName) return true;
+  // The ephemeral consumer of a mirror or source is in no list of consumers, and the copy reports its own problems.
+  if (name === "") return group?.consumer?.config.direct !== true;
+  if (name === String(id) || name === durableName) return true;
   return group !== undefined && (group.consumer?.name === name || group.name.split(":").includes(name));
 }
 

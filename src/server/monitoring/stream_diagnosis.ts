@@ -1,7 +1,8 @@
 /** Finds the problems of a stream: a mirror or source that lags or fails, a limit that is near, and abandoned messages. */
 import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
-import { SECOND } from "../../protocol/jetstream/mod.ts";
+import { MILLISECOND, SECOND } from "../../protocol/jetstream/mod.ts";
 import { formatBytes } from "../../protocol/measures.ts";
+import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Stream } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 import type { JetStreamState } from "./status_streams.ts";
@@ -42,6 +43,14 @@ export function diagnoseStream({ jetstream, leader }: Monitored, channel: Channe
     ...leader === "here" ? exhaustedCause(channel, stream) : [],
   ];
   return causes.map((cause) => ({ ...cause, about: placeOf(channel) }));
+}
+
+/** Returns the time since the least recent contact with an external origin that counts as reachable; -1 if there is none. */
+export function contactAge({ jetstream }: Monitored, channel: Channel): Millis {
+  const sources = channel.stream === undefined ? [] : jetstream?.sources(channel) ?? [];
+  return sources
+    .filter(({ external, error, active }) => external && !error && active >= 0 && active <= SOURCE_SILENCE_MAX)
+    .reduce((age, { active }) => Math.max(age, active / MILLISECOND), -1);
 }
 
 function copyText({ config }: Stream, { name, external }: Source): string {

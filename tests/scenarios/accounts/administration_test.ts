@@ -53,7 +53,7 @@ scenario("doctor reports another account's consumers and limits only to the syst
   const aboutOf = async (user: string, ...args: string[]) =>
     (await run(user, "doctor", "--json", ...args)).json.findings.map(({ about }: { about: string }) => about);
   const [own, other] = ['consumer "ofA" of stream "S"', 'consumer "ofB" of stream "S" of account "B"'];
-  assert.deepEqual(await aboutOf("A"), [own]);
+  assert.deepEqual(await aboutOf("A"), ["other accounts", own]);
   assert.deepEqual(await aboutOf("sys"), ['account "B"', own, other]);
   assert.deepEqual(await aboutOf("sys", "B/S"), ['account "B"', other]);
   for (const name of ["B/S", "$JS.@B.S"]) assert.match((await run("A", "doctor", name)).errors, /there is no stream/);
