@@ -22,6 +22,7 @@ export {
 export { connectAsUser, type UserLogin } from "./user_connection.ts";
 export { type Host, type RunningServer, serve, VERSION } from "./serve.ts";
 export { ineffectiveNats } from "./wiring/nats/unsupported_nats.ts";
+export { certificateWarnings } from "./wiring/nats/certificate_warnings.ts";
 export { loginWarnings } from "./wiring/nats/login_warnings.ts";
 
 /** Only `-check` loads it. */

@@ -1,5 +1,14 @@
 /** `-check`: validates a configuration without opening a port or the store. */
-import { choiceOf, ineffectiveNats, loadDeclarationTrial, loadPlugins, loginWarnings, STORES } from "../compose/mod.ts";
+import {
+  certificateWarnings,
+  choiceOf,
+  ineffectiveNats,
+  loadDeclarationTrial,
+  loadPlugins,
+  loginWarnings,
+  STORES,
+  type System,
+} from "../compose/mod.ts";
 import { checkFiles, checkStart, type Options, type RunRequest } from "../config/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
 import { isCurrentRuntime, needsCurrentRuntime, systemFiles } from "../system/mod.ts";
@@ -18,16 +27,48 @@ export async function configurationProblems(
     ...stderr.split("\n").filter((line) => line !== ""),
     ...options.process.securityErrors ?? [],
     ...warnings,
-    ...portConflicts(options),
+    ...portProblems(options),
+    ...unreadableCredentials(options, read),
     ...isCurrentRuntime ? [] : settingsForCurrentRuntime(options).map((name) => needsCurrentRuntime(name).message),
     ...await refusalsOf(options, read),
   ];
 }
 
 /** Returns the warnings of settings that may be intended, and so do not fail the check. */
-export function configurationWarnings({ options: { nats, streaming } }: RunRequest): string[] {
-  const warnings = streaming.natsServer === "" ? [...ineffectiveNats(nats), ...loginWarnings(nats)] : [];
-  return warnings.map((warning) => `warning: ${warning}`);
+export function configurationWarnings({ options }: RunRequest, system: System = systemWith(systemFiles())): string[] {
+  const { nats, streaming } = options;
+  const embedded = streaming.natsServer === ""
+    ? [...ineffectiveNats(nats), ...loginWarnings(nats), ...certificateWarnings(nats, system)]
+    : [];
+  return [...embedded, ...missingDirectories(options, system), ...excessReplicas(options)]
+    .map((warning) => `warning: ${warning}`);
+}
+
+/** A service manager may create these directories just before the start. */
+function missingDirectories({ nats: { logFile, pidFile } }: Options, { files }: System): string[] {
+  return Object.entries({ log_file: logFile, pid_file: pidFile })
+    .filter(([, path]) => path !== "" && !files.exists(path.replace(/[^\\/]*$/, "") || "."))
+    .map(([key, path]) => `the directory of ${key} ${JSON.stringify(path)} does not exist: create it before the start`);
+}
+
+/** The cluster may have grown beyond the nodes that the file lists. */
+function excessReplicas({ nats: { declaredStreams = [] }, streaming: { cluster } }: Options): string[] {
+  const peers = cluster.clustered ? cluster.peers ?? [] : [];
+  const nodes = peers.length === 0 ? Infinity : new Set([cluster.nodeId, ...peers]).size;
+  return declaredStreams.filter(({ config }) => Number(config.num_replicas) > nodes).map(({ label, config }) =>
+    `${label}: num_replicas is ${config.num_replicas}, but it is not created while the cluster has only ${nodes} nodes`
+  );
+}
+
+function unreadableCredentials({ nats }: Options, read: (path: string) => string): string[] {
+  return nats.leafNodes.remotes.filter(({ credentials }) => credentials !== "").flatMap(({ credentials }) => {
+    try {
+      read(credentials);
+      return [];
+    } catch (error) {
+      return `unable to read leafnode credentials file ${JSON.stringify(credentials)}: ${(error as Error).message}`;
+    }
+  });
 }
 
 async function refusalsOf(options: Options, read: (path: string) => string): Promise<string[]> {
@@ -53,8 +94,10 @@ async function refusalsOf(options: Options, read: (path: string) => string): Pro
 /** Hosts that include every other host. `::` usually includes IPv4 too. */
 const WILDCARDS = ["", "0.0.0.0", "::", "[::]"];
 
-/** Finds listeners that are configured on the same port, which a start reports only when it opens the second one. */
-function portConflicts({ nats, streaming }: Options): string[] {
+const PORT_MAX = 65_535;
+
+/** Finds ports that do not exist or have two listeners, which a start reports only when it opens them. */
+function portProblems({ nats, streaming }: Options): string[] {
   if (streaming.natsServer !== "") return [];
   const { cluster, leafNodes, webSocket, mqtt } = nats;
   const listeners = [
@@ -66,6 +109,7 @@ function portConflicts({ nats, streaming }: Options): string[] {
     { name: "MQTT", host: mqtt?.host ?? "", port: mqtt?.port ?? 0 },
   ].filter(({ port }) => port > 0);
   return listeners.flatMap(({ name, host, port }, index) => {
+    if (port > PORT_MAX) return [`port ${port} for ${name} does not exist: choose one up to ${PORT_MAX}`];
     const first = listeners.slice(0, index).find((other) =>
       other.port === port && (other.host === host || WILDCARDS.includes(host) || WILDCARDS.includes(other.host))
     );

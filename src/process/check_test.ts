@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { STORES } from "../compose/mod.ts";
 import { defaultOptions, type NatsTlsOptions } from "../config/mod.ts";
 import { parseCommandLine } from "../config/with_files.ts";
-import { configurationProblems } from "./check.ts";
+import { configurationProblems, configurationWarnings } from "./check.ts";
 import { settingsForCurrentRuntime } from "./runtime_needs.ts";
 
 /** Returns what `-check` reports for a file and further flags. */
@@ -41,6 +41,25 @@ Deno.test("-check reports two listeners on one port", async () => {
   assert.match(await check("mqtt { port: 4222 }", "-js"), /^port 4222 is set for both clients and MQTT/);
   assert.match(await check("http: 7422, leafnodes { port: 7422 }"), /both monitoring and leaf nodes/);
   assert.equal(await check('listen: "10.0.0.1:4222", http: "127.0.0.1:4222"'), "");
+});
+
+Deno.test("-check reports a port that does not exist, and a remote's missing credentials", async () => {
+  assert.match(await check("port: 70000"), /^port 70000 for clients does not exist/);
+  const remote = 'leafnodes { remotes: [{ url: "nats-leaf://hub", credentials: "absent.creds" }] }';
+  assert.match(await check(remote), /^unable to read leafnode credentials file "absent.creds"/);
+});
+
+Deno.test("-check warns of what the start needs and may yet get", () => {
+  const warningsOf = (text: string) => {
+    const parsed = parseCommandLine(["-check", "-c", "x.conf"], { read: () => text, env: () => undefined });
+    assert.ok(parsed.kind === "run");
+    return configurationWarnings(parsed).join("\n");
+  };
+  assert.match(warningsOf('log_file: "absent/directory/log"'), /^warning: the directory of log_file/);
+  assert.equal(warningsOf('pid_file: "server.pid"'), "");
+  const cluster = 'streaming { cluster { node_id: a, peers: ["a", "b", "c"] } }\n';
+  assert.match(warningsOf(cluster + declaring("A { num_replicas: 5 }")), /stream "A": num_replicas is 5, .* 3 nodes$/);
+  assert.equal(warningsOf(cluster + declaring("A { num_replicas: 3 }")), "");
 });
 
 Deno.test("-t still starts the server", () => {
