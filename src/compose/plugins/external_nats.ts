@@ -67,7 +67,9 @@ export function besideOptions(options: Options, system: System): Omit<ClientBusO
   if (streaming.natsServer !== "") return clientOptions(options, system);
   const host = nats.host === "" || isAnyAddress(nats.host) ? "localhost" : nats.host;
   const natsServer = `nats://${hostPort(host, nats.port)}`;
-  const client = clientOptions({ ...options, streaming: { ...streaming, natsServer } }, system);
+  // Without TLS or JetStream, these may be the default options rather than the server's.
+  const isInfoFirst = nats.tls === undefined ? nats.jetstream : nats.tls.handshakeFirst === false;
+  const client = { ...clientOptions({ ...options, streaming: { ...streaming, natsServer } }, system), isInfoFirst };
   return nats.tls === undefined ? client : { ...client, tls: tlsBeside(nats.tls, client.tls, system) };
 }
 

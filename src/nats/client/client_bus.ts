@@ -98,6 +98,7 @@ class ClientBus implements MessageBus {
       clock: ports.clock,
       plane: this.#plane,
       ...(link.tls === undefined ? {} : { tls: link.tls }),
+      isInfoFirst: options.isInfoFirst,
       maxPending: options.maxPending ?? MAX_PENDING,
       pace: this.#pace,
       onBatchEnd: () => this.#batchEnd(),

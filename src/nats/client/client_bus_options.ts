@@ -21,6 +21,8 @@ export interface ClientBusOptions {
   readonly nkeySeed?: string | undefined;
   /** Requires TLS. Without it, TLS is used if the server requires it, with the system's certificate authorities. */
   readonly tls?: ClientTls | undefined;
+  /** The server is known to send INFO before any TLS, so silence only means that it is busy. */
+  readonly isInfoFirst?: boolean | undefined;
   /** The limit on pending bytes, above which publishing is refused; 64 MiB by default. */
   readonly maxPending?: number | undefined;
   /** The milliseconds between two reconnect attempts; 250 by default. */

@@ -21,6 +21,8 @@ export interface ServerHandshakeDependencies {
   readonly clock: Clock;
   /** If absent, TLS is used only when the server requires it, with the system's certificate authorities. */
   readonly tls?: ClientTls;
+  /** The server is known to send INFO first, and would log an attempt at TLS before that as an error. */
+  readonly isInfoFirst?: boolean | undefined;
 }
 
 /** A connection whose INFO has arrived. */
@@ -74,7 +76,7 @@ export class ServerHandshake {
       return result;
     }
     const spoken = this.#spokenFirst();
-    if (await this.#isSettled(spoken)) return await spoken;
+    if (this.#deps.isInfoFirst === true || await this.#isSettled(spoken)) return await spoken;
     const encrypted = this.#encryptedFirst().then((result) => {
       tlsFirst.add(this.#server);
       return result;
