@@ -7,6 +7,12 @@ const SEE_LOG = "Look up the last [ERR] or [WRN] line of the log in docs/trouble
 
 const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
   {
+    pattern: /^(node ".*?": )?the leaf remote .*TLS handshake error: .*certificate/,
+    code: "leaf_disconnected",
+    remedy: "Check this host's clock, the dates and names of the hub's certificate, and the remote's ca_file. " +
+      "Messages in local streams wait meanwhile.",
+  },
+  {
     pattern: /^(node ".*?": )?the leaf remote /,
     code: "leaf_disconnected",
     remedy: "Start the hub, or correct the remote's URL, credentials, CA or proxy in leafnodes.remotes and reload. " +

@@ -35,10 +35,10 @@ function checkReplayable({ name, stream, state, largest }: Planned): void {
   const { retention, sealed } = stream as StreamConfig;
   const losesMessages = retention === "interest" && !sealed && largest > COPIED_HEAD;
   if (state === undefined && !losesMessages) return;
-  const problem = state === undefined ? "would lose its messages on" : "was backed up by a later release than that of";
+  const problem = state === undefined ? "would lose its messages on" : "cannot be loaded yet by";
   throw new CommandFailed(
     `stream ${shown(stream?.name ?? name)} ${problem} this server or a node of its cluster: ` +
-      "upgrade all of them and wait until all are reachable, or exclude the stream with --channels",
+      "start every node, upgrade those of an earlier release, or exclude the stream with --channels",
   );
 }
 
@@ -100,7 +100,8 @@ async function checkRestorable(
   if (taken.length > 0) {
     const those = taken.length > 5 ? `${taken.slice(0, 5).join(", ")} and ${taken.length - 5} more` : taken.join(", ");
     const remedy = [...plan.values()].filter(isTaken).some(isLoaded)
-      ? "a stream is replaced only if it has never had a message. Choose others with --channels, or see docs/backup.md"
+      ? "a stream is replaced only if it has never had a message. Choose others with --channels, or move the store " +
+        "directory away and start the server with -restore_mode"
       : "give others with --as, or choose with --channels";
     throw new CommandFailed(`there already: ${those}; ${remedy}`);
   }
