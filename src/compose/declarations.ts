@@ -36,6 +36,8 @@ export interface DeclarationDependencies {
   readonly log: Pick<Log, "notice">;
   /** Receives the current list of declarations that are not in effect, whenever it changes. */
   readonly report: (problems: readonly string[]) => void;
+  /** Receives the names of the streams that will be tried again, after each attempt. */
+  readonly retrying?: (streams: readonly string[]) => void;
 }
 
 interface StreamInfo {
@@ -87,6 +89,7 @@ export class Declarations {
         }
         if (run !== this.#run) return;
         this.#report([...refused, ...clock.now() < quietUntil ? [] : [...retries.values()].flat()]);
+        this.#deps.retrying?.([...retries.keys()].map(({ name }) => name));
         if (retries.size === 0) return;
         const retry = () => void attempt([...retries.keys()], Math.min(2 * delay, RETRY_MAX));
         this.#cancelRetry = clock.wakeAt(clock.now() + delay, retry);

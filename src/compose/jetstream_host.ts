@@ -91,10 +91,14 @@ export class JetStreamHost {
       const warning = "The declared streams are ignored: JetStream is not served in the streaming account";
       return this.#report("declarations", "warning", [warning]);
     }
+    const retrying = (streams: readonly string[]) => void (this.#lifecycle.declaring = streams);
+    retrying((options.declaredStreams ?? []).map(({ name }) => name));
     await server.jetstream.ready;
     const report = (problems: readonly string[]) => this.#report("declarations", "error", problems);
     const declarations = await (this.#declarations ??= import("./declarations.ts")
-      .then(({ Declarations }) => new Declarations({ ...this.#system, bus: nats.connectUnlisted!(), report })));
+      .then(({ Declarations }) =>
+        new Declarations({ ...this.#system, bus: nats.connectUnlisted!(), report, retrying })
+      ));
     if (!this.#lifecycle.isStopping) await declarations.apply(this.#options.declaredStreams ?? []);
   }
 

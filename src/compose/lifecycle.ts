@@ -17,6 +17,10 @@ export class Lifecycle {
   ft: FaultTolerance | undefined;
   /** What the import of a nats-server's directory is doing, while clients wait for it. */
   importing: string | undefined;
+  /** The declared streams that this server is still trying to create or update. */
+  declaring: readonly string[] = [];
+  /** Whether a route leads to another server with the cluster ID of this standalone one. */
+  isDuplicated: () => boolean = () => false;
   hasFailed = false;
   isStopping = false;
   readonly #opened = Promise.withResolvers<void>();

@@ -245,6 +245,8 @@ export class Monitoring {
       problems: server?.health.present ?? { failure: "", warnings: [] },
       places: server?.health.places ?? [],
       startupProblems: this.startupProblems.all,
+      declaring: this.#lifecycle.declaring,
+      isDuplicated: this.#lifecycle.isDuplicated(),
       jetstream: server?.jetstream?.inspector,
       mqtt: server?.mqtt,
       leaves: this.#lifecycle.nats?.leaves,

@@ -340,6 +340,8 @@ export class StreamingHost {
     if (!streaming.cluster.clustered && ft === undefined && this.#partitions === undefined) {
       await refuseDuplicateServer(bus, server.info, this.#scope.nuid);
       system.log.debug("Did not detect another server instance");
+      const discovery = new TextEncoder().encode(server.info.discovery);
+      this.lifecycle.isDuplicated = () => bus.isHeardOverRoute?.(discovery) === true;
       const { port, remotes } = this.options.nats.leafNodes;
       if (port !== 0 || remotes.length > 0) watchForDuplicateServer(bus, server.info, system.clock, system.log);
     }

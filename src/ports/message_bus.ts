@@ -111,6 +111,9 @@ export interface MessageBus {
   /** Whether the subject has a subscriber beyond a leaf connection. Absent if the bus cannot know. */
   isHeardAfar?(subject: SubjectBytes): boolean;
 
+  /** Whether a subscription to exactly this subject exists beyond a route. Absent if the bus cannot know. */
+  isHeardOverRoute?(subject: SubjectBytes): boolean;
+
   /**
    * Publishes with a private reply subject and waits for the first reply. Never rejects. A bus with {@link publishAs}
    * accepts wildcard tokens in `subject`, because a JetStream API subject can end with a filter.

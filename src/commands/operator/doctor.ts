@@ -21,6 +21,7 @@ const TRANSIENT: readonly FindingCode[] = [
   "node_silent",
   "node_behind",
   "route_down",
+  "declaration_pending",
   "leaf_disconnected",
   "source_silent",
   "source_failing",

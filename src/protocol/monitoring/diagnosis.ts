@@ -33,6 +33,7 @@ export const FINDING_CODES = [
   "node_behind",
   "route_down",
   "upgrade_pending",
+  "declaration_pending",
   "data_lost",
   "disk_low",
   "leaf_disconnected",

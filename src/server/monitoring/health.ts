@@ -29,12 +29,21 @@ export function leaderHealthOf(server: Monitored): Health {
   if (server.leader === "unknown" && cluster === undefined && server.state !== "FT_STANDBY") {
     return { level: "error", text: "This server is starting" };
   }
+  if (cluster !== undefined && server.leader === "elsewhere" && isCatchingUp(cluster)) {
+    return { level: "error", text: "This node is catching up" };
+  }
   const cleared = { failure: "" };
   return healthOf({
     ...server,
     problems: { ...problems, ...cleared },
     ...cluster && { cluster: { ...cluster, ...cleared } },
   });
+}
+
+/** Such a node cannot stand in for another one, so a rolling update must not go on. */
+function isCatchingUp({ node_id: id, members, applied, alarms }: NonNullable<Monitored["cluster"]>): boolean {
+  return applied === 0 || !members.some((member) => member.id === id && member.voter) ||
+    alarms.some((text) => text.startsWith(`node ${JSON.stringify(id)} does not vote`));
 }
 
 /** Returns why clients are not served. */
@@ -50,7 +59,8 @@ export function failureOf({ state, leader, cluster, problems }: Monitored): Heal
   return failure === "" ? undefined : notServing(capitalized(failure));
 }
 
-export function warningsOf({ cluster, problems, streaming, limits, files, losses }: Monitored): HealthProblem[] {
+export function warningsOf(server: Monitored): HealthProblem[] {
+  const { cluster, problems, streaming, limits, files, losses, declaring = [] } = server;
   // Streams do not count towards `max_channels`.
   const size = streaming.channels.size - streaming.streams.size;
   const silent = [...streaming.clients.values()].filter(({ missedHeartbeats }) => missedHeartbeats > 0);
@@ -58,7 +68,19 @@ export function warningsOf({ cluster, problems, streaming, limits, files, losses
   const warn = (code: Finding["code"], text: string, remedy: string) => warnings.push({ code, text, remedy });
   for (const text of cluster?.alarms ?? problems.warnings) warnings.push({ text, ...kindOfAlarm(text) });
   if (losses.length > 0) {
-    warn("data_lost", lossesText(losses), "Restore a backup under another name to get it back, and check the disk.");
+    warn("data_lost", lossesText(losses), "Restore a backup on another server to read it there, and check the disk.");
+  }
+  if (server.isDuplicated === true) {
+    warn(
+      "configuration",
+      "this server is standalone, but a route leads to another with its cluster ID, so both receive the same requests",
+      "Restart it with the cluster's configuration, or give it another cluster ID.",
+    );
+  }
+  const missing = cluster === undefined ? undefined : declaring.find((name) => !streaming.streams.has(name));
+  if (missing !== undefined && server.leader === "here") {
+    const text = `the declared stream ${JSON.stringify(missing)} does not exist yet`;
+    warn("declaration_pending", text, "Start all nodes. The server keeps trying to create it.");
   }
   if (limits.max_channels > 0 && size > NEAR * limits.max_channels) {
     warn(

@@ -40,6 +40,10 @@ export interface Monitored {
   readonly isUpgradePending?: boolean;
   /** The members that have not replied to a heartbeat that was sent for this diagnosis. */
   readonly unresponsive?: readonly string[];
+  /** The declared streams that this server is still trying to create or update. */
+  readonly declaring?: readonly string[];
+  /** Set on a standalone server if a route leads to another server with its cluster ID. */
+  readonly isDuplicated?: boolean;
   /** Only the leader has the full state of subscriptions. */
   readonly leader: Leader;
   readonly now: Nanos;

@@ -171,7 +171,7 @@ function nodesOf(cluster: NonNullable<Monitored["cluster"]>): object[] {
     return {
       id,
       voter,
-      role: isSelf ? cluster.role : id === cluster.leader ? "Leader" : "Follower",
+      role: isSelf ? cluster.role : id === cluster.leader ? "Leader" : cluster.leader === "" ? "Unknown" : "Follower",
       /** Log entries that the node lacks. For this node: committed entries that are not applied yet. */
       lag: isSelf ? cluster.commit - cluster.applied : behind,
       state,

@@ -4,6 +4,7 @@ import type { Finding } from "../../../src/protocol/monitoring/diagnosis.ts";
 import { firing, series, testRules } from "../../support/monitoring/alert_rules.ts";
 import { MqttSite, type SiteNode, type SiteOptions, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { admin, ALL, ask, edgeConfig, HUB, order, payloadsOf, startEdge } from "./edge_site.ts";
 
 /** Expects one problem with these alerts, or none. Returns the text of its finding. */
@@ -166,4 +167,38 @@ siteTest("a healthy start logs no error, and readiness needs a leader", { nodes:
   for (const node of others) node.kill();
   await site.sleep(5_000);
   assert.equal(await status(), "unavailable");
+});
+
+siteTest("a node is not ready before it has caught up", { nodes: 3 }, async (site) => {
+  const node = site.followers[0]!;
+  node.kill();
+  node.files = new MemoryFiles();
+  node.start();
+  const seen = new Set<string>();
+  await site.until(async () => {
+    if (node.server === undefined) return false;
+    const { status } = await node.page("/streaming/healthz", "leader=1");
+    if (status === "ok") seen.add((await node.page("/streaming/clusterz")).applied > 0 ? "caught up" : "empty");
+    return status === "ok";
+  });
+  assert.deepEqual([...seen], ["caught up"]);
+});
+
+siteTest("a standalone server that is routed to a cluster with its ID reports that", { nodes: 3 }, async (site) => {
+  // A server that has its routes at the start is refused.
+  site.cut.add("stray>a");
+  const routes = `cluster { name: site, listen: "10.1.0.4:6222", routes: ["nats://10.1.0.1:6222"] }`;
+  const stray = await site.startOther("stray", `${routes}\nstreaming { id: test-cluster }`);
+  site.cut.clear();
+  const causes = async () => (await stray.page("/streaming/statusz")).findings.map(({ cause }: Finding) => cause);
+  await site.until(async () => /standalone, but a route leads to another/.test(`${await causes()}`));
+  for (const node of site.nodes) node.kill();
+  await site.until(async () => !/standalone, but/.test(`${await causes()}`));
+});
+
+const DECLARED = `jetstream { store_dir: "/data", streams { A { num_replicas: 5 } } }`;
+
+siteTest("doctor reports a declared stream that does not exist yet", { nodes: 3, config: DECLARED }, async (site) => {
+  const { findings } = await admin(site.leader!, "doctor.info");
+  assert.ok(findings.some(({ code }: Finding) => code === "declaration_pending"), JSON.stringify(findings));
 });

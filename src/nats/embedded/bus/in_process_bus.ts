@@ -184,6 +184,12 @@ export class InProcessBus implements MessageBus, Target {
     return group !== undefined && [group.locals, group.remotes, group.far ?? []].some((each) => each.some(isLiteral));
   }
 
+  isHeardOverRoute(subject: Uint8Array): boolean {
+    const { remotes } = this.#account.cache.find(subject, 0, subject.length);
+    const text = textOf(subject, 0, subject.length);
+    return remotes.some((interest) => interest.route.relation === "member" && interest.subject === text);
+  }
+
   isHeardAfar(subject: Uint8Array): boolean {
     const { remotes } = this.#account.cache.find(subject, 0, subject.length);
     return remotes.some(({ route }) => route.relation !== "member");
