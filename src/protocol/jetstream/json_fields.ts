@@ -33,7 +33,7 @@ export class JsonFields {
   /** A signed 64-bit integer. */
   whole(name: string): number | undefined {
     const value = this.#take(name, isInt64);
-    return value === undefined ? undefined : clamp(value);
+    return value === undefined ? undefined : clampToInt64(value);
   }
 
   /** An unsigned 64-bit integer. No stream reaches 2^53, so larger values become the largest safe integer. */
@@ -63,7 +63,7 @@ export class JsonFields {
   }
 
   wholes(name: string): number[] | undefined {
-    return this.#take(name, (value) => isListOf(value, isInt64))?.map((each) => clamp(each ?? 0));
+    return this.#take(name, (value) => isListOf(value, isInt64))?.map((each) => clampToInt64(each ?? 0));
   }
 
   /** A value of any type. */
@@ -103,7 +103,8 @@ function isUint64(value: unknown): value is number {
   return Number.isInteger(value) && (value as number) >= 0 && (value as number) <= 2 ** 64;
 }
 
-function clamp(value: number): number {
+/** Returns the nearest number that a client can decode as a 64-bit integer. */
+export function clampToInt64(value: number): number {
   return Math.max(-INT64_MAX, Math.min(value, INT64_MAX));
 }
 

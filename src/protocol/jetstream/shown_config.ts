@@ -6,6 +6,9 @@ import { requiredLevel } from "./streams/publish_options.ts";
 import { userMetadata } from "./streams/stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig } from "./streams/stream_config.ts";
 
+/** What a seal implies, whatever the other settings say. */
+const SEALED = { max_age: 0, discard: "new", deny_delete: true, deny_purge: true, allow_rollup_hdrs: false };
+
 /**
  * The configuration that is in effect. Unlike nats-server's, it has `subjects` and `duplicate_window` even if they are
  * empty, because programs written for earlier releases read them.
@@ -14,6 +17,7 @@ export function shownStreamConfig(config: StreamConfig, mayCompress = true): obj
   const { republish } = config;
   return {
     ...config,
+    ...(config.sealed && SEALED),
     compression: mayCompress ? config.compression : "none",
     allow_msg_ttl: config.allow_msg_ttl === true,
     republish: republish && { ...republish, src: republish.src || ">" },

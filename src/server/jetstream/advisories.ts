@@ -96,7 +96,9 @@ export class Advisories {
       stream_seq: sequence,
       ack_time: Math.round(delayNanos),
     };
-    this.#publish(`CONSUMER.ACK.${stream}.${name}`, "consumer_ack", { ...content, delivered: deliveries }, "metric");
+    // The published schema names the count `delivered`, and nats-server sends it as `deliveries`.
+    const counts = { delivered: deliveries, deliveries };
+    this.#publish(`CONSUMER.ACK.${stream}.${name}`, "consumer_ack", { ...content, ...counts }, "metric");
   }
 
   stream(stream: string, action: Action): void {
@@ -140,7 +142,8 @@ export class Advisories {
   pin({ name: consumer, config, sub }: Consumer, change: PinChange): void {
     const stream = sub.channel.stream?.config.name ?? "";
     const word = "reason" in change ? "unpinned" : "pinned";
-    const content = { stream, consumer, group: config.priority_groups?.[0] ?? "", ...change };
+    const account = this.#deps.accountName?.() || "$G";
+    const content = { account, stream, consumer, group: config.priority_groups?.[0] ?? "", ...change };
     this.#publish(`CONSUMER.${word.toUpperCase()}.${stream}.${consumer}`, `consumer_group_${word}`, content);
   }
 

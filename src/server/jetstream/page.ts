@@ -1,6 +1,7 @@
 /** Builds the JetStream part of `/jsz`, on leaders and followers. */
 import type { ClusterPage } from "../../ports/journal.ts";
 import { type AccountLimits, ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
+import { clampToInt64 } from "../../protocol/jetstream/json_fields.ts";
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import { reservedBytes, type StreamChannel } from "../../streaming/mod.ts";
@@ -81,7 +82,8 @@ export async function jetStreamPage(
   const summary = {
     config: { max_memory: memory, max_storage: file, ...(domain === "" ? {} : { domain }) },
     ...{ memory: state.usage.memory, storage: state.usage.file },
-    ...{ reserved_memory: reservedBytes(state, "memory"), reserved_storage: reservedBytes(state, "file") },
+    reserved_memory: clampToInt64(reservedBytes(state, "memory")),
+    reserved_storage: clampToInt64(reservedBytes(state, "file")),
     ...{ accounts: accounts.length, ha_assets: cluster === undefined ? 0 : totals.streams, api, ...totals },
     ...(cluster === undefined ? {} : { meta_cluster: metaCluster(server, cluster) }),
   };

@@ -65,7 +65,9 @@ export function withoutInternalFields(config: ConsumerConfig): ConsumerConfig {
 /** The API level that a server needs for this configuration. */
 export function requiredApiLevel(config: ConsumerConfig): number {
   if (config.ack_policy === "flow_control") return 4;
-  return config.pause_until !== undefined || config.priority_policy !== undefined ? 1 : 0;
+  // Go clients send the zero time for no pause.
+  const hasPause = config.pause_until !== undefined && !config.pause_until.startsWith("0001-01-01T00:00:00");
+  return hasPause || config.priority_policy !== undefined ? 1 : 0;
 }
 
 /** Names a setting that nodes without `Feature.consumerOptions` would not honour. */

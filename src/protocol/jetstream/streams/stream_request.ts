@@ -141,7 +141,9 @@ function refusalOfReplicas(
   if (wanted < 0) return ApiErrors.replicasNegative;
   if (wanted <= replicas || wanted === present?.num_replicas) return undefined;
   if (wanted > REPLICAS_MAX) return invalidStream(`maximum replicas is ${Math.max(replicas, REPLICAS_MAX)}`);
-  return isClustered ? tooFewPeers(wanted, replicas) : ApiErrors.replicasNotSupported;
+  if (isClustered) return tooFewPeers(wanted, replicas);
+  // A standalone nats-server checks the number only at creation, and nats.js relies on that.
+  return present === undefined ? ApiErrors.replicasNotSupported : undefined;
 }
 
 /** Clients retry on this code, because more nodes may join. */

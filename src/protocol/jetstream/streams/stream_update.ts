@@ -15,8 +15,9 @@ export function refusalToChange(present: StreamConfig, wanted: StreamConfig): Ap
     return refuse("change retention policy to/from workqueue");
   }
   if (present.sealed && !wanted.sealed) return refuse("unseal a sealed stream");
-  if (present.deny_delete && !wanted.deny_delete) return refuse("cancel deny message deletes");
-  if (present.deny_purge && !wanted.deny_purge) return refuse("cancel deny purge");
+  // A seal denies both anyway.
+  if (!present.sealed && present.deny_delete && !wanted.deny_delete) return refuse("cancel deny message deletes");
+  if (!present.sealed && present.deny_purge && !wanted.deny_purge) return refuse("cancel deny purge");
   // Removing the mirror is allowed: it promotes the stream.
   if (wanted.mirror !== undefined && JSON.stringify(wanted.mirror) !== JSON.stringify(present.mirror)) {
     return ApiErrors.mirrorChanged;

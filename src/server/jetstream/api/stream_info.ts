@@ -62,7 +62,8 @@ export async function streamInfo(
       consumer_count: channel.consumers.values().reduce((sum, each) => sum + Number(isListed(each)), 0) +
         sharedGroups(channel).size,
     },
-    ...clusterInfo(cluster, stores),
+    // One replica is the default, and says nothing about the number that a health check expects.
+    ...clusterInfo(cluster, stores, config.num_replicas > 1 ? config.num_replicas : 0),
   };
 }
 

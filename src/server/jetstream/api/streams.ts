@@ -32,6 +32,7 @@ import { KeyedQueue } from "../keyed_queue.ts";
 import { pageOf } from "./lists.ts";
 import { apiTime, type MessageStores } from "../read/stored_copy.ts";
 import { formsCycle, localMirrors, type Mirrors } from "../mirror/mirrors.ts";
+import { isListed } from "../mirror/mirror_consumers.ts";
 import { admitStream } from "./stream_admission.ts";
 import { type CapacityDependencies, refusalToReserve } from "../limits/stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
@@ -67,6 +68,8 @@ const LISTED_AT_ONCE = 32;
 const REMOVAL_TRIES = 5;
 /** When a stream becomes indexed in a cluster, further messages count at the average size. */
 const EXACT_SIZES_MAX = 100_000;
+/** The paging fields of a stream's info that lists no subjects. */
+const NO_SUBJECTS = { total: 0, offset: 0, limit: 0 };
 /** A key of `mutations` that no stream or consumer has. */
 const ALL_STREAMS = "";
 
@@ -94,7 +97,11 @@ export function streamOperations(deps: StreamDependencies): ApiOperations {
           offset: Math.max(0, fields.whole("offset") ?? 0),
           ...(subjects === "" ? {} : { subjects, budget: deps.bus.maxPayload / 2 }),
         };
-        return onStream(deps, request, (channel) => infoOf(deps, channel, details));
+        return onStream(
+          deps,
+          request,
+          async (channel) => ({ ...NO_SUBJECTS, ...await infoOf(deps, channel, details) }),
+        );
       },
     },
     "STREAM.DELETE": {
@@ -337,9 +344,11 @@ async function remove(deps: StreamDependencies, channel: StreamChannel): Promise
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const operations = admitChannelRemoval(channel);
     if ("kind" in operations) return streamNotDeleted(operations.text);
+    const consumers = [...channel.consumers.values()].filter(isListed);
     const ignoresLast = allSupport(deps.journal, Feature.deletionOfBusyChannels);
     const deletion = operations.map((each) => ignoresLast ? { ...each, ignoresLast } : each);
     if ((await commit(deps, deletion)).at(-1)!.kind !== "channel deleted") continue;
+    for (const consumer of consumers) deps.advisories.consumer(name, consumer.name, "delete");
     deps.advisories.stream(name, "delete");
     return { success: true };
   }

@@ -84,7 +84,7 @@ function read(fields: JsonFields): Asked {
 
 function refusalOf({ batch, bytes, expires, heartbeat }: Asked, limits: Limits): string | undefined {
   const { max_batch: mostMessages = 0, max_expires: longest = 0, max_bytes: mostBytes = 0 } = limits;
-  if (heartbeat * 2 > expires) return "400 Bad Request - heartbeat value too large";
+  if (heartbeat > 0 && heartbeat * 2 > expires) return "400 Bad Request - heartbeat value too large";
   if (mostMessages > 0 && batch > mostMessages) return `409 Exceeded MaxRequestBatch of ${mostMessages}`;
   if (longest > 0 && expires > longest) return `409 Exceeded MaxRequestExpires of ${goDuration(BigInt(longest))}`;
   if (mostBytes > 0 && bytes > mostBytes) return `409 Exceeded MaxRequestMaxBytes of ${mostBytes}`;
@@ -98,7 +98,8 @@ function requestOf(inbox: Uint8Array, { batch, bytes, expires, heartbeat, noWait
     inbox,
     left: Math.max(1, batch),
     bytesLeft: bytes > 0 ? bytes : Infinity,
-    until: expires > 0 ? now + expires / MILLISECOND : Infinity,
+    // A client that subtracts a margin from a short timeout sends a negative duration.
+    until: expires === 0 ? Infinity : now + Math.max(0, expires) / MILLISECOND,
     isNoWait: noWait,
     heartbeat: every,
     heartbeatAt: now + every,

@@ -3,6 +3,7 @@
  * and lowering a limit removes nothing. As in nats-server, a limit without tiers counts every replica of a stream, and
  * a tier's limit counts the stream once.
  */
+import { clampToInt64 } from "../../../protocol/jetstream/json_fields.ts";
 import {
   type AccountLimits,
   ALL_TIERS,
@@ -206,8 +207,11 @@ export function usageOf(channels: Iterable<StreamChannel>): Usage {
     counts.consumers += consumers.size;
   }
   return {
-    ...{ memory: used.memory, storage: used.file },
-    ...{ reserved_memory: reserved.memory, reserved_storage: reserved.file, ...counts },
+    memory: used.memory,
+    storage: used.file,
+    reserved_memory: clampToInt64(reserved.memory),
+    reserved_storage: clampToInt64(reserved.file),
+    ...counts,
   };
 }
 
