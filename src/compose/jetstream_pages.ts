@@ -135,11 +135,11 @@ const ACCOUNTS_PER_PAGE = 1024;
 const TOTALS_ONLY = { accounts: false, streams: false, consumers: false, config: false };
 
 async function fillServer(content: Content, { jetstream, folder }: PageRequest): Promise<Content> {
-  const { config, memory, storage, reserved_memory, reserved_storage, accounts, ha_assets, api, meta_cluster } =
+  const { config, limits, memory, storage, reserved_memory, reserved_storage, accounts, ha_assets, api, meta_cluster } =
     await jetstream.page(TOTALS_ONLY) as Content;
   const stats = { memory, storage, reserved_memory, reserved_storage, accounts, ha_assets, api };
   const meta = meta_cluster === undefined ? {} : { meta: meta_cluster };
-  return { ...content, jetstream: { config: withStoreDir(config, folder), stats, ...meta } };
+  return { ...content, jetstream: { config: withStoreDir(config, folder), stats, ...meta, limits } };
 }
 
 function fillAccount(content: Content, { jetstream }: PageRequest): Content {

@@ -61,13 +61,17 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   }
 
   slowConsumer(client: Client): void {
-    this.totals.slowConsumers++;
+    this.#countSlow(client);
     this.log.notice(`${client} - Slow Consumer Detected: MaxPending of ${this.limits.maxPending} Exceeded`);
   }
 
   clientLeft(client: Client): void {
     this.closedClients.add(viewOfSession(client), this.limits.maxClosedClients);
-    if (this.sessions.delete(client.id)) this.totals.add(client);
+    if (this.sessions.delete(client.id)) {
+      this.totals.add(client);
+      this.totals.of(client.account).add(client);
+      if (client.closeReason === "Stale Connection") this.totals.staleConnections++;
+    }
     this.#authority.systemAccount?.disconnected(client);
   }
 
@@ -85,8 +89,13 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
     await Promise.all(sessions.map((session) => session.ended));
   }
 
-  #exceededWriteDeadline(client: Client): void {
+  #countSlow(client: Client): void {
     this.totals.slowConsumers++;
+    this.totals.of(client.account).slowConsumers++;
+  }
+
+  #exceededWriteDeadline(client: Client): void {
+    this.#countSlow(client);
     const seconds = this.limits.writeDeadline / 1_000;
     this.log.notice(`${client} - Slow Consumer Detected: WriteDeadline of ${seconds}s exceeded`);
     client.close("Slow Consumer (Write Deadline)");

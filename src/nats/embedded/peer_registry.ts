@@ -129,6 +129,8 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
   }
 
   leafLeft(leaf: LeafView, reason: string): void {
+    const account = this.accounts.get(leaf.accountName);
+    if (account !== undefined) this.totals.of(account).add(leaf);
     this.#deps.authority.systemAccount?.leafDisconnected(leaf, reason);
   }
 

@@ -10,6 +10,8 @@ export interface Traffic {
 export class Totals implements Traffic {
   connections = 0;
   slowConsumers = 0;
+  /** The clients that were closed because they did not answer pings. */
+  staleConnections = 0;
   /** The logins that `resolver_pinned_accounts` has refused. */
   pinnedAccountFailures = 0;
   inMessages = 0;
@@ -18,6 +20,14 @@ export class Totals implements Traffic {
   outBytes = 0;
   /** The number of requests for each monitoring page. */
   readonly requests = new Map<string, number>();
+  readonly #accounts = new WeakMap<object, Totals>();
+
+  /** Returns the share of an account. It is counted separately. */
+  of(account: object): Totals {
+    const share = this.#accounts.get(account) ?? new Totals();
+    this.#accounts.set(account, share);
+    return share;
+  }
 
   /** Counts a request for a monitoring page. */
   count(path: string): void {

@@ -2,6 +2,8 @@
 import type { ClusterPage } from "../../ports/journal.ts";
 import { type AccountLimits, ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
 import { clampToInt64 } from "../../protocol/jetstream/json_fields.ts";
+import type { ServerLimits } from "../../protocol/jetstream/server_limits.ts";
+import { nanosFromMillis } from "../../protocol/units.ts";
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import { reservedBytes, type StreamChannel } from "../../streaming/mod.ts";
@@ -45,10 +47,12 @@ export interface ShownAccount {
   readonly deps: PageDependencies | undefined;
 }
 
-type ServerDependencies = Pick<
-  PageDependencies,
-  "machine" | "journal" | "domain" | "outbound" | "clusterName" | "storeLimits"
->;
+type ServerDependencies =
+  & Pick<
+    PageDependencies,
+    "machine" | "journal" | "domain" | "outbound" | "clusterName" | "storeLimits" | "serverLimits"
+  >
+  & { readonly isLenient?: boolean | undefined };
 
 /** Each stream's state takes a store read, and this many reads run concurrently. */
 const CONCURRENT_READS = 32;
@@ -80,7 +84,16 @@ export async function jetStreamPage(
   }
   const { file = -1, memory = -1 } = storeLimits ?? {};
   const summary = {
-    config: { max_memory: memory, max_storage: file, ...(domain === "" ? {} : { domain }) },
+    config: {
+      max_memory: memory,
+      max_storage: file,
+      ...(domain === "" ? {} : { domain }),
+      strict: server.isLenient !== true,
+    },
+    limits: shownLimits(server.serverLimits ?? {}),
+    total: accounts.length,
+    streams_leader: server.outbound.leading ? totals.streams : 0,
+    consumers_leader: server.outbound.leading ? totals.consumers : 0,
     ...{ memory: state.usage.memory, storage: state.usage.file },
     reserved_memory: clampToInt64(reservedBytes(state, "memory")),
     reserved_storage: clampToInt64(reservedBytes(state, "file")),
@@ -90,6 +103,17 @@ export async function jetStreamPage(
   const details: object[] = [];
   for (const account of listed(accounts, options)) details.push(await accountDetail(account, cluster, options));
   return details.length === 0 ? summary : { ...summary, account_details: details };
+}
+
+function shownLimits({ duplicate_window: window, batch = {}, ...others }: ServerLimits): object {
+  return {
+    ...others,
+    max_duplicate_window: window,
+    max_batch_inflight_per_stream: batch.max_inflight_per_stream,
+    max_batch_inflight_total: batch.max_inflight_total,
+    max_batch_size: batch.max_msgs,
+    max_batch_timeout: batch.timeout && Number(nanosFromMillis(batch.timeout)),
+  };
 }
 
 function listed(accounts: readonly ShownAccount[], options: PageQuery): readonly ShownAccount[] {
@@ -134,11 +158,13 @@ function exists({ machine, recorder }: PageDependencies, channel: StreamChannel)
 function metaCluster({ clusterName, outbound }: ServerDependencies, cluster: ClusterPage): object {
   const info = clusterInfo(cluster, { clusterName }) as { cluster: { replicas?: object; raft_group: string } };
   const { replicas, raft_group: _name, ...group } = info.cluster;
+  const voters = cluster.members.filter(({ voter }) => voter).length;
   return {
     ...group,
     ...(cluster.leader === "" ? {} : { peer: cluster.leader }),
     ...(outbound.leading ? { replicas } : {}),
-    cluster_size: cluster.members.filter(({ voter }) => voter).length,
+    cluster_size: voters,
+    quorum_needed: Math.floor(voters / 2) + 1,
   };
 }
 
@@ -172,7 +198,7 @@ async function streamDetails(
       const use = consumer === undefined ? { waiting: 0, isBound: undefined } : deps.useOf(consumer);
       const info = consumerInfo(channel, consumer ?? shown, messagesOf(deps, channel), use, placement);
       // Exporters add up `num_pending` over all servers, so only the leader reports it.
-      consumerDetails.push(outbound.leading ? info : { ...info, num_pending: 0 });
+      consumerDetails.push({ ...info, ...(!outbound.leading && { num_pending: 0 }), ts: apiTime(clock.wall()) });
     }
     const origins = mirrors.shown(channel.name);
     details.push({

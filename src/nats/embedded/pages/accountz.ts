@@ -1,4 +1,5 @@
 /** `/accountz` and `/accstatz`: the accounts, one of them in detail, and their traffic. */
+import { claimsIn } from "../../../protocol/accounts/nats_jwt.ts";
 import type { Account } from "../delivery/mod.ts";
 import { systemImports } from "../accounts/system_imports.ts";
 import { exportView, importView, mappingsView, tokenView } from "./account_view.ts";
@@ -49,6 +50,7 @@ function detail(server: ShownServer, account: Account) {
     ...(all.length === 0
       ? {}
       : { imports: all.map((one) => importView(one, server.accounts.get(one.account)?.configured?.options)) }),
+    ...(server.options.jetstream === true && { name_tag: name }),
     ...(jwt === undefined ? {} : tokenView(jwt)),
     sublist_stats: statistics([account]),
   };
@@ -69,19 +71,26 @@ export function accstatz(server: ShownServer, query: URLSearchParams): unknown {
   };
 }
 
-/** Returns an account's connection counts and traffic. */
+/** Returns an account's connection counts, and the traffic of its clients and leaf nodes since the start. */
 export function trafficOf(server: ShownServer, account: Account) {
   const connections = connectionsOf(server, account);
-  const sum = (of: (each: Traffic) => number) => connections.reduce((total, each) => total + of(each), 0);
+  const leaves = server.leaves.list().filter(({ accountName }) => accountName === account.name);
+  const sum = server.totals.of(account).plus([...connections, ...leaves]);
   return {
     acc: account.name,
     conns: connections.length,
     leafnodes: account.leafNodes,
     total_conns: connections.length + account.leafNodes,
-    sent: { msgs: sum((each) => each.outMessages), bytes: sum((each) => each.outBytes) },
-    received: { msgs: sum((each) => each.inMessages), bytes: sum((each) => each.inBytes) },
-    slow_consumers: 0,
+    sent: { msgs: sum.outMessages, bytes: sum.outBytes },
+    received: { msgs: sum.inMessages, bytes: sum.inBytes },
+    slow_consumers: sum.slowConsumers,
+    ...(server.options.jetstream === true && { name: nameOf(account), num_subscriptions: account.tree.localCount }),
   };
+}
+
+/** Returns the name in the account's JWT, or else its own. */
+function nameOf({ name, configured }: Account): string {
+  return claimsIn(configured?.options.jwt ?? "")?.name || name;
 }
 
 /** Clients, and the listed buses of this process. */

@@ -13,7 +13,10 @@ export function leafz(server: ShownServer, query: URLSearchParams): object {
     server_id: server.serverId,
     now: timeText(server.clock.wall()),
     leafnodes: leaves.length,
-    leafs: leaves.length === 0 ? null : leaves.map((leaf) => view(leaf, withSubjects)),
+    // The Go STAN server has `null` for none, and nats-server 2.14 an empty list.
+    leafs: leaves.length === 0 && server.options.jetstream !== true
+      ? null
+      : leaves.map((leaf) => view(leaf, withSubjects)),
   };
 }
 

@@ -5,6 +5,7 @@
  */
 export { accountTagView, userTokenView } from "./account_view.ts";
 export { trafficOf } from "./accountz.ts";
+export { clientFailures } from "./varz.ts";
 export { ClosedClients } from "./closed_clients.ts";
 export { viewOfSession } from "./connection_view.ts";
 export { monitoringPage, monitoringPieces } from "./monitoring.ts";

@@ -11,7 +11,16 @@ const nanosOf = (time: Millis) => Math.round(time * 1e6);
 /** Returns the page's object, with keys in the Go server's order. */
 export function varz(server: ShownServer): unknown {
   const now = server.clock.wall();
-  return { ...identity(server), ...limits(server), ...times(server, now), ...counters(server), ...tail(server) };
+  // With JetStream, the server reports a later version than the Go STAN server's.
+  const added = server.options.jetstream === true ? { ...clientTraffic(server), ...clientFailures(server) } : {};
+  return {
+    ...identity(server),
+    ...limits(server),
+    ...times(server, now),
+    ...counters(server),
+    ...tail(server),
+    ...added,
+  };
 }
 
 function identity(server: ShownServer) {
@@ -166,6 +175,25 @@ function counters(server: ShownServer) {
     slow_consumers: sum.slowConsumers,
     subscriptions,
     http_req_stats: Object.fromEntries([...server.totals.requests].sort(([a], [b]) => a < b ? -1 : 1)),
+  };
+}
+
+function clientTraffic({ totals, sessions, localBuses }: ShownServer) {
+  const sum = totals.plus([...sessions.values(), ...localBuses.all]);
+  return {
+    in_client_msgs: sum.inMessages,
+    in_client_bytes: sum.inBytes,
+    out_client_msgs: sum.outMessages,
+    out_client_bytes: sum.outBytes,
+  };
+}
+
+/** Routes and leaf connections are not counted. */
+export function clientFailures({ totals: { slowConsumers, staleConnections } }: ShownServer) {
+  return {
+    stale_connections: staleConnections,
+    slow_consumer_stats: { clients: slowConsumers },
+    stale_connection_stats: { clients: staleConnections },
   };
 }
 

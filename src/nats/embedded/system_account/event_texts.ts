@@ -18,7 +18,11 @@ export function serverView(server: ShownServer, seq: number) {
     ver: server.version,
     ...(serverTags.length === 0 ? {} : { tags: serverTags }),
     ...(metadata === undefined ? {} : { metadata }),
-    ...{ seq, jetstream, time: timeText(server.clock.wall()) },
+    seq,
+    jetstream,
+    // The first bit repeats `jetstream`. The others are features of nats-server's own replication.
+    flags: Number(jetstream),
+    time: timeText(server.clock.wall()),
   };
 }
 

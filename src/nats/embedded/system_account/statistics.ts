@@ -1,6 +1,6 @@
 /** The `statsz` object of STATSZ messages, from which nats-surveyor and `nats server list` take their figures. */
 import type { Page } from "../../../protocol/json/json_page.ts";
-import { type ShownServer, timeText } from "../pages/mod.ts";
+import { clientFailures, type ShownServer, timeText } from "../pages/mod.ts";
 
 /** The members of `/jsz` that make up `jetstream.stats`. */
 const JETSTREAM_STATS = ["memory", "storage", "reserved_memory", "reserved_storage", "accounts", "ha_assets", "api"];
@@ -10,6 +10,7 @@ export function statistics(server: ShownServer, jsz: Page | undefined): object {
   const routes = server.routes.list();
   const peers = [...routes, server.routes.past, ...server.leaves.list(), server.leaves.past];
   const totals = server.totals.plus([...server.sessions.values(), ...server.localBuses.all, ...peers]);
+  const clients = server.totals.plus([...server.sessions.values(), ...server.localBuses.all]);
   const usage = server.options.usage?.() ?? { memory: 0, cores: 1, cpu: 0 };
   const accounts = [...server.accounts.values()];
   return {
@@ -19,7 +20,11 @@ export function statistics(server: ShownServer, jsz: Page | undefined): object {
     subscriptions: accounts.reduce((sum, { tree }) => sum + tree.localCount + tree.remoteCount, 0),
     sent: { msgs: totals.outMessages, bytes: totals.outBytes },
     received: { msgs: totals.inMessages, bytes: totals.inBytes },
+    sent_to_clients: { msgs: clients.outMessages, bytes: clients.outBytes },
+    received_from_clients: { msgs: clients.inMessages, bytes: clients.inBytes },
     slow_consumers: server.totals.slowConsumers,
+    ...clientFailures(server),
+    gomaxprocs: usage.cores,
     ...(routes.length === 0 ? {} : {
       routes: routes.map((route) => ({
         ...{ rid: route.id, name: route.remoteName, pending: route.pendingBytes },

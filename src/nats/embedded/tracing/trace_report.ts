@@ -31,7 +31,7 @@ export type TraceEvent =
   | { type: "sm"; to: string }
   | { type: "se"; acc: string; to: string }
   | { type: "si"; acc: string; from: string; to: string }
-  | { type: "js"; stream: string }
+  | { type: "js"; stream: string; subject: string }
   | { type: "eg"; acc?: Maybe; sub?: string; queue?: Maybe; hop?: Maybe; error?: Maybe } & TracedEnd;
 
 export class TraceReport {

@@ -71,7 +71,7 @@ export class TracedDelivery extends Delivery implements Trace, Carrier {
       return target.deliver(subscription, message, this);
     }
     const stream = subscription instanceof BusSubscription ? subscription.stream?.() : undefined;
-    if (stream !== undefined) this.#report.add({ type: "js", stream: utf8(stream) });
+    if (stream !== undefined) this.#report.add({ type: "js", stream: utf8(stream), subject: message.subjectText });
     // The trace ends at a stream, at the server's own services, and at a reply to another account.
     return this.isOnly || target.deliver(subscription, untraced(message));
   }

@@ -51,6 +51,8 @@ export interface StreamDependencies extends CommitDependencies, MessageStores, C
   readonly domain: string;
   /** The name of the NATS cluster; empty when it has none. */
   readonly clusterName: string;
+  /** The name of the NATS server; empty if it has none. */
+  readonly serverName?: string;
   readonly mirrors: Mirrors;
   readonly mutations: KeyedQueue;
   /** Commits the acks that retention has not seen yet. */
@@ -171,13 +173,15 @@ async function infoOf(
   details: Parameters<typeof streamInfo>[3] = {},
   knownMirrors?: ReturnType<typeof localMirrors>,
 ): Promise<object> {
-  const { journal, domain, mirrors, machine, clusterName, clock } = deps;
+  const { journal, domain, mirrors, machine, clusterName, clock, serverName = "" } = deps;
   const cluster = journal.describe?.();
   const info = await streamInfo(deps, channel, cluster, details);
   const origins = mirrors.shown(channel.name);
   const copies = cluster && (knownMirrors ?? localMirrors(machine.state)).get(channel.stream.config.name);
   const alternates = [channel, ...copies ?? []];
   return {
+    // A standalone server leads its streams.
+    ...(serverName !== "" && { cluster: { leader: serverName } }),
     ...info,
     ...origins,
     ...(domain === "" ? {} : { domain }),
