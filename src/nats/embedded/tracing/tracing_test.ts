@@ -241,7 +241,7 @@ Deno.test("a stream gets the same headers on every server, and its deliveries st
     }, () => "S");
     const [client, leaf] = [await open(server, "c", "traces"), await openLeaf(server, "", 3)];
     const response = await client.ask(frame("foo", { A: "b", ...DEST }) + frame("foo", ONLY));
-    assert.deepEqual(eventsIn(response), [["in c $G foo", "js S"], ["in c $G foo", "js S"]]);
+    assert.deepEqual(eventsIn(response), [["in c $G foo", "js S foo"], ["in c $G foo", "js S foo"]]);
     await leaf.ask(`LS+ inbox\r\n${frame("foo", { ...DEST, "Nats-Trace-Hop": "1", A: "b" }, "data", "HMSG")}`);
     const disabled = blockOf({ "Nats-Trace-Dest": "trace disabled", A: "b" });
     assert.deepEqual(stored, [disabled, disabled]);
