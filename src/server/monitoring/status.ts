@@ -115,7 +115,7 @@ function overview(server: Monitored, summary: Summary, rateOf: RateOf): object {
   for (const channel of streaming.channels.values()) {
     if (received !== undefined) received += rateOf(channel.name) ?? 0;
   }
-  const findings = [...reportedProblems(server).filter(({ code }) => code !== "configuration"), ...summary.findings];
+  const findings = [...reportedProblems({ ...server, startupProblems: [] }), ...summary.findings];
   return {
     cluster_id: server.clusterId,
     server_id: server.serverId,
