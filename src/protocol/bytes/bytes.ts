@@ -43,6 +43,8 @@ export function areEqual(a: Uint8Array, b: Uint8Array): boolean {
 
 /** Decodes `bytes[start, end)` as one character per byte. The result is a map key: equal exactly if the bytes are. */
 export function latin1(bytes: Uint8Array, start = 0, end = bytes.length): string {
+  // V8 keeps a longer concatenation as a tree, which takes 32 bytes for each character.
+  if (end - start > 12) return bufferOf(bytes).toString("latin1", start, end);
   let text = "";
   for (let i = start; i < end; i++) text += String.fromCharCode(bytes[i]!);
   return text;

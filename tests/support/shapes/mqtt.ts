@@ -53,6 +53,10 @@ export const MQTT_SHAPES: Record<string, Shape> = {
     await device(target, ...times(64, aliased));
     await device(target, ...times(16, (i) => publish(long(i))));
   },
+  "MQTT: many long topic aliases": async (target) => {
+    const aliased = (i: number) => publish(`${i}`.padEnd(2_900, "a"), `\x23${short(i + 1)}`);
+    for (let i = 0; i < 30; i++) await device(target, ...times(64, aliased));
+  },
   "MQTT: many filters in a packet": async (target, random) => {
     for (const count of [near(10_000, random), 250_000]) {
       for (const filter of ["a", ""]) await device(target, subscribe(times(count, () => filter)));
