@@ -39,6 +39,8 @@ export interface System {
     readonly cores: number;
     readonly cpu: number;
   };
+  /** Collects garbage at once if memory is short. */
+  readonly reclaimMemory?: () => void;
   /** Returns the host name, or the empty string if it is unavailable. */
   readonly hostName?: () => string;
   /** Reads an environment variable. Absent: no variables are set. */

@@ -67,6 +67,11 @@ export function accountMemory({ memoryLimit, heapLimit }: MemoryLimits = {}): nu
   return Math.max(8 * MB, Math.floor((memory - BASE_MEMORY) / 3));
 }
 
+/** Returns the bytes of output that may wait for all clients together. */
+export function outputMemory({ memoryLimit }: MemoryLimits = {}): number {
+  return Math.floor(((memoryLimit || Infinity) - BASE_MEMORY) * 3 / 4);
+}
+
 /** The default of `max_pending`, and what a small server lowers it to. A direct get batch of 32 MB must fit. */
 const USUAL_PENDING = 64 * MB;
 const LEAST_PENDING = 40 * MB;

@@ -17,7 +17,7 @@ export { type LogSettings, type LogSink, ServerLog, terminalSink, timeOfDay } fr
 export { fileSink } from "./log/log_file.ts";
 export { interrupted, onSignals } from "./signals.ts";
 export { memoryLimit } from "./memory/memory_limit.ts";
-export { keepWithin } from "./memory/memory_pressure.ts";
+export { keepWithin, reclaimMemory } from "./memory/memory_pressure.ts";
 export * from "./process.ts";
 export { sourceCommit } from "./source_commit.ts";
 export { applyRuntimeEnvironment } from "./runtime_environment.ts";

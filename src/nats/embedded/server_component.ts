@@ -6,7 +6,7 @@ import type { Network } from "../../ports/network.ts";
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import type { Random } from "../../ports/random.ts";
 import { CORE_NATS_VERSION, JETSTREAM_NATS_VERSION } from "../../protocol/nats_version.ts";
-import { accountMemory, bufferSizes, type MemoryLimits } from "../../protocol/buffer_sizes.ts";
+import { accountMemory, bufferSizes, type MemoryLimits, outputMemory } from "../../protocol/buffer_sizes.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type ClusterView, initialCluster } from "./cluster_view.ts";
@@ -48,7 +48,7 @@ export abstract class ServerComponent {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** A rate-limited log for permission violations. */
+  /** A rate-limited log for permission violations and other refusals. */
   readonly violations: LimitedLog;
   /** A reload updates this object in place. */
   readonly limits: Limits;
@@ -59,6 +59,8 @@ export abstract class ServerComponent {
   readonly loginBuffers: LoginBuffers;
   /** The bytes that the subscriptions of one account may take. */
   readonly accountMemory: number;
+  /** The bytes of output that may wait for all clients together. */
+  readonly outputMemory: number;
   readonly totals: Totals;
   protected readonly shared: SharedState;
 
@@ -72,15 +74,17 @@ export abstract class ServerComponent {
     this.clock = clock;
     this.random = random;
     this.log = log;
-    this.violations = other?.violations ?? new LimitedLog(log, clock, "violations of permissions");
+    this.violations = other?.violations ?? new LimitedLog(log, clock, "refusals of clients");
     this.limits = other?.limits ?? limitsOf(options);
     this.turn = other?.turn ?? new Turn(clock);
     this.delivery = other?.delivery ?? new Delivery(random);
     this.slabs = other?.slabs ?? new Slabs();
     this.closes = other?.closes ?? new CloseQueue(clock);
     const usage: (MemoryLimits & { readonly memory: number }) | undefined = options.usage?.();
-    this.loginBuffers = other?.loginBuffers ?? new LoginBuffers(bufferSizes(usage?.memoryLimit).logins);
+    this.loginBuffers = other?.loginBuffers ??
+      new LoginBuffers(bufferSizes(usage?.memoryLimit).logins, options.reclaimMemory);
     this.accountMemory = accountMemory(usage);
+    this.outputMemory = outputMemory(usage);
     this.totals = other?.totals ?? new Totals();
     this.shared = other?.shared ?? {
       ...{ options, cluster: initialCluster(options.cluster), lameDuckMode: false },

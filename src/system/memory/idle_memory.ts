@@ -106,7 +106,11 @@ export async function returnMemory(collection: Collection = "regular"): Promise<
   if (collection === "incremental") {
     await collect({ type: "minor" });
     startMarking();
-  } else await collect({ type: "major", flavor: collection });
+  } else {
+    await collect({ type: "major", flavor: collection });
+    // The next collection waits for the thread that frees buffers, which a busy machine may not run in time.
+    await collect({ type: "minor" });
+  }
   // V8 frees buffers on another thread.
   await new Promise((resolve) => setTimeout(resolve, FREEING));
   trim();

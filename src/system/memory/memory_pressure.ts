@@ -4,6 +4,7 @@
  */
 import { systemFunctions } from "../c_library.ts";
 import { returnMemory } from "./idle_memory.ts";
+import { memoryLimit } from "./memory_limit.ts";
 import { ownMemory } from "../process.ts";
 
 const MB = 1024 * 1024;
@@ -18,7 +19,7 @@ const MAPPED_BYTES = 128 * 1024, MAPPED_OPTION = -3;
 
 /** Runs until the returned function is called. `limit` is the memory limit in bytes, or 0 if it is unknown. */
 export function keepWithin(limit: number): () => void {
-  if (Deno.build.os !== "linux" || limit === 0 || limit >= ENOUGH) return () => {};
+  if (!isSmall(limit)) return () => {};
   mapBuffers();
   const plan = new PressurePlan(limit);
   let isReturning = false;
@@ -32,6 +33,16 @@ export function keepWithin(limit: number): () => void {
   }, INTERVAL);
   Deno.unrefTimer(timer as unknown as number);
   return () => clearInterval(timer);
+}
+
+/** For input that turns into garbage faster than {@link keepWithin} checks. */
+export function reclaimMemory(): void {
+  const limit = memoryLimit();
+  if (isSmall(limit) && limit - ownMemory() < 1.5 * HEADROOM) void returnMemory("regular");
+}
+
+function isSmall(limit: number): boolean {
+  return Deno.build.os === "linux" && limit > 0 && limit < ENOUGH;
 }
 
 /** Decides when memory is returned under load. */

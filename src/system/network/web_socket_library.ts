@@ -16,6 +16,8 @@ export interface WebSocketEnd {
   readonly extensions: string;
   /** Not public in the package, which has no other way to limit or observe inflation. A test depends on it. */
   readonly _extensions: { readonly "permessage-deflate"?: Inflater };
+  /** Not public either. It holds the incomplete message. */
+  readonly _receiver: { _buffers: Uint8Array[]; _bufferedBytes: number; _fragments: Uint8Array[] };
   close(code: number): void;
   once(event: "close", listener: () => void): void;
   on(event: "message", listener: (data: unknown, isBinary: boolean) => void): void;

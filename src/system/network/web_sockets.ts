@@ -194,6 +194,8 @@ class WebSocketConnection extends StreamConnection {
         clearTimeout(timer);
         super.close();
         void this.#plain.close();
+        // The package would keep the input until a later turn, and other connections can read 2 MB each until then.
+        Object.assign(this.#socket._receiver, { _buffers: [], _bufferedBytes: 0, _fragments: [] });
         resolve();
       };
       const timer = setTimeout(end, this.#socket.readyState === CLOSED ? 0 : CLOSE_TIMEOUT);

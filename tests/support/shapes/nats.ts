@@ -61,6 +61,10 @@ export const NATS_SHAPES: Record<string, Shape> = {
     const wire = await (await target.nats()).flush(...times(1_000, (i) => `SUB a ${i}\r\n`));
     await wire.flush(`PUB a ${MAX_PAYLOAD}\r\n`, new Uint8Array(MAX_PAYLOAD), "\r\n");
   },
+  "NATS: large messages for stalled subscribers": async (target) => {
+    for (let i = 0; i < 10; i++) (await (await target.nats()).flush(...times(30, (id) => `SUB a ${id}\r\n`))).stall();
+    await (await target.nats()).flush(`PUB a ${MAX_PAYLOAD}\r\n`, new Uint8Array(MAX_PAYLOAD), "\r\n");
+  },
   "NATS: overlapping queue groups": async (target) => {
     const wire = await target.nats();
     await wire.flush(...overlapping(13, "*", ".").map((each, i) => `SUB ${each} q${i} ${i}\r\n`));

@@ -89,6 +89,11 @@ export class Wire {
     return this.ask("PONG\r\n", ...parts, "PING\r\n");
   }
 
+  /** Stops reading. */
+  stall(): void {
+    this.#socket.pause();
+  }
+
   close(): void {
     this.#socket.destroy();
   }

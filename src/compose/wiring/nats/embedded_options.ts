@@ -31,6 +31,7 @@ export function embeddedOptions({ nats, streaming }: Options, system: System): E
       systemAccount: systemAccount || undefined,
       refusesClients: nats.zeroConnections === "refuse" || undefined,
       usage: system.usage,
+      reclaimMemory: system.reclaimMemory,
       proxyProtocol: nats.proxyProtocol,
       retriesWrites: nats.retriesWrites,
       traceHeaders: nats.traceHeaders,

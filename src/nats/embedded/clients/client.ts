@@ -17,6 +17,7 @@ import { CLIENT_BUFFERS, Session, type SessionHost } from "../sessions/mod.ts";
 import { type NatsSubscription, sidKey, type Target } from "../subjects/mod.ts";
 import type { TraceLoader } from "../trace_loader.ts";
 import { writeMessage } from "./client_output.ts";
+import { closeSlowest, isOutputCheckDue } from "./output_limit.ts";
 import { traceMessage, traceReply } from "./client_trace.ts";
 import { ConnectRequest } from "./connect_request.ts";
 
@@ -57,6 +58,7 @@ export interface ClientHost extends SessionHost {
     readonly systemAccount?: string;
     readonly proxyProtocol?: boolean;
     readonly traceHeaders?: boolean;
+    readonly reclaimMemory?: () => void;
   };
   /** A rate-limited log for permission violations. */
   readonly violations: LimitedLog;
@@ -73,6 +75,8 @@ export interface ClientHost extends SessionHost {
   readonly infoVersion: number;
   /** Whether the server has JetStream, but not for this account. */
   lacksJetStream(account: Account): boolean;
+  readonly sessions: ReadonlyMap<number, Client>;
+  readonly outputMemory: number;
   slowConsumer(client: Client): void;
   /** Called after a successful CONNECT; `clientRefused` after a failed one. */
   clientAdmitted(client: Client): void;
@@ -374,6 +378,8 @@ export abstract class Client extends Session<ClientHost> implements Target {
 
   /** Closes the client as a slow consumer, and returns `true`, if these bytes would exceed the pending limit. */
   protected closeIfSlow(bytes: number): boolean {
+    if (isOutputCheckDue(this.server)) closeSlowest(this.server);
+    if (this.closed) return true;
     if (this.outbox.queued + this.outbox.length + bytes <= this.server.limits.maxPending) return false;
     this.server.slowConsumer(this);
     this.close("Slow Consumer (Pending Bytes)");

@@ -31,7 +31,7 @@ Deno.test("a client cannot flood the log with permission violations", async () =
   }, { log });
   assert.ok(log.lines.length < 2_000, `${log.lines.length} lines`);
   const told = log.lines.map((line) =>
-    Number(/^ERR (\d+) more violations of permissions within a second$/.exec(line)?.[1] ?? 1)
+    Number(/^ERR (\d+) more refusals of clients within a second$/.exec(line)?.[1] ?? 1)
   );
   assert.equal(told.reduce((sum, count) => sum + count), 20_000);
 });

@@ -140,7 +140,8 @@ export class LeafLink implements Connection {
       this.#start = 0;
       this.#end = rest.length;
     }
-    const count = this.#counted(await this.#inner.read(this.#input.subarray(this.#end)));
+    // Input counts only after its read, and the reads of all connections are in flight at once.
+    const count = this.#counted(await this.#inner.read(this.#input.subarray(this.#end, this.#end + READ_SIZE)));
     this.#end += count;
     this.#onInput?.(this.#end);
     return count > 0;

@@ -9,13 +9,20 @@ const MAX_SPARE_SMALL = 512;
 const MAX_SPARE_LARGE = 64;
 
 export class Slabs {
+  /** The bytes that were allocated since a reader has reset this. */
+  allocated = 0;
   readonly #small: Uint8Array[] = [];
   readonly #large: Uint8Array[] = [];
 
   /** Returns a buffer of at least `size` bytes with arbitrary content. */
   take(size: number): Uint8Array {
     if (size <= SMALL_SLAB) return this.#small.pop() ?? new Uint8Array(SMALL_SLAB);
-    if (size <= LARGE_SLAB) return this.#large.pop() ?? new Uint8Array(LARGE_SLAB);
+    if (size <= LARGE_SLAB) return this.#large.pop() ?? this.#allocate(LARGE_SLAB);
+    return this.#allocate(size);
+  }
+
+  #allocate(size: number): Uint8Array {
+    this.allocated += size;
     return new Uint8Array(size);
   }
 

@@ -12,17 +12,28 @@ export class LoginBuffers {
   readonly #limit: number;
   /** The oldest first. */
   readonly #held = new Map<LoginHolder, number>();
+  readonly #reclaim: (() => void) | undefined;
   #total = 0;
+  /** The bytes that have arrived since the last call of `reclaim`. */
+  #arrived = 0;
 
-  constructor(limit: number) {
+  /** Evicted input stays in memory until it is collected, so `reclaim` is called after every `limit` bytes. */
+  constructor(limit: number, reclaim?: () => void) {
     this.#limit = limit;
+    this.#reclaim = reclaim;
   }
 
   /** Above the limit the oldest holders are evicted, because a real login is over quickly. */
   hold(holder: LoginHolder, bytes: number): void {
     if (bytes <= UNCOUNTED) return this.release(holder);
-    this.#total += bytes - (this.#held.get(holder) ?? 0);
+    const growth = bytes - (this.#held.get(holder) ?? 0);
+    this.#total += growth;
     this.#held.set(holder, bytes);
+    this.#arrived += Math.max(0, growth);
+    if (this.#arrived >= this.#limit) {
+      this.#arrived = 0;
+      this.#reclaim?.();
+    }
     for (const oldest of this.#held.keys()) {
       if (this.#total <= this.#limit) return;
       this.release(oldest);
