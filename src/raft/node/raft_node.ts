@@ -286,7 +286,7 @@ export class RaftNode {
     if (this.raft.status().peers.some((peer) => peer.voter && peer.disk === "ok")) this.#handOver("is too slow");
   }
 
-  /** A transfer that is under way goes on. */
+  /** A transfer in progress continues. */
   #handOver(problem: string, to?: NodeId): void {
     if (this.raft.isTransferring || this.raft.transfer(to).kind === "refused") return;
     this.#deps.log.warn(`the disk of this leader ${problem}: it hands over`);
