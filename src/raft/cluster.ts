@@ -137,6 +137,7 @@ export class Cluster {
       running: () => this.#running,
       replica: () => this.#replica,
       stopped: () => this.#stopped,
+      replies: async (member) => (await this.unresponsiveMembers(member)).length === 0,
       follow: () => events.follow(),
       failed: (error) => this.#failed(error),
     });
@@ -183,8 +184,8 @@ export class Cluster {
     return this.#running?.readIndex.confirm() ?? Promise.resolve(false);
   }
 
-  unresponsiveMembers(): Promise<readonly string[]> {
-    const peers = () => this.#running?.node.raft.status().peers ?? [];
+  unresponsiveMembers(only?: string): Promise<readonly string[]> {
+    const peers = () => this.#running?.node.raft.status().peers.filter(({ id }) => id === (only ?? id)) ?? [];
     return unresponsivePeers(peers, this.#ports.clock, this.#options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT);
   }
 

@@ -20,6 +20,8 @@ export interface LeadershipDependencies {
   running(): Assembly | undefined;
   replica(): Replica | undefined;
   stopped(): boolean;
+  /** Whether the member replies to a heartbeat that is sent after the call. */
+  replies(member: string): Promise<boolean>;
   /** This node is no longer the leader. */
   follow(): void;
   failed(error: unknown): void;
@@ -108,7 +110,9 @@ export class Leadership {
   }
 
   async #handOver(target: string | undefined): Promise<void> {
-    const { running } = this.#deps;
+    const { running, replies } = this.#deps;
+    // A stopped node would campaign when it continues, long after the caller was told that it had not taken over.
+    if (target !== undefined && !await replies(target)) return;
     if (this.isHeld && target !== undefined && running()!.node.update((raft) => raft.prepareTransfer(target))) {
       await this.#changeWithin(BUFFERING_TIME);
     }

@@ -3,15 +3,16 @@ import assert from "node:assert/strict";
 import { siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { DiskUser } from "../full_disks/disk_user.ts";
 
-siteTest("every request gets its reply during a transfer to a dead node", { nodes: 3 }, async (site) => {
-  const [leader, target] = [site.leader!, site.followers[1]!];
-  const user = new DiskUser(site);
+siteTest("every request gets its reply during a transfer to a stopped node", { nodes: 3 }, async (site) => {
+  const [leader, target] = [site.leader!, site.followers[0]!];
+  const user = new DiskUser(site, leader);
   await user.createStream("S");
   const device = await leader.connect("device");
   await device.subscribe("valve");
-  target.kill();
-  const placement = { preferred: target.name };
-  const transfer = user.request("$JS.API.STREAM.LEADER.STEPDOWN.S", JSON.stringify({ placement }));
+  // The leader chooses its first follower, and has not noticed yet that it has stopped.
+  await site.sleep(2_000);
+  target.clock.freeze();
+  const transfer = user.request("$JS.API.STREAM.LEADER.STEPDOWN.S");
   const acks = [], refusals = [], others = [];
   const count = 20;
   for (let i = 0; i < count; i++, await site.sleep(100)) {
@@ -26,4 +27,20 @@ siteTest("every request gets its reply during a transfer to a dead node", { node
   assert.deepEqual(await Promise.all(refusals), Array(count).fill(10060));
   await Promise.all(others);
   assert.deepEqual(await device.drain(), ["valve open"]);
+});
+
+siteTest("a stopped node does not take over after its transfer has failed", { nodes: 3 }, async (site) => {
+  const leader = site.leader!;
+  const user = new DiskUser(site, leader);
+  await user.createStream("S");
+  const target = site.followers[0]!;
+  await site.sleep(1_000);
+  target.clock.freeze();
+  const placement = { preferred: target.name };
+  const { error } = await user.request("$JS.API.STREAM.LEADER.STEPDOWN.S", JSON.stringify({ placement }));
+  assert.equal(error.err_code, 10041);
+  target.clock.thaw();
+  await site.sleep(3_000);
+  assert.equal(site.leader, leader);
+  assert.equal(leader.log.count(/lost leadership/), 0);
 });

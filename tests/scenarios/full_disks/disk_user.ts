@@ -38,11 +38,12 @@ export class DiskUser {
   readonly #connections = new WeakMap<object, NatsConnection>();
   #count = 0;
 
-  constructor(readonly site: MqttSite) {}
+  /** By default it connects to the first node that runs. */
+  constructor(readonly site: MqttSite, readonly node?: SiteNode) {}
 
   get nats(): NatsConnection {
     const { net, clock, nodes } = this.site;
-    const { server, host } = nodes.find(({ server }) => server !== undefined)!;
+    const { server, host } = this.node ?? nodes.find(({ server }) => server !== undefined)!;
     const network = new SocketProcess(net, "client", "10.2.0.1", new ProcessClock(clock));
     const known = this.#connections.get(server!) ??
       new NatsConnection(`c${++this.#count}`, network, { host, port: 4222 }, clock);
