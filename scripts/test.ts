@@ -48,6 +48,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/deployment_test.ts",
   "tests/scenarios/docs_test.ts",
   "tests/scenarios/extreme_shapes_test.ts",
+  "tests/scenarios/full_disks/definitions_test.ts",
   "tests/scenarios/full_disks/deletions_test.ts",
   "tests/scenarios/full_disks/members_test.ts",
   "tests/scenarios/full_disks/recovery_test.ts",

@@ -16,6 +16,12 @@ const MESSAGE_OVERHEAD = 64;
 const CHANNEL_BYTES = 32 * KIB;
 /** A write of this size that may use the headroom is never refused. */
 const SMALL_WRITE = 64 * KIB;
+/** What the state keeps of a stream, a consumer, a client or a subscription, beyond its configuration. */
+const DEFINITION_OVERHEAD = 512;
+/** The most that a commit may define if it is to count as a reader's: see {@link Demand.isForReader}. */
+const READER_BYTES = 4 * KIB;
+/** The size of the store's reserve on all but small disks. */
+export const STORE_RESERVE_MAX = 8 * MIB;
 
 /** The most bytes that each part may take. A setting may lower them. */
 export interface DiskBudget {
@@ -93,14 +99,20 @@ export interface Demand {
   readonly usesHeadroom: boolean;
   /** See {@link Deletion.freesNothing}. */
   readonly freesNothing?: boolean;
+  /**
+   * It defines a small consumer or the like, which a client may need to drain a stream after another program has filled the
+   * disk. It gets all but half of the store's reserve.
+   */
+  readonly isForReader?: boolean;
 }
 
-export function fits(room: Room, { bytes, usesHeadroom, freesNothing }: Demand): boolean {
+export function fits(room: Room, { bytes, usesHeadroom, freesNothing, isForReader }: Demand): boolean {
+  if (isForReader === true) return bytes <= room.bytes + 2 * room.margin + Math.min(room.margin, STORE_RESERVE_MAX / 2);
   if (usesHeadroom && freesNothing === true) return bytes <= room.bytes + room.margin / 2;
   return usesHeadroom ? bytes <= SMALL_WRITE || bytes <= room.bytes + room.margin : bytes <= room.bytes;
 }
 
-/** Returns what the operations add to a store, or `undefined` if they add no channel and no message. */
+/** Returns what the operations add to a store, or `undefined` if they only change or remove what it has. */
 export function demandOf(operations: readonly Operation[]): Demand | undefined {
   let bytes = 0;
   let usesHeadroom = true, freesNothing = false;
@@ -113,7 +125,23 @@ export function demandOf(operations: readonly Operation[]): Demand | undefined {
     usesHeadroom &&= operation.kind === "publish" && operation.usesHeadroom === true;
     freesNothing ||= "freesNothing" in operation && operation.freesNothing === true;
   }
-  return bytes === 0 ? undefined : { bytes, usesHeadroom, freesNothing };
+  const defined = definedBytes(operations);
+  if (defined === 0) return bytes === 0 ? undefined : { bytes, usesHeadroom, freesNothing };
+  const isForReader = bytes === 0 && defined <= READER_BYTES;
+  return { bytes: bytes + defined, usesHeadroom, freesNothing: true, isForReader };
+}
+
+/** Returns by how much the operations may enlarge the state, and so every later snapshot. An update counts in full. */
+export function definedBytes(operations: readonly Operation[]): number {
+  let bytes = 0;
+  for (const operation of operations) {
+    const { kind } = operation;
+    if (kind === "connect" || kind === "subscribe") bytes += DEFINITION_OVERHEAD;
+    else if ((kind === "set stream" || kind === "set consumer") && operation.config !== "") {
+      bytes += DEFINITION_OVERHEAD + new TextEncoder().encode(operation.config).length;
+    }
+  }
+  return bytes;
 }
 
 export function packedBytes({ messages: { count, bounds } }: Publish): number {

@@ -1,6 +1,7 @@
 /** Wires the components of one node. A component knows the others only through the dependencies passed here. */
 import type { DecisionObserver, FetchResult, Replica } from "../ports/journal.ts";
 import type { MessageVisitor } from "../ports/store.ts";
+import { definedBytes } from "../protocol/disk_budget.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
 import {
   type Entry,
@@ -125,7 +126,10 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
         if (entry.kind === "inheritance") void snapshotter.take(entry.index);
         else snapshotter.applied(entry, count, bytes);
       },
-      decided: (entry, operations, outcomes) => context.observer?.applied(operations, outcomes, isRecovered(entry)),
+      decided(entry, operations, outcomes) {
+        node.lowSpace.stateGrew(definedBytes(operations));
+        context.observer?.applied(operations, outcomes, isRecovered(entry));
+      },
       replied: (entry, keys) => isRecovered(entry) ? undefined : context.observer?.replied(keys),
       beforeLongEntry: () => node.beforeLongEntry(),
       afterLongEntry: (took) => node.afterLongEntry(took),

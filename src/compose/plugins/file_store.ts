@@ -1,5 +1,6 @@
 /** Options → a store in files. */
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
+import { STORE_RESERVE_MAX } from "../../protocol/disk_budget.ts";
 import { millisFromNanos } from "../../protocol/units.ts";
 import type { StorePlugin } from "../registry.ts";
 import { openFileStore } from "../../store/file/mod.ts";
@@ -10,9 +11,6 @@ import { durableStoreLimits } from "../wiring/store_limits.ts";
 const FLUSH_LAG = 250;
 /** The size of each of the two files of a standalone server's write-ahead log. */
 const WAL_SEGMENT_SIZE = 4 * 1024 * 1024;
-
-/** The disk space that is set aside for acks, purges and deletions. */
-const RESERVE_SIZE = 8 * 1024 * 1024;
 
 export const fileStore: StorePlugin = {
   disownment: ({ streaming: { dir } }) => `remove ${dir}/server.dat`,
@@ -34,7 +32,7 @@ export const fileStore: StorePlugin = {
       // The Raft log holds what has not been flushed.
       flushLag: clustered ? FLUSH_LAG : 0,
       replicated: clustered,
-      reserveBytes: RESERVE_SIZE,
+      reserveBytes: STORE_RESERVE_MAX,
       // The standby that takes over a shared store may be of a release that cannot replay the log.
       walSegmentSize: options.streaming.ftGroup === "" ? WAL_SEGMENT_SIZE : 0,
     }, { files, clock, random, log, commands });

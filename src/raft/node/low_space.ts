@@ -1,8 +1,8 @@
 /**
  * Keeps a cluster from filling its disks. Each node measures its room and reports it to the leader, with the index that it had
  * applied. The leader subtracts the later entries, and proposes messages only if they fit on its own disk and on a quorum's.
- * Acks, purges and deletions are always proposed. If another program fills a disk, the first write that fails spends the
- * store's reserve.
+ * Consumers and subscriptions are admitted likewise. Acks, purges and deletions are always proposed.
+ * If another program fills a disk, the first write that fails spends the store's reserve.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -40,7 +40,9 @@ export class LowSpace {
   #lack: StoreFailed | undefined;
   #isLow = false;
   #measureAt: Millis = -Infinity;
+  /** The expected size of the next snapshot, and what the state has gained since the last one was begun. */
   #snapshotBytes = 0;
+  #growth = 0;
   #ledger: { readonly term: number; readonly entries: SpaceLedger } | undefined;
   /** This much fits on every member that gets entries, so it needs no decision. */
   #certain = 0;
@@ -59,10 +61,22 @@ export class LowSpace {
     return (this.#report?.bytes ?? Infinity) >= AMPLE_BYTES;
   }
 
+  snapshotBegun(): void {
+    this.#growth = 0;
+  }
+
   /** The next snapshot will be about as large as this one, and must fit beside it. */
   snapshotWritten(bytes: number): void {
-    this.#snapshotBytes = bytes;
-    this.#deps.reserve?.keepFree?.(bytes);
+    this.#snapshotBytes = bytes + this.#growth;
+    this.#deps.reserve?.keepFree?.(this.#snapshotBytes);
+  }
+
+  /** An applied entry has enlarged the state, and so the next snapshot. */
+  stateGrew(bytes: number): void {
+    if (bytes === 0) return;
+    this.#growth += bytes;
+    this.#snapshotBytes += bytes;
+    this.#deps.reserve?.keepFree?.(this.#snapshotBytes);
   }
 
   /** Returns whether the failed write may succeed now. */

@@ -197,7 +197,9 @@ export class Snapshotter {
       const state = await replica.snapshot();
       await replica.settle();
       if (this.#deps.stopped()) return;
-      await directory.snapshots.write({ mark, state }, this.#deps.pinned, this.#pause);
+      // An older snapshot is dead bytes, which may take only a share of the disk.
+      const keep = state.length > directory.budget.slice ? 1 : undefined;
+      await directory.snapshots.write({ mark, state }, this.#deps.pinned, this.#pause, keep);
       // Another node's snapshot may have been installed in the meantime.
       this.#lastIndex = Math.max(this.#lastIndex, index);
       this.#retryAfter = 0;

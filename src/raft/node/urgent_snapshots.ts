@@ -7,6 +7,8 @@ import type { RaftNode } from "./raft_node.ts";
 
 /** The interval of snapshots that may free nothing: after a failure, or for a member that is out of space. */
 export const URGENT_INTERVAL: Millis = 5_000;
+/** The interval at which a snapshot that takes a large part of a low disk is replaced, in case the state has shrunk. */
+const REPLACEMENT_INTERVAL: Millis = 15_000;
 
 interface Dependencies {
   readonly options: CheckedOptions;
@@ -43,12 +45,14 @@ export class UrgentSnapshots {
     // A snapshot must free more than it writes, and what the last one could not free waits for the interval.
     const worthwhile = Math.max(this.#stateBytes, Math.min(budget.logSegment, this.#deps.options.segmentBytes));
     this.isDue ||= bytes - (isRecent ? this.#shortestLog : 0) > worthwhile;
+    this.isDue ||= this.#stateBytes > budget.slice && clock.now() >= this.#begunAt + REPLACEMENT_INTERVAL;
   }
 
   begun(): void {
     this.isDue = false;
     this.#begunAt = this.#deps.clock.now();
     this.#shortestLog = Infinity;
+    this.#deps.node.lowSpace.snapshotBegun();
   }
 
   written(stateBytes: number): void {

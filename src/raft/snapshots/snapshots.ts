@@ -100,13 +100,14 @@ export class Snapshots {
   }
 
   /**
-   * Writes a snapshot durably without blocking on the fsync, then deletes all but the newest few and the `pinned` one.
+   * Writes a snapshot durably without blocking on the fsync, then deletes all but the newest `keep` and the `pinned` one.
    * Rejects with FileFailed, or with Malformed if the file reads back differently; nothing has changed then.
    */
   async write(
     snapshot: Snapshot,
     pinned: () => { index: number; term: number } | undefined,
     pause = NO_PAUSE,
+    keep = this.options.keep,
   ): Promise<void> {
     const { mark } = snapshot;
     const seal = this.options.seal;
@@ -126,7 +127,7 @@ export class Snapshots {
       this.#discard(fresh);
       throw error;
     }
-    this.#removeOld(pinned());
+    this.#removeOld(keep, pinned());
   }
 
   path(index: number, term: number): string {
@@ -141,11 +142,11 @@ export class Snapshots {
     }).sort((a, b) => b.index - a.index || b.term - a.term);
   }
 
-  #removeOld(pinned: { readonly index: number; readonly term: number } | undefined): void {
+  #removeOld(keep: number, pinned: { readonly index: number; readonly term: number } | undefined): void {
     for (const path of this.#unreadable) this.files.remove(path);
     this.#unreadable.clear();
     removePartials(this.files, this.directory, (name) => Number(/-(\d+)\./.exec(name)?.[1]) <= this.#list()[0]!.index);
-    for (const { index, term } of this.#list().slice(this.options.keep)) {
+    for (const { index, term } of this.#list().slice(keep)) {
       if (pinned?.index === index && pinned.term === term) continue;
       this.files.remove(this.path(index, term));
     }
