@@ -172,7 +172,7 @@ export function configurationDoc(): string {
   const idle = OPTION_ROWS.filter((row) => row.idle === true).map(idleText).join("");
   return `${introduction}\n${parts.join("\n")}\n## Options that do nothing\n\n` +
     `These are accepted so that the Go server's command lines and files keep working:\n\n${idle}\n## NATS features that are refused\n\n` +
-    `Top-level keys of features that this server does not have are errors, unless their value is \`false\`: ${refused}.\n`;
+    `Top-level keys of features that this server does not have are errors, unless they switch the feature off: ${refused}.\n`;
 }
 
 function idleText({ flags = [], keys = [], help }: OptionRow): string {

@@ -56,6 +56,11 @@ const ACCEPTED: readonly (readonly [text: string, read: (nats: NatsOptions) => u
     [true, true],
   ],
   ['websocket { ping_interval: "5s", headers { a: b } }', ({ webSocket }) => webSocket.unused, ["ping_interval"]],
+  [
+    'gateway {}, ocsp { mode: never }, ocsp_cache { type: none }, tls { ocsp_peer { verify: false }, min_version: "1.3" }',
+    ({ tls }) => tls?.needsTls13,
+    true,
+  ],
   ["max_closed_clients: 5", ({ maxClosedClients }) => maxClosedClients, 5],
 ];
 
@@ -64,6 +69,8 @@ const REFUSED: readonly (readonly [text: string, reason: RegExp])[] = [
   ["tls { certs: [{ cert_file: a }] }", /expected 'certs'/],
   ['tls { min_version: "1.1" }', /min_version/],
   ["tls { ocsp_peer: true }", /"ocsp_peer" is not supported/],
+  ["tls { ocsp_peer { verify: true } }", /"ocsp_peer" is not supported/],
+  ["ocsp {}", /"ocsp" is not supported/],
   ["proxies { trusted: [{ key: nonsense }] }", /invalid proxy key/],
   ["proxies { trusted: [{}] }", /invalid proxy key/],
   ["proxies { trusted: key }", /not \[\]interface/],

@@ -14,6 +14,7 @@ import {
   readResolverTls,
   readTrustedKeys,
 } from "./operators.ts";
+import { isSwitchedOff } from "./switched_off.ts";
 import { NatsProblems } from "./problems.ts";
 import { readProxies } from "./proxies.ts";
 import { readScalar } from "./scalars.ts";
@@ -51,7 +52,7 @@ export function bindNats(tree: ConfigMap, options: Options, file: string, io: Co
 /** An unsupported feature is refused rather than ignored, unless it is switched off. */
 function refuseUnsupported(entry: Entry, problems: NatsProblems): void {
   const remedy = NATS_KEY_REMEDIES.get(entry.key.toLowerCase());
-  if (remedy === undefined || entry.used || entry.value === false) return;
+  if (remedy === undefined || entry.used || isSwitchedOff(entry)) return;
   problems.error(entry, `"${entry.key}" is not supported by this server: ${remedy}`);
 }
 

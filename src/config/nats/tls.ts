@@ -10,6 +10,7 @@ import {
 } from "../language/mod.ts";
 import { keysOf, suggestionFor } from "../similar_keys.ts";
 import type { NatsProblems } from "./problems.ts";
+import { isSwitchedOff } from "./switched_off.ts";
 import type { NatsTlsOptions } from "../nats_options.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import { emptyTls } from "../defaults.ts";
@@ -126,7 +127,7 @@ function readSetting(tls: NatsTlsOptions, entry: Entry, routes: boolean): Fault 
     case "allow_insecure_cipher_suites":
       return typeof value === "boolean" ? undefined : fault(`expected '${key}' to be a boolean`);
     case "ocsp_peer":
-      return value === false ? undefined : fault(`"ocsp_peer" is not supported by this server: ${WITHOUT_OCSP}`);
+      return isSwitchedOff(entry) ? undefined : fault(`"ocsp_peer" is not supported by this server: ${WITHOUT_OCSP}`);
     default:
       if (CERTIFICATE_STORE_KEYS.includes(entry.key.toLowerCase())) {
         return fault(`"${entry.key}" is not supported by this server: ${WITHOUT_STORE}`);

@@ -65,7 +65,7 @@ export function readPlan(path: string, io: ConfigIo): readonly StreamPlan[] {
   }
 }
 
-const NAME = /^[^\s.*>/\\]{1,255}$/;
+const NAME = /^[^ \t-\r.*>/\\]{1,255}$/;
 
 function streamOf(fields: PlanEntries): StreamPlan {
   const stream: StreamPlan = {

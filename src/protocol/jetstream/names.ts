@@ -14,9 +14,12 @@ export const SUBJECTS_MAX = 10_000;
 /** Bytes in all keys and values together. */
 export const METADATA_MAX = 128 * 1024;
 
-/** Whether a stream or a consumer may have this name: one token of a subject, and one component of a path. */
+/**
+ * Whether a stream or a consumer may have this name: one token of a subject, and one component of a path. Spaces beyond
+ * ASCII are allowed, except at the ends, where a header's value would lose them.
+ */
 export function isName(name: string): boolean {
-  return name !== "" && !/[\s.*>/\\\0]/.test(name) && name.isWellFormed();
+  return name !== "" && name === name.trim() && !/[ \t-\r\u2028\u2029.*>/\\\0]/.test(name) && name.isWellFormed();
 }
 
 /** Whether this is a valid NATS subject or pattern: no empty token, no whitespace, and no token after `>`. */

@@ -13,7 +13,7 @@ import { required } from "../../protocol/assert.ts";
 
 /** The attempts to migrate a durable while its clients reconnect. */
 const TRIES = 5;
-const NAME = /^[^\s.*>]+$/;
+const NAME = /^[^ \t-\r.*>]+$/;
 
 export function moveCommands(deps: AdminDependencies): AdminHandlers {
   return {

@@ -84,3 +84,18 @@ virtualTest(
     assert.equal(deletions.length, 1);
   },
 );
+
+virtualTest("a name may have spaces beyond ASCII between its words", standalone, async (servers) => {
+  const { client, clock } = servers;
+  const [name, durable] = ["注文\u3000一覧", "a\u00a0b"];
+  await client.createStream({ name, subjects: ["a", "b"] });
+  await client.createStream({ name: "COPY", sources: [{ name }] });
+  await client.api(`CONSUMER.CREATE.${name}.${durable}`, { stream_name: name, config: { durable_name: durable } });
+  assert.equal((await client.json("a", "x", [`Nats-Expected-Stream: ${name}`])).seq, 1);
+  await clock.advance(1_000);
+  await servers.restart();
+  await clock.advance(10_000);
+  assert.equal(await client.countIn("COPY"), 1);
+  assert.equal((await client.request(`$JS.API.CONSUMER.MSG.NEXT.${name}.${durable}`))?.text, "x");
+  assert.equal((await client.api("STREAM.CREATE.\u3000a", { name: "\u3000a" })).error.err_code, 10052);
+});

@@ -111,7 +111,7 @@ const INHERITED: Checks<InheritedOrigin> = {
 const ACKS: Checks<AcksRecord> = { upTo: isCount, unacknowledged: list(isCount), exhausted: list(isCount) };
 
 const CONSUMER: Checks<ConsumerRecord> = {
-  name: text(/^[^.*>\s]+$/u),
+  name: text(/^[^.*> \t-\r]+$/u),
   config: isObject,
   created: isNanos,
   cursor: isCount,

@@ -214,7 +214,7 @@ export function statusIn(headers: string, reply: string): Status {
   const last = /^Nats-Last-Consumer: *(\d+)/mi.exec(headers)?.[1];
   // Across a route or a leaf connection, the first release appends `@<inbox>` to the subject that it expects.
   const subject = reply.replace(/^(.*\$JS\.FC\.[^.]+\.[^.]+\.[^.@]+)@.*$/, "$1") ||
-    (/^Nats-Consumer-Stalled: *(\S+)/mi.exec(headers)?.[1] ?? "");
+    (/^Nats-Consumer-Stalled: *([^ \t-\r]+)/mi.exec(headers)?.[1] ?? "");
   return {
     code: Number(/^NATS\/1\.0 (\d+)/.exec(headers)?.[1] ?? 0),
     lastNumber: last === undefined ? undefined : Number(last),

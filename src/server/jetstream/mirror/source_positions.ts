@@ -14,7 +14,7 @@ import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import type { Stream } from "../../../streaming/mod.ts";
 import { apiTime } from "../read/stored_copy.ts";
 
-const OWN_HEADER = /Nats-Stream-Source: (\S+) (\d+)\r\n\r\n$/;
+const OWN_HEADER = /Nats-Stream-Source: ([^ \t-\r]+) (\d+)\r\n\r\n$/;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
