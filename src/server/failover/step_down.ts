@@ -39,9 +39,15 @@ export function stepDown(deps: StepDownDependencies, request: JsonFields): ApiEr
   const [best] = journal.describe().members
     .filter(({ id, voter, silent }) => voter && id !== journal.nodeId && silent === undefined && fits(id))
     .sort((a, b) => (b.match ?? 0) - (a.match ?? 0));
-  if (best === undefined) return ApiErrors.noSuitablePeers;
+  if (best === undefined) return preferred === undefined ? ApiErrors.noSuitablePeers : unsuitable(journal, preferred);
   const target = preferred === undefined && tags.length === 0 ? undefined : best.id;
   return { transfer: () => transfer(journal, deps.clock, target) };
+}
+
+function unsuitable({ nodeId }: Pick<Journal, "nodeId">, preferred: string): ApiError {
+  const reason = preferred === nodeId ? "already leads all streams and consumers" : "is not a running voter";
+  const description = `no suitable peers for placement, preferred server ${JSON.stringify(preferred)} ${reason}`;
+  return { ...ApiErrors.noSuitablePeers, description };
 }
 
 async function transfer(

@@ -99,3 +99,13 @@ virtualTest("a name may have spaces beyond ASCII between its words", standalone,
   assert.equal((await client.request(`$JS.API.CONSUMER.MSG.NEXT.${name}.${durable}`))?.text, "x");
   assert.equal((await client.api("STREAM.CREATE.\u3000a", { name: "\u3000a" })).error.err_code, 10052);
 });
+
+virtualTest("a step-down says why the preferred server cannot take over", threeNodes, async ({ client }) => {
+  await client.createStream({ name: "S" });
+  const { leader } = (await client.api("STREAM.INFO.S")).cluster;
+  for (const [preferred, reason] of [[leader, /already leads/], ["nobody", /not a running voter/]]) {
+    const { error } = await client.api("STREAM.LEADER.STEPDOWN.S", { placement: { preferred } });
+    assert.equal(error.err_code, 10005);
+    assert.match(error.description, reason);
+  }
+});
