@@ -1,12 +1,10 @@
 /** Serves one server's monitoring pages, including those of the embedded NATS server, from start-up to shutdown. */
 import { BUILD, type Options, RELEASE, VERSION } from "../config/mod.ts";
-import { sleep } from "../ports/clock.ts";
-import { LEAF_REPLY_TIMEOUT } from "../ports/leaf_links.ts";
 import type { Diagnosis, DiagnosisScope } from "../protocol/monitoring/diagnosis.ts";
 import { isUpgradePending } from "../protocol/features.ts";
 import type { Refusal } from "../protocol/operations/outcomes.ts";
 import { jsonPage, jsonPieces, type Page } from "../protocol/json/json_page.ts";
-import { type Awaitable, isLater, type Millis } from "../protocol/units.ts";
+import { type Awaitable, isLater } from "../protocol/units.ts";
 import {
   healthOf,
   leaderHealthOf,
@@ -25,7 +23,6 @@ import type { Lifecycle } from "./lifecycle.ts";
 import type { Host } from "./running_server.ts";
 
 const NOT_FRESH = "this node does not lead the cluster, or cannot reach a majority: ask the leader";
-const POLL_INTERVAL: Millis = 20;
 const NO_TRAFFIC = { inMessages: 0, inBytes: 0, outMessages: 0, outBytes: 0 };
 
 /** An entry of `/connz`. */
@@ -81,21 +78,9 @@ export class Monitoring {
     const { diagnose } = await loadReports();
     const [unresponsive = []] = await Promise.all([
       this.#lifecycle.server?.journal.unresponsiveMembers?.(),
-      this.#pingLeafRemotes(),
+      this.#lifecycle.server?.health.pingHubs(),
     ]);
     return await diagnose({ ...this.#monitored(), unresponsive }, scope, this.#host.system.clock);
-  }
-
-  /** Resolves when each connected hub has replied or is overdue. */
-  async #pingLeafRemotes(): Promise<void> {
-    const { clock } = this.#host.system;
-    const leaves = this.#lifecycle.nats?.leaves;
-    leaves?.pingRemotes();
-    // On a busy connection, a later ping may be awaited at every poll.
-    const end = clock.now() + LEAF_REPLY_TIMEOUT;
-    while (clock.now() <= end && leaves?.remotes().some(({ isAwaited }) => isAwaited)) {
-      await sleep(clock, POLL_INTERVAL);
-    }
   }
 
   /** The embedded NATS server's index page, with links relative to the root; empty with an external server. */

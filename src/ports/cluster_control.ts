@@ -31,7 +31,7 @@ export interface ClusterControl {
   /** Confirms with a quorum that this node leads, and waits until it has applied everything committed before the call. */
   confirm(): Promise<boolean>;
 
-  /** On the leader, returns the members that do not reply to a heartbeat that is sent after the call. */
+  /** On the leader, returns the members that do not reply after the call. The others have then checked their links. */
   unresponsiveMembers(): Promise<readonly string[]>;
 
   /** Absent if only the leader serves reads. */

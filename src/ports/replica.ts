@@ -46,6 +46,9 @@ export interface Replica extends StandaloneReplica {
   /** This server's health problems, which the other nodes report too. */
   readonly troubles: HealthProblems;
 
+  /** Resolves when {@link troubles} reflects a new ping of each connected hub. */
+  pingHubs?(): Promise<void>;
+
   /** Applies the leader's delivery reports. Never called with this node's own. */
   learn(facts: readonly DeliveryFact[]): void;
 

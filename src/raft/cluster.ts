@@ -186,7 +186,8 @@ export class Cluster {
 
   unresponsiveMembers(only?: string): Promise<readonly string[]> {
     const peers = () => this.#running?.node.raft.status().peers.filter(({ id }) => id === (only ?? id)) ?? [];
-    return unresponsivePeers(peers, this.#ports.clock, this.#options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT);
+    const silent = unresponsivePeers(peers, this.#ports.clock, this.#options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT);
+    return this.#running?.alarms.examine(silent) ?? silent;
   }
 
   get followerReads(): FollowerReads {

@@ -2,10 +2,10 @@
  * Detects this server's health problems: a store that rejects writes, low disk space, a lost hub, and messages that were removed before
  * delivery to a durable. The checks run periodically, so they also work while no client publishes.
  */
-import type { Clock } from "../ports/clock.ts";
+import { type Clock, sleep } from "../ports/clock.ts";
 import type { DiskSpace } from "../ports/files.ts";
 import type { HealthProblems } from "../ports/journal.ts";
-import type { LeafLinks, LeafRemoteState } from "../ports/leaf_links.ts";
+import { LEAF_REPLY_TIMEOUT, type LeafLinks, type LeafRemoteState } from "../ports/leaf_links.ts";
 import { type Store, StoreFailed } from "../ports/store.ts";
 import { isLow as isLowOnRoom, roomOn } from "../protocol/disk_budget.ts";
 import { formatBytes } from "../protocol/measures.ts";
@@ -43,6 +43,7 @@ const LACK_OF_ROOM = /^no space left on the disk of (?!node )/;
 const MISSED_WARNING_DURATION: Millis = 3_600_000;
 /** The same for messages that a leaf connection has dropped. */
 const DROP_WARNING_DURATION: Millis = 300_000;
+const POLL_INTERVAL: Millis = 20;
 const RESTORE_MODE = "the flag -restore_mode keeps declared streams, MQTT, WebSocket and leaf connections off";
 
 interface Missed {
@@ -70,6 +71,18 @@ export class HealthMonitor {
     } catch (error) {
       if (!(error instanceof StoreFailed)) throw error;
       this.#storeError = error.message;
+    }
+  }
+
+  /** Resolves when each connected hub has replied to a new ping, or is overdue. */
+  async pingHubs(): Promise<void> {
+    const { clock } = this.#deps;
+    const leaves = this.#deps.leaves?.();
+    leaves?.pingRemotes();
+    // On a busy connection, a later ping may be awaited at every poll.
+    const end = clock.now() + LEAF_REPLY_TIMEOUT;
+    while (clock.now() <= end && leaves?.remotes().some(({ isAwaited }) => isAwaited)) {
+      await sleep(clock, POLL_INTERVAL);
     }
   }
 

@@ -184,7 +184,7 @@ export class StreamingServer {
   }
 
   /** This server's health problems and disk space. */
-  get health(): Pick<HealthMonitor, "present" | "places"> {
+  get health(): Pick<HealthMonitor, "present" | "places" | "pingHubs"> {
     return this.#parts.health;
   }
 

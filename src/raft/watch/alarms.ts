@@ -10,6 +10,7 @@ import type { Discovery, Presence } from "../members/mod.ts";
 import type { RaftNode } from "../node/mod.ts";
 import type { Clocks } from "./clocks.ts";
 import type { Divergence } from "./divergence.ts";
+import { type ExaminationReport, Examinations } from "./examination.ts";
 import type { MembershipWatch } from "./membership_watch.ts";
 import { evenVotersWarning } from "./notices.ts";
 import { Reachability } from "./reachability.ts";
@@ -48,17 +49,37 @@ export class Alarms {
   readonly #deps: AlarmDependencies;
   readonly #heard = new Map<NodeId, { readonly findings: Findings; readonly at: Millis }>();
   readonly #reachability: Reachability;
+  readonly #examinations: Examinations;
+  /** The broken routes that the last examination has found. */
+  #cut: { readonly alarms: readonly string[]; readonly at: Millis } = { alarms: [], at: -Infinity };
   #told = "";
   #toldAt: Millis = -Infinity;
 
   constructor(deps: AlarmDependencies) {
     this.#deps = deps;
     this.#reachability = new Reachability(deps.clock, deps.discovery);
+    this.#examinations = new Examinations({
+      clock: deps.clock,
+      discovery: deps.discovery,
+      others: () => votersOf(deps.node.raft.status().membership.membership).filter((id) => id !== deps.nodeId),
+      pingHubs: async () => await deps.replica.pingHubs?.(),
+      changed: () => this.#toldAt = -Infinity,
+    });
+  }
+
+  /** Has the followers check their routes and hubs now. Returns `unresponsive`, and the voters that do not report. */
+  async examine(unresponsive: Promise<readonly NodeId[]>): Promise<readonly NodeId[]> {
+    const { absent, cut } = await this.#examinations.run(unresponsive);
+    this.#cut = { alarms: cut.map(([from, to]) => unreachableText(from, to)), at: this.#deps.clock.now() };
+    return [...new Set([...await unresponsive, ...absent])];
   }
 
   /** Records a member's report. */
-  heard({ nodeId, findings }: Presence): void {
-    this.#heard.set(nodeId, { findings: findingsIn(findings), at: this.#deps.clock.now() });
+  heard(presence: Presence): void {
+    const { nodeId } = presence;
+    const { examination, ...findings } = reportIn(presence.findings);
+    this.#heard.set(nodeId, { findings, at: this.#deps.clock.now() });
+    this.#examinations.heard(presence, examination);
     this.#reachability.heard(nodeId);
     const { node: { raft }, nodeId: self } = this.#deps;
     if (nodeId !== raft.leader) return;
@@ -86,7 +107,9 @@ export class Alarms {
     this.#toldAt = clock.now();
     const { alarms, ...rest } = raft.leader === nodeId ? this.present : { ...NOTHING, alarms: this.#own.alarms };
     const isNothing = alarms.length === 0 && rest.failure === "" && rest.silent.length === 0;
-    return this.#told = isNothing ? "" : JSON.stringify({ alarms: alarms.slice(0, ALARMS_MAX), ...rest });
+    const { report } = this.#examinations;
+    if (isNothing && report.asked === 0 && report.completed === 0) return this.#told = "";
+    return this.#told = JSON.stringify({ alarms: alarms.slice(0, ALARMS_MAX), ...rest, ...report });
   }
 
   #of(id: NodeId): Findings {
@@ -95,7 +118,7 @@ export class Alarms {
   }
 
   get #own(): Findings {
-    const { node, nodeId, replica, divergence, membershipWatch, clocks, losses } = this.#deps;
+    const { clock, node, nodeId, replica, divergence, membershipWatch, clocks, losses } = this.#deps;
     const { leader, peers, membership } = node.raft.status();
     const { failure, warnings } = replica.troubles;
     const lost = membershipWatch.lostState;
@@ -109,9 +132,8 @@ export class Alarms {
         ...evenVotersWarning(membership.membership),
         ...divergence.different.map((id) => `the state of node ${JSON.stringify(id)} differs from the leader's`),
         ...peers.flatMap(peerAlarms),
-        ...unreachable.map((id) =>
-          `node ${JSON.stringify(nodeId)} cannot reach node ${JSON.stringify(id)}, although the leader can`
-        ),
+        ...unreachable.map((id) => unreachableText(nodeId, id)),
+        ...(leader === nodeId && clock.now() - this.#cut.at < LIFETIME ? this.#cut.alarms : []),
         ...skews,
         ...(node.raft.distrustsLog
           ? [`node ${JSON.stringify(nodeId)} does not vote: its log may lack what it acknowledged`]
@@ -123,6 +145,10 @@ export class Alarms {
       silent: peers.filter((peer) => silenceOf(peer) > 0).map((peer) => [peer.id, silenceOf(peer)]),
     };
   }
+}
+
+function unreachableText(from: NodeId, to: NodeId): string {
+  return `node ${JSON.stringify(from)} cannot reach node ${JSON.stringify(to)}, although the leader can`;
 }
 
 /** Returns the seconds since the member's last contact, or 0 if it responds normally. */
@@ -140,15 +166,20 @@ function peerAlarms(peer: PeerStatus): string[] {
 }
 
 /** Parses the report of another process, which may run another release. */
-function findingsIn(text: string): Findings {
+function reportIn(text: string): Findings & { readonly examination: ExaminationReport } {
   try {
-    const { alarms, failure, silent } = JSON.parse(text || "{}");
+    const { alarms, failure, silent, asked, completed, unheard } = JSON.parse(text || "{}");
     return {
+      examination: {
+        asked: Number(asked) || 0,
+        completed: Number(completed) || 0,
+        unheard: Array.isArray(unheard) ? unheard.map(String) : [],
+      },
       alarms: Array.isArray(alarms) ? alarms.slice(0, ALARMS_MAX).map(String) : [],
       failure: typeof failure === "string" ? failure : "",
       silent: Array.isArray(silent) ? silent.map(([id, seconds]) => [String(id), Number(seconds)]) : [],
     };
   } catch {
-    return NOTHING;
+    return { ...NOTHING, examination: { asked: 0, completed: 0, unheard: [] } };
   }
 }

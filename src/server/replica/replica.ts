@@ -31,6 +31,11 @@ import { StreamCompactor } from "./stream_compactor.ts";
 import { OPERATIONS_VERSION } from "../../protocol/features.ts";
 import { doInSlices, Pauses, runInSlices } from "../../ports/time_slices.ts";
 
+interface Health {
+  readonly present: HealthProblems;
+  pingHubs?(): Promise<void>;
+}
+
 /** What a replica tells the rest of the server. */
 export interface ReplicaListener {
   /** A snapshot has replaced the state, so the operations in between are unknown. */
@@ -61,7 +66,7 @@ export class Replica implements ReplicaPort {
   readonly #compactor: StreamCompactor;
   readonly #configuredLimits: ResolvedLimits;
   readonly damages: readonly Corruption[];
-  readonly #health: { readonly present: HealthProblems } | undefined;
+  readonly #health: Health | undefined;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
   readonly #unverified = new Set<string>();
   /** The incarnations of the channels of a state that is being restored. */
@@ -85,7 +90,7 @@ export class Replica implements ReplicaPort {
       /** The corruption that the store found. */
       damages?: readonly Corruption[] | undefined;
       /** This server's current health problems. */
-      health?: { readonly present: HealthProblems };
+      health?: Health;
       /** The configured limits, applied to an inherited state. The default is no limits. */
       limits?: ResolvedLimits;
     },
@@ -143,6 +148,10 @@ export class Replica implements ReplicaPort {
 
   get reserve(): SpaceReserve | undefined {
     return this.#recorder.reserve;
+  }
+
+  async pingHubs(): Promise<void> {
+    await this.#health?.pingHubs?.();
   }
 
   get troubles(): HealthProblems {

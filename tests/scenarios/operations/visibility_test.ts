@@ -141,15 +141,24 @@ siteTest("doctor reports a node at once after it has stopped, and until it is ba
   }
 });
 
+siteTest("doctor reports a broken route between two followers at once", { nodes: 3 }, async (site) => {
+  const codes = async () => (await admin(site.leader!, "doctor.info")).findings.map(({ code }: Finding) => code);
+  await site.until(async () => (await codes()).length === 0);
+  const [one, other] = site.followers.map(({ name }) => name);
+  site.cut.add(`${one}>${other}`).add(`${other}>${one}`);
+  assert.deepEqual(await codes(), ["route_down", "route_down"]);
+  site.cut.clear();
+  await site.until(async () => (await codes()).length === 0);
+});
+
 const REMOTE = `leafnodes { remotes: [{ url: "nats-leaf://10.1.0.4:7422" }] }`;
 
-siteTest("doctor reports the lost hub of a follower", { nodes: 3, config: REMOTE }, async (site) => {
+siteTest("doctor reports the lost hub of a follower at once", { nodes: 3, config: REMOTE }, async (site) => {
   await site.startOther("hub", "leafnodes { port: 7422 }, streaming { id: hub }");
   const findings = async () => (await admin(site.leader!, "doctor.info")).findings;
   await site.until(async () => (await findings()).length === 0);
   const { name } = site.followers[0]!;
   site.cut.add(`${name}>hub`).add(`hub>${name}`);
-  await site.sleep(40_000);
   const [{ code, cause }] = await findings();
   assert.match(`${code} ${cause}`, new RegExp(`^leaf_disconnected Node "${name}": the leaf remote`));
 });
