@@ -209,7 +209,7 @@ export class Broker implements MqttInspector {
     return served;
   }
 
-  #recoverFrom(error: unknown, account: string, { since, broker, outage, suspects, peers }: Served): void {
+  #recoverFrom(error: unknown, account: string, { since, broker, key, outage, suspects, peers }: Served): void {
     const now = this.#deps.clock.now();
     const cause = error instanceof Error ? error.message : String(error);
     const isUncommitted = error instanceof NotCommitted;
@@ -219,12 +219,19 @@ export class Broker implements MqttInspector {
     }
     const delay = Math.max(0, since + RECOVERY_INTERVAL - now);
     const isBug = ![NotCommitted, StreamUnusable, RecordInvalid, StoreFailed].some((each) => error instanceof each);
-    // A node repeats its requests to the next broker until it has a reply.
-    for (const peer of isBug ? suspects?.peers ?? [] : []) {
-      if (!peers.delete(peer)) continue;
+    const evict = (peer: Peer, reason: number, text: string) => {
+      if (!peers.delete(peer)) return;
       this.#links.get(peer.link)?.delete(peer.id);
-      peer.send({ kind: "evicted", connection: peer.id, reason: Reason.unavailable, text: REPEATED_FAILURE });
+      peer.send({ kind: "evicted", connection: peer.id, reason, text });
+    };
+    // A full disk has refused the account's first stream, so there is no session. The next client tries again.
+    const hasStream = this.#deps.machine.state.accounts.get(key)?.streams.has(STREAM_NAME) === true;
+    if (isUncommitted && error.code === "store" && !hasStream) {
+      for (const peer of [...peers]) evict(peer, Reason.quotaExceeded, cause);
+      return this.#drop(account);
     }
+    // A node repeats its requests to the next broker until it has a reply.
+    for (const peer of isBug ? suspects?.peers ?? [] : []) evict(peer, Reason.unavailable, REPEATED_FAILURE);
     this.#drop(account, () => {
       const successor = this.#open(account, delay, isUncommitted && !mayYetCommit(error));
       successor.outage = { since: broker.isRecovered ? now : outage?.since ?? now, cause };

@@ -129,6 +129,21 @@ for (const sizes of [[DISK], [DISK, DISK, DISK]]) {
     assert.equal((await second.drain()).length, stored);
     await user.soon("resuming", async () => await camera.publish("a", PAYLOAD.toString(), 1) === 0);
   });
+
+  diskTest(`the first MQTT clients are refused at once on a full disk, ${where}`, sizes, async (user) => {
+    const { site } = user;
+    await user.createStream("S");
+    await user.fillStream("S");
+    for (const node of site.nodes) user.takeRest(node);
+    await site.sleep(1_000);
+    const start = site.clock.now();
+    for (const node of [...site.nodes, site.leader!]) {
+      assert.equal((await node.tryConnect("first")).connack.reasonCode, 0x97);
+    }
+    assert.ok(site.clock.now() - start < 1_000);
+    await user.api("STREAM.PURGE.S");
+    await user.soon("connecting", async () => (await site.leader!.tryConnect("first")).connack.reasonCode === 0);
+  });
 }
 
 diskTest("an MQTT session whose will finds no room still frees its queue when it expires", [DISK], async (user) => {
