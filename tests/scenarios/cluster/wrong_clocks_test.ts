@@ -127,6 +127,11 @@ for (const error of [HOUR, -HOUR]) {
     await site.until(() => site.leader !== undefined);
     await site.sleep(1_000);
     await makeLeader(site, wrong!);
+    const nats = await wrong!.nats();
+    await nats.api("CONSUMER.CREATE.ids.c", { stream_name: "ids", config: { durable_name: "c" } });
+    const until = new Date(Number(site.clock.wall() / 1_000_000n) + 60_000).toISOString();
+    assert.equal((await nats.api("CONSUMER.PAUSE.ids.c", { pause_until: until })).paused, true);
+    assert.equal((await nats.api("CONSUMER.INFO.ids.c")).paused, true);
     await checkLifetimes(site, () => absent!.start());
   });
 }

@@ -37,7 +37,7 @@ export function infoOf(deps: ConsumerDependencies, channel: StreamChannel, shown
   const cluster = clusterInfo(deps.journal.describe?.(), deps, shown.config.num_replicas);
   const now = deps.clock.wall();
   const info = { ...consumerInfo(channel, shown, messagesOf(deps, channel), use, cluster), ts: apiTime(now) };
-  const left = pauseLeft(shown.config, now);
+  const left = pauseLeft(shown.config, deps.clock.earliest());
   return left > 0n ? { ...info, paused: true, pause_remaining: Number(left) } : info;
 }
 

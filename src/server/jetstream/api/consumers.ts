@@ -114,7 +114,7 @@ async function pause(
 ): Promise<ApiReply> {
   const until = optionsOf(request).time("pause_until");
   const { pause_until: before, ...rest } = shown.config;
-  const left = pauseLeft({ ...(until && { pause_until: until }) }, deps.clock.wall());
+  const left = pauseLeft({ ...(until && { pause_until: until }) }, deps.clock.earliest());
   const config: ConsumerConfig = left > 0n ? { ...rest, pause_until: until! } : rest;
   const refusal = await commitOn(deps, [settingOf(deps, channel, { ...shown, config })]);
   if (refusal !== undefined) return refusal;
