@@ -7,17 +7,14 @@ import { joined, viewOf } from "../../../protocol/bytes/bytes.ts";
 import { ClockSteps } from "../../../protocol/clock_steps.ts";
 import { messagesIn } from "../../../protocol/messages/copied_messages.ts";
 import type { MessageIdRecord, StreamConfig } from "../../../protocol/jetstream/mod.ts";
-import { BROKER_STREAM } from "../../../protocol/mqtt_names.ts";
 import { storedFields, withTimeAndPayload } from "../../../protocol/messages/stored_fields.ts";
-import { type Millis, millisFromNanos, type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
+import { hasLifetimes, isSessionRecord, movedMillis, movedSession } from "../../../protocol/moved_times.ts";
+import type { Nanos } from "../../../protocol/units.ts";
 import { Malformed } from "../../../protocol/bytes/varint.ts";
 import { CommandFailed } from "../../command.ts";
 import type { BackupRecord } from "./backup_file.ts";
 import { shown } from "../table.ts";
 
-/** A session's subject, and the length that precedes its JSON: see `server/mqtt/records.ts`. */
-const SESSION_PREFIX = "s.";
-const SESSION_HEAD = 4;
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
 export class RestoredAges {
@@ -58,7 +55,8 @@ export class RestoredAges {
       const moved = ids.map(([id, sequence, time]) => [id, sequence, movedMillis(time, steps)]);
       return { kind: "ids", value: encoder.encode(JSON.stringify(moved)) };
     }
-    if (!hasLifetimes(channel)) return record;
+    // A plain channel has steps in the backup only if it has a `max_age`.
+    if (channel.stream !== undefined && !hasLifetimes(channel.stream as StreamConfig)) return record;
     if (record.kind === "channel" && channel.state?.lastTime !== undefined && channel.state.lastTime !== "0") {
       const lastTime = String(steps.movedPast(BigInt(channel.state.lastTime)));
       return { kind: "channel", value: { ...channel, state: { ...channel.state, lastTime } } };
@@ -82,33 +80,11 @@ export class RestoredAges {
 
   #movedMessage(stored: Uint8Array, { name, stream }: CopiedChannel, steps: ClockSteps): Uint8Array {
     const { timestamp, subject, payload } = storedFields(stored);
-    const isSession = stream?.name === BROKER_STREAM && decoder.decode(subject).startsWith(SESSION_PREFIX);
+    const isSession = isSessionRecord(stream?.name, subject);
     // The placeholder of a lost message has no timestamp.
     const time = timestamp === 0n ? 0n : steps.movedPast(timestamp);
     if (time === timestamp && !isSession) return stored;
     if (time !== timestamp) this.changed.add(name);
     return withTimeAndPayload(stored, time, isSession ? movedSession(payload, steps) : undefined);
   }
-}
-
-/** A plain channel has steps in the backup only if it has a `max_age`. */
-function hasLifetimes({ stream }: CopiedChannel): boolean {
-  if (stream === undefined) return true;
-  const { name, max_age: maxAge, allow_msg_ttl: hasTtls } = stream as StreamConfig;
-  return maxAge > 0 || hasTtls === true || name === BROKER_STREAM;
-}
-
-function movedMillis(time: Millis, steps: ClockSteps): Millis {
-  const nanos = nanosFromMillis(time);
-  return time + Math.ceil(millisFromNanos(steps.movedPast(nanos) - nanos));
-}
-
-/** An MQTT session's expiry and its will's delay count from `closedAt`, which is 0 while its client is connected. */
-function movedSession(payload: Uint8Array, steps: ClockSteps): Uint8Array {
-  const [fields] = JSON.parse(decoder.decode(payload.subarray(SESSION_HEAD))) as [{ closedAt: Millis }];
-  if (!(fields.closedAt > 0)) return payload;
-  const json = encoder.encode(JSON.stringify([{ ...fields, closedAt: movedMillis(fields.closedAt, steps) }]));
-  const head = new Uint8Array(SESSION_HEAD);
-  viewOf(head).setUint32(0, json.length);
-  return joined([head, json]);
 }

@@ -159,3 +159,25 @@ virtualTest("a leader change ends backups and restores with an error", threeNode
   assert.equal(servers.net.connect("late").isHeard(encoder.encode(subject)), false);
   assert.equal((await upload(servers, other, [...archiveOf("other", 1), END])).state.messages, 1);
 });
+
+for (const subject of ["aged", "aged.*"]) {
+  virtualTest(`a backup after a step of the clock keeps the ages on ${subject}`, standalone, async (servers) => {
+    const { client, clock } = servers;
+    const config = { name: "aged", subjects: [subject], max_age: 20e9 };
+    await client.createStream(config);
+    await client.json(subject.replace("*", "a"), "x");
+    await clock.advance(5_000);
+    clock.shiftWall(86_400_000_000_000n);
+    const { chunks } = await (await new Download(servers).begin("aged")).finish();
+    const target = await standalone();
+    target.clock.shiftWall(clock.wall() - target.clock.wall());
+    // The target has no step of its own that would protect the message.
+    await target.restart();
+    assert.equal((await upload(target, config, [...chunks, END])).error, undefined);
+    await target.clock.advance(10_000);
+    assert.equal(await target.client.countIn("aged"), 1);
+    await target.clock.advance(25_000);
+    assert.equal(await target.client.countIn("aged"), 0);
+    target.stop();
+  });
+}
