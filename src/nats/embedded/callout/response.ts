@@ -2,7 +2,7 @@
 import { BadJwt, type Jwt, parseJwt } from "../../../protocol/accounts/nats_jwt.ts";
 import { isPublicKey } from "../../../protocol/accounts/nkeys.ts";
 import { Fields } from "../../../protocol/json/unchecked_fields.ts";
-import type { Verifier } from "../security/mod.ts";
+import { SERVICE_ERROR, type Verifier } from "../security/mod.ts";
 
 export interface Expectation {
   readonly serverId: string;
@@ -23,7 +23,7 @@ export function userIn(text: string, expected: Expectation): Jwt | string {
   if (subject !== expected.userKey) return "Auth callout violation: auth callout response is not for expected user";
   if (audience !== expected.serverId) return "Auth callout violation: auth callout response is not for server";
   if (!expected.maySign(issuer, fields.text("issuer_account"))) return "Auth callout signing key is unknown";
-  if (fields.text("error") !== "") return `Auth callout service returned an error: ${fields.text("error")}`;
+  if (fields.text("error") !== "") return SERVICE_ERROR + fields.text("error");
   const user = signedJwt(fields.text("jwt"), "user", expected);
   if (typeof user === "string") return `Error validating user JWT: ${user}`;
   if (user.claims.subject === expected.userKey) return user;

@@ -6,7 +6,7 @@ import type { Awaitable } from "../../../protocol/units.ts";
 import type { Callout, CalloutExchange, CalloutHost } from "../callout/mod.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
 import type { Admission, ConnectionType, ServerKey } from "../security/mod.ts";
-import { Permissions } from "../security/mod.ts";
+import { Permissions, withoutSecrets } from "../security/mod.ts";
 import { CALLOUT_INBOX, CALLOUT_SUBJECT } from "../subjects/mod.ts";
 import { rulesOf, type TemplateValues } from "./user_rules.ts";
 
@@ -37,11 +37,8 @@ export class Callouts {
     return await review();
   }
 
-  /** A service's error may quote the credentials, so they are removed from the reason. */
   refuse(callout: Callout, reason: string): undefined {
-    const { password, token, jwt = "", signature } = callout.attempt.request;
-    const secrets = [jwt, signature, token, password].filter((secret) => secret !== "");
-    const redacted = secrets.reduce((text, secret) => text.replaceAll(secret, "[REDACTED]"), reason);
+    const redacted = withoutSecrets(reason, callout.attempt.request);
     callout.attempt.explain?.(redacted.replaceAll(/\p{Cc}/gu, " ").slice(0, 512));
     this.#refused(callout, reason);
   }

@@ -26,3 +26,4 @@ export { Permissions, REPLY_EXPIRY } from "./permissions.ts";
 export { ProxyAuthorization } from "./proxy_authorization.ts";
 export { loadVerifier, type Verifier } from "./nkeys.ts";
 export { newServerKey, type ServerKey } from "./server_key.ts";
+export { SERVICE_ERROR, withoutSecrets } from "./redaction.ts";
