@@ -105,8 +105,8 @@ scenario("with a sentinel, an auth callout gets the client's name and its identi
 scenario("a stored login follows the scope and the revocations of its account", async (fixture) => {
   const [operator, account, signer, user] = [new Operator(), createAccount(), createAccount(), createUser()];
   const limits = { ...NO_LIMITS, disk_storage: -1, mem_storage: -1, streams: -1, consumer: -1 };
-  const config = (deny: string, revocations = {}) => {
-    const template = { bearer_token: true, sub: { deny: [`${deny}.{{name()}}`] } };
+  const config = (deny: string, revocations = {}, more = {}) => {
+    const template = { ...more, bearer_token: true, sub: { deny: [`${deny}.{{name()}}`] } };
     const signing_keys = [{ kind: "user_scope", key: signer.getPublicKey(), template }];
     return `${operator.config([[account, { limits, signing_keys, revocations }]])}mqtt { ${LISTEN} }`;
   };
@@ -127,6 +127,11 @@ scenario("a stored login follows the scope and the revocations of its account", 
   const returned = await connect("senior", free);
   assert.deepEqual(await returned.take(2), ["jobs/ann x", "jobs/ann x"]);
   await returned.client.endAsync();
+  await reload(config("none", {}, { allowed_connection_types: ["STANDARD"] }));
+  for (const topic of jobs.slice(2)) await client.publishAsync(topic, "y", { qos: 1 });
+  const again = await connect("senior", free);
+  assert.deepEqual(await again.take(2), ["jobs/bob y", "jobs/bob y"]);
+  await again.client.endAsync();
   await reload(config("jobs", { [user.getPublicKey()]: Math.floor(Date.now() / 1_000) + 10 }));
   for (const topic of jobs.slice(2)) await client.publishAsync(topic, "x", { qos: 1 });
   assert.deepEqual(await (await connect("senior", free)).take(2), ["jobs/bob x", "jobs/bob x"]);

@@ -51,10 +51,13 @@ export function refusalOfConnection(
   type: ConnectionType,
 ): string | undefined {
   if (rights.isSet("proxy_required") && isProxied !== true) return PROXY_REQUIRED;
-  const [types, ranges] = [rights.texts("allowed_connection_types"), rights.texts("src")];
-  if (types.length > 0 && !types.some((each) => each.toUpperCase() === type)) {
-    return `the user's "allowed_connection_types" lacks ${type}`;
-  }
+  if (!allowsType(rights, type)) return `the user's "allowed_connection_types" lacks ${type}`;
+  const ranges = rights.texts("src");
   const isAllowed = ranges.length === 0 || ranges.some((range) => isAddressWithin(address, range));
   return isAllowed ? undefined : 'the address is outside the user\'s "src"';
+}
+
+export function allowsType(rights: Fields, type: ConnectionType): boolean {
+  const types = rights.texts("allowed_connection_types");
+  return types.length === 0 || types.some((each) => each.toUpperCase() === type);
 }

@@ -11,7 +11,7 @@ import { Permissions, REVOCATION, withoutReserved } from "../security/mod.ts";
 import { type AccountClaims, isCurrent, isRevoked, limitOf } from "./account_claims.ts";
 import type { ClaimedAccounts } from "./claimed_accounts.ts";
 import { type Callouts, inCalloutAccount, recalledRules } from "./callouts.ts";
-import { calloutRights, refusalOfConnection } from "./claimed_rights.ts";
+import { allowsType, calloutRights, refusalOfConnection } from "./claimed_rights.ts";
 import { USER_CLAIMS } from "./claim_types.ts";
 import { secondsLeft } from "./times_of_day.ts";
 import { rulesOf } from "./user_rules.ts";
@@ -61,6 +61,7 @@ export class JwtAuthorization implements Authenticator {
     if (account === undefined || claims === undefined || !account.signers.has(claims.text("issuer"))) return undefined;
     if (isRevoked(account.revoked, claims.text("subject"), claims.number("issuedAt"))) return undefined;
     const rights = account.signers.get(claims.text("issuer"));
+    if (rights !== undefined && !allowsType(rights, this.#deps.connectionType)) return undefined;
     return recalledRules(claims, account.defaultPermissions, rights && { rights, account });
   }
 
