@@ -20,8 +20,13 @@ export function loginWarnings(nats: NatsOptions): string[] {
   const open = hasOperator ? [] : entries.filter((entry) => isOpen(nats, entry));
   const { cluster } = nats;
   const hasOpenRoutes = cluster.port !== 0 && cluster.user === "" && cluster.tls === undefined;
-  const wider = [...open, ...hasOpenRoutes ? [{ name: "the cluster port", host: cluster.host }] : []]
-    .filter(({ host }) => reachOf(host) > reachOf(nats.host));
+  const routes = hasOpenRoutes ? [{ name: "the cluster port", host: cluster.host }] : [];
+  const wider = [...open, ...routes].filter(({ host }) => reachOf(host) > reachOf(nats.host));
+  // A guest is configured on purpose.
+  const forgotten = open.some(({ endpoint }) => endpoint === "STANDARD") ? [] : [
+    ...open.filter(({ logins }) => logins.anonymous === undefined && logins.noAuthUser === undefined),
+    ...routes,
+  ].filter((each) => reachOf(each.host) > 0 && !wider.includes(each)).map(({ name }) => name);
   const others = open.filter(({ endpoint }) => !endpoint.startsWith("MQTT")).map(({ name }) => name);
   return [
     ...hasOperator ? [] : namesWithoutSecret(nats, entries),
@@ -29,6 +34,10 @@ export function loginWarnings(nats: NatsOptions): string[] {
       `No credentials are needed for ${name}, which listens on ${host} while the client port listens on ` +
       `${nats.host} only: set its "host", or configure users`
     ),
+    ...forgotten.length === 0 ? [] : [
+      `The client port needs a login or a certificate, but ${forgotten.join(", ")} can be used without: ` +
+      'set "authorization" or "tls" there',
+    ],
     ...nats.mqtt?.accessFile === undefined || others.length === 0 ? [] : [
       `"acl_file" restricts MQTT clients only, and no credentials are needed for ${others.join(", ")}: configure users`,
     ],

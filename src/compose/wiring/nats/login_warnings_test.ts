@@ -33,6 +33,10 @@ const CASES: readonly (readonly [text: string, ...warnings: RegExp[]])[] = [
   ["authorization { user: pump }", /logs in as "pump" at the client port: /],
   [`${PUMP}mqtt { port: 1883, ${MAP} }`],
   [`${PUMP}no_auth_user: pump`],
+  [`${MAP.replace("_and_map", "")}\nmqtt { port: 1883 }`, /^The client port needs .*, but the MQTT port can /],
+  ["authorization { token: t }\ncluster { port: 6222 }", /, but the cluster port can /],
+  ['authorization { token: t }\ncluster { listen: "127.0.0.1:6222" }'],
+  ["authorization { token: t }\nmqtt { port: 1883, allow_anonymous: true }"],
   ["mqtt { port: 1883, acl_file: empty }", /^"acl_file" restricts MQTT clients only.* the client port/],
 ];
 
