@@ -47,6 +47,8 @@ export interface TlsInfo {
   readonly peer?: PeerCertificate;
   /** Returns the peer's certificate in PEM, followed by its issuers up to a configured authority if there is one. */
   readonly chain?: () => readonly string[];
+  /** Whether these authorities, in PEM, vouch for the peer too. They may differ from those of the handshake. */
+  readonly isTrustedBy?: (authorities: string) => boolean;
 }
 
 /** The PEM texts and settings for one side of a TLS session. */

@@ -112,7 +112,7 @@ export interface AuthorizationOptions {
   /** The common name of a certificate selects the user. With `unlisted` it need not be one of `users`. */
   readonly commonNames?: { readonly unlisted?: Pick<UserOptions, "account"> };
   /** A login without a secret needs a verified certificate that meets these rules. */
-  readonly certificateRules?: Pick<TlsRules, "pinnedCerts">;
+  readonly certificateRules?: Pick<ClientTlsOptions, "pinnedCerts" | "authorities">;
   /** How long a connection may take to send CONNECT; 2 s by default, `tls.timeout` + 1 s with TLS. */
   readonly timeout?: Millis;
 }

@@ -170,5 +170,7 @@ function infoOf(socket: tls.TLSSocket, { authorities = "", verify }: TlsOptions)
     ...session,
     peer: peerOf(certificate),
     chain: () => verifiedChain(socket.getPeerCertificate(true) ?? {}, authorities) ?? [certificate.toString()],
+    isTrustedBy: (others) =>
+      others === authorities || verifiedChain(socket.getPeerCertificate(true) ?? {}, others) !== undefined,
   };
 }

@@ -40,10 +40,13 @@ const ALL = "all";
 const ENDPOINTS = ["nats", "ws", "mqtt", "mqtts", "ws/mqtt", "leaf", "ws/leafnode"] as const;
 type Endpoint = typeof ENDPOINTS[number];
 
-const secured = (more = "") =>
+const secured = (more = "", authorities = "authority.pem") =>
   `tls { cert_file: "${certificatePath("server.pem")}", key_file: "${certificatePath("server.key")}"
-    ca_file: "${certificatePath("authority.pem")}", timeout: 30, handshake_first: true, ${more} }`;
+    ca_file: "${certificatePath(authorities)}", timeout: 30, handshake_first: true, ${more} }`;
 const [VERIFY, MAP] = [secured("verify: true"), secured("verify_and_map: true")];
+const OTHER_VERIFY = secured("verify: true", "chain_authority.pem");
+const OTHER_MAP = secured("verify_and_map: true", "chain_authority.pem");
+const OTHER_PIN = secured(`verify: true, pinned_certs: ["${"ab".repeat(32)}"]`);
 const users = (more = "") => `authorization { users: [{ user: app, password: a }, ${more}] }\n`;
 const WITH_PUMP = users(`{ user: "${PUMP}" }`);
 const TWO_PORTS = 'tls_listen: "127.0.0.1:TLS_PORT"\n';
@@ -102,6 +105,30 @@ const TABLE: Readonly<Record<string, Row>> = {
     mqtt: VERIFY,
     leaf: VERIFY,
     admits: { others: ALL, "mqtt": "certificate", "leaf": "certificate", "ws/mqtt": "", "ws/leafnode": "" },
+  },
+  "one authority at all ports": {
+    ws: VERIFY,
+    mqtt: VERIFY,
+    leaf: VERIFY,
+    admits: { others: "certificate", nats: ALL },
+  },
+  "another authority for MQTT and leaf nodes than for WebSocket": {
+    ws: VERIFY,
+    mqtt: OTHER_VERIFY,
+    leaf: OTHER_VERIFY,
+    admits: { others: "", nats: ALL, ws: "certificate" },
+  },
+  "pinned keys for MQTT, and mapped certificates at the WebSocket port": {
+    top: WITH_PUMP,
+    ws: MAP,
+    mqtt: OTHER_PIN,
+    admits: { others: "app", "ws": "certificate", "mqtt": "", "ws/mqtt": "", "ws/leafnode": "" },
+  },
+  "two authorities that name the same user": {
+    top: WITH_PUMP,
+    ws: MAP,
+    mqtt: TWO_PORTS + OTHER_MAP,
+    admits: { others: "app", "ws": "certificate", "mqtts": "", "ws/mqtt": "", "ws/leafnode": "" },
   },
   "a password file on two ports": {
     mqtt: FILE + TWO_PORTS + secured(),

@@ -8,7 +8,7 @@ import { ALL_TIERS, UNLIMITED_ACCOUNT } from "../../../protocol/jetstream/accoun
 import type { System } from "../../registry.ts";
 import { accountSource } from "./account_resolver.ts";
 import { given } from "../given.ts";
-import { loginsOf, permissionsOf } from "./port_logins.ts";
+import { loginsOf, permissionsOf, withAuthorities } from "./port_logins.ts";
 import { optionalTextFile, readTextFile } from "../texts.ts";
 
 const SECOND: Millis = 1000;
@@ -150,16 +150,17 @@ function webSocketOf(nats: NatsOptions, system: System): EmbeddedNatsOptions["we
 function mqttOf({ nats, streaming }: Pick<Options, "nats" | "streaming">, system: System): EmbeddedNatsOptions["mqtt"] {
   if (nats.mqtt === undefined || nats.mqtt.port === 0) return undefined;
   const { port, tls, tlsListen, passwords: _, ...settings } = nats.mqtt;
+  const secured = clientTlsOf(tls, false, system);
   const tlsPort = tlsListen &&
     { ...tlsListen, port: portOf(tlsListen.port), authorization: loginsOf(nats, "MQTT_TLS") };
   const { clusterId, cluster, ftGroup } = streaming;
   const node = cluster.clustered ? cluster.nodeId : ftGroup === "" ? clusterId : "";
   return {
     ...{ ...settings, port: portOf(port), group: clusterId },
-    ...given({ tls: clientTlsOf(tls, false, system), tlsPort, node: node || undefined }),
+    ...given({ tls: secured, tlsPort, node: node || undefined }),
     maxSessionExpiry: Math.ceil(settings.inactiveThreshold / SECOND),
     authorization: loginsOf(nats, "MQTT"),
-    webSocketAuthorization: loginsOf(nats, "MQTT_WS"),
+    webSocketAuthorization: withAuthorities(loginsOf(nats, "MQTT_WS"), secured),
   };
 }
 

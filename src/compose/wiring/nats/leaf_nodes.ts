@@ -5,7 +5,7 @@ import type { Millis } from "../../../protocol/units.ts";
 import type { System } from "../../registry.ts";
 import { clientTlsOf, portOf, reportsOf, routeTlsOf } from "./embedded_options.ts";
 import { given } from "../given.ts";
-import { hasOwnLeafUsers, loginsOf } from "./port_logins.ts";
+import { hasOwnLeafUsers, loginsOf, withAuthorities } from "./port_logins.ts";
 import { optionalTextFile } from "../texts.ts";
 
 const SECOND: Millis = 1_000;
@@ -27,17 +27,18 @@ export async function leafNodesOf(nats: NatsOptions, system: System): Promise<Le
 
 function leafPortOf(nats: NatsOptions, system: System): LeafPortOptions {
   const { host, port, advertise, noAdvertise, tls, account, minVersion, compression } = nats.leafNodes;
+  const secured = clientTlsOf(tls, false, system);
   return {
     ...{ host, port: portOf(port), noAdvertise, usesClientCredentials: !hasOwnLeafUsers(nats) },
     authorization: loginsOf(nats, "LEAFNODE"),
-    webSocketAuthorization: loginsOf(nats, "LEAFNODE_WS"),
+    webSocketAuthorization: withAuthorities(loginsOf(nats, "LEAFNODE_WS"), secured),
     ...given({
       compression,
       isolates: nats.leafNodes.isolate,
       advertise: advertise || undefined,
       account: account || undefined,
       minVersion: minVersion || undefined,
-      tls: clientTlsOf(tls, false, system),
+      tls: secured,
     }),
   };
 }

@@ -12,6 +12,7 @@ import {
   type PortLogins,
 } from "../../../config/mod.ts";
 import type { AuthorizationOptions, PermissionRules } from "../../../nats/embedded/mod.ts";
+import type { TlsOptions } from "../../../ports/network.ts";
 import { ADMIN_SUBJECTS } from "../../../protocol/administration.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { given } from "../given.ts";
@@ -132,6 +133,20 @@ function certificateRulesOf(tls: NatsTlsOptions | undefined): Pick<Authorization
   return tls?.verify === true ? { certificateRules: { pinnedCerts: tls.pinnedCerts } } : {};
 }
 
+/** Completes the certificate rules with the authorities of the protocol's own port, once their file is read. */
+export function withAuthorities(logins: AuthorizationOptions, tls: TlsOptions | undefined): AuthorizationOptions {
+  const { certificateRules: rules } = logins;
+  return rules === undefined
+    ? logins
+    : { ...logins, certificateRules: { ...rules, authorities: tls?.authorities ?? "" } };
+}
+
+/** A plain MQTT port demands no certificate, but only those of the TLS port may identify its users. */
+function mqttTlsForWebSocket(nats: NatsOptions, mqtt: NatsMqttOptions): NatsTlsOptions | undefined {
+  const identifies = mqtt.tls?.verifyAndMap === true || mqtt.usesCommonName === true;
+  return identifies && nats.webSocket.tls?.verifyAndMap === true ? mqtt.tls : tlsAt(nats, "MQTT");
+}
+
 function mqttLogins(nats: NatsOptions, mqtt: NatsMqttOptions, endpoint: Endpoint): AuthorizationOptions {
   const isWebSocket = endpoint === "MQTT_WS";
   const login = mqttLoginOf(nats, mqtt, isWebSocket);
@@ -153,7 +168,7 @@ function mqttLogins(nats: NatsOptions, mqtt: NatsMqttOptions, endpoint: Endpoint
     users: [...shared.filter(({ user }) => user !== GUEST || logins.noAuthUser === GUEST), ...listed],
     ...(isAnonymousAllowed || isGuestAnonymous) && { anonymous: home },
     ...usesCommonName && { commonNames: mayBeUnlisted ? { unlisted: home } : {} },
-    ...isWebSocket && nats.webSocket.tls?.verifyAndMap !== true && certificateRulesOf(tlsAt(nats, "MQTT")),
+    ...isWebSocket && certificateRulesOf(mqttTlsForWebSocket(nats, mqtt)),
   };
 }
 

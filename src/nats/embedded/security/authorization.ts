@@ -28,7 +28,7 @@ const CERTIFIED_USER = "a certificate identifies this user, so it can log in onl
 const UNKNOWN_NAME = 'the common name of the certificate is not a user: add it to "users", or set "acl_file"';
 const NO_NAME = 'the certificate has no common name, which "use_identity_as_username" needs';
 const CERTIFICATE_NEEDED = "the protocol's own port requires a certificate, and this connection has none that fits: " +
-  'set "verify" in "websocket.tls", or log in with a password';
+  'set "verify" in "websocket.tls" and use a certificate that both ports accept, or log in with a password';
 
 export interface AuthorizationDependencies {
   readonly clock: Clock;
@@ -154,9 +154,9 @@ export class Authorization implements Authenticator {
   /** For a login without a secret. */
   #lacksCertificate({ peer, explain }: LoginAttempt): boolean {
     const rules = this.#options.certificateRules;
-    if (rules === undefined || (peer?.tls?.peer !== undefined && refusalOfTls(peer.tls, rules) === undefined)) {
-      return false;
-    }
+    if (rules === undefined) return false;
+    const tls = peer?.tls;
+    if (tls?.isTrustedBy?.(rules.authorities ?? "") === true && refusalOfTls(tls, rules) === undefined) return false;
     explain?.(CERTIFICATE_NEEDED);
     return true;
   }
