@@ -136,9 +136,7 @@ async function secure(
       secured.encrypted.on("error", reject);
       start(secured.encrypted, resolve, reject);
     });
-    if (!await withTimeLimit(secured.handshake(ready), options.timeout ?? usualTimeout, ACTION)) {
-      throw new NetworkFailed("ECONNRESET", `${ACTION}: the peer went away`);
-    }
+    await withTimeLimit(secured.handshake(ready), options.timeout ?? usualTimeout, ACTION);
     const socket = await ready;
     secured.tls = infoOf(socket, options);
     return { secured, socket };

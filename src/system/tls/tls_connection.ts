@@ -4,7 +4,13 @@
  */
 import { Duplex } from "node:stream";
 import type tls from "node:tls";
-import { type Address, type Connection, NetworkFailed, type TlsInfo } from "../../ports/network.ts";
+import {
+  type Address,
+  type Connection,
+  GoneBeforeHandshake,
+  NetworkFailed,
+  type TlsInfo,
+} from "../../ports/network.ts";
 import { networkFailure } from "../network/network_failures.ts";
 import {
   afterDeferredWork,
@@ -59,20 +65,17 @@ export class TlsConnection implements Connection {
     return this.#raw.remote;
   }
 
-  /**
-   * Feeds the handshake until `socket` settles, and returns false if the peer has closed before. `allowsDirect` is off
-   * only in tests.
-   */
-  async handshake(socket: Promise<tls.TLSSocket>, allowsDirect = true): Promise<boolean> {
+  /** Feeds the handshake until `socket` settles. Rejects if either fails. `allowsDirect` is off only in tests. */
+  async handshake(socket: Promise<tls.TLSSocket>, allowsDirect = true): Promise<void> {
     let isSettled = false;
     const adopted = socket.then((secured) => this.#adopt(secured)).finally(() => isSettled = true);
     const buffer = new Uint8Array(HANDSHAKE_READ_SIZE);
     // A failure of the session must not wait for the peer's next bytes.
     const failed = new Promise<never>((_resolve, reject) => adopted.catch(reject));
     failed.catch(() => {});
-    while (!isSettled) {
-      const count = await Promise.race([this.#raw.read(buffer), failed]);
-      if (count === 0) return false;
+    for (let Failure = GoneBeforeHandshake; !isSettled; Failure = NetworkFailed) {
+      const count = await Promise.race([this.#raw.read(buffer).catch(endIfReset), failed]);
+      if (count === 0) throw new Failure("ECONNRESET", "TLS handshake error: the peer went away");
       await pushCiphertext(this.encrypted, buffer.subarray(0, count));
     }
     const secured = await adopted;
@@ -82,7 +85,6 @@ export class TlsConnection implements Connection {
       ciphertext: (bytes) => this.#send(bytes),
     };
     this.#records = (allowsDirect ? directRecords(secured, sink) : undefined) ?? streamRecords(secured, this.encrypted);
-    return true;
   }
 
   async read(into: Uint8Array): Promise<number> {
@@ -179,4 +181,9 @@ export class TlsConnection implements Connection {
     };
     const sending = this.#sending = written.then(() => done(), done);
   }
+}
+
+function endIfReset(error: unknown): 0 {
+  if (error instanceof NetworkFailed && error.code === "ECONNRESET") return 0;
+  throw error;
 }

@@ -13,7 +13,7 @@ import {
   untrustedIdentity,
   version1Identity,
 } from "../../../tests/support/certificates.ts";
-import type { Connection, TlsOptions } from "../../ports/network.ts";
+import { type Connection, GoneBeforeHandshake, NetworkFailed, type TlsOptions } from "../../ports/network.ts";
 import { systemNetwork } from "../network/network.ts";
 
 const network = systemNetwork();
@@ -249,7 +249,7 @@ Deno.test({
   fn: async () => {
     const { listener, server, client } = await accepted();
     client.close();
-    await assert.rejects(network.secureServer(server, serverIdentity), { name: "NetworkFailed" });
+    await assert.rejects(network.secureServer(server, serverIdentity), ignore ? NetworkFailed : GoneBeforeHandshake);
     listener.close();
   },
 });

@@ -1,5 +1,5 @@
 /** TLS on routes. It precedes INFO, and both sides present a certificate. */
-import { type Connection, NetworkFailed } from "../../../ports/network.ts";
+import { type Connection, GoneBeforeHandshake, NetworkFailed } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { nameOf, type RouteUrl } from "./route_urls.ts";
 import type { RouteHost } from "./route_host.ts";
@@ -39,7 +39,8 @@ export async function securedRoute(
     throw new NetworkFailed("", fault);
   } catch (error) {
     if (!(error instanceof NetworkFailed)) throw error;
-    log.error(
+    // A busy peer dials several times, and closes the spare connections unused.
+    log[url === undefined && error instanceof GoneBeforeHandshake ? "debug" : "error"](
       `${nameOf(raw.remote)} - TLS route handshake error: ${error.message.replace(/^TLS handshake error: /, "")}`,
     );
     raw.close();
