@@ -43,6 +43,11 @@ export async function startMonitor(
   const isSecure = nats.httpsPort !== 0;
   const asked = isSecure ? nats.httpsPort : nats.httpPort;
   let tls = isSecure ? tlsFiles(nats, files) : undefined;
+  if (isSecure && (nats.tls?.needsTls13 === true || (nats.tls?.cipherSuites ?? []).length > 0)) {
+    log.warn(
+      `"min_version" and "cipher_suites" do not apply to the HTTPS port: it accepts TLS 1.2 with any AEAD suite`,
+    );
+  }
   const port = asked === -1 ? 0 : asked;
   const shared = new SharedPages(pages, clock);
   const login = openLogin?.(isSecure);

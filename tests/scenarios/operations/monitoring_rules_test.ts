@@ -133,10 +133,12 @@ scenario("monitoring pages over HTTPS", async (fixture) => {
   const [port, monitorPort] = freePorts(2) as [number, number];
   Deno.writeTextFileSync(`${fixture.folder}/cert.pem`, serverIdentity.certificate);
   Deno.writeTextFileSync(`${fixture.folder}/key.pem`, serverIdentity.key);
-  const config = `listen: "127.0.0.1:${port}"\ntls { cert_file: "cert.pem", key_file: "key.pem" }\n`;
+  const config =
+    `listen: "127.0.0.1:${port}"\ntls { cert_file: "cert.pem", key_file: "key.pem", min_version: "1.3" }\n`;
   Deno.writeTextFileSync(`${fixture.folder}/server.conf`, config);
   const server = fixture.launch(["-c", "server.conf", "-ms", `${monitorPort}`]);
   await server.ready();
+  await server.line(/\[WRN\] "min_version" and "cipher_suites" do not apply to the HTTPS port/);
   const client = Deno.createHttpClient({ caCerts: [authority] });
   fixture.finally(() => client.close());
   const pages = `https://localhost:${monitorPort}`;
