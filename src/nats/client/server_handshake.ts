@@ -86,7 +86,9 @@ export class ServerHandshake {
     try {
       return await Promise.any([encrypted, spoken]);
     } catch (error) {
-      throw (error as AggregateError).errors[this.#sendsInfoFirst ? 1 : 0];
+      const [withTls, withoutTls] = (error as AggregateError).errors as [Error, Error];
+      // The runtime reports this for a plain INFO in place of a TLS record.
+      throw this.#sendsInfoFirst || withTls.message.includes("InvalidContentType") ? withoutTls : withTls;
     }
   }
 

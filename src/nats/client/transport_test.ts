@@ -411,6 +411,24 @@ Deno.test("a server that is merely slow to send INFO is waited for", async () =>
   listener.close();
 });
 
+Deno.test("a slow server without TLS is not reported as a fault of TLS", async () => {
+  const listener = await network.listen({ host: "127.0.0.1", port: 0 });
+  const clock = new ProcessClock(systemClock());
+  clock.pace(100);
+  const connecting = connectBus({ servers: [`nats://127.0.0.1:${listener.address.port}`], name: "test" }, {
+    ...ports,
+    clock,
+  });
+  const refused = assert.rejects(connecting, (error) => !error.message.includes("TLS"));
+  const [slow, other] = [new Peer(await listener.accept()), new Peer(await listener.accept())];
+  clock.pace(1);
+  await other.say('INFO {"max_payload":1048576}\r\n');
+  slow.close();
+  await refused;
+  other.close();
+  listener.close();
+});
+
 Deno.test("if a slow server replies at last, its reply is the reason for the failure", async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const clock = new ProcessClock(systemClock());
