@@ -40,7 +40,7 @@ function node() {
     },
     node: {
       raft,
-      lowSpace: { isAmple: true, snapshotWritten() {} },
+      lowSpace: { isAmple: true, snapshotBegun() {}, snapshotWritten() {} },
       update: (run: (raft: unknown) => unknown) => run(raft),
     },
     applier: {
