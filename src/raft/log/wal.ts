@@ -146,6 +146,7 @@ export class Wal {
       const cached = this.#cache.get(index);
       if (cached === undefined) bytes += this.#load(index, to, maxBytes - bytes, found);
       else {
+        assert(cached.index === index && cached.term === this.term(index), "a cached entry is the one in the log");
         found.push(cached);
         bytes += size;
       }
@@ -294,6 +295,7 @@ export class Wal {
 
   /** The watermark leaves out trailing marks, whose loss is harmless. */
   #advanceSynced(segment: Segment, upTo: number): void {
+    assert(segment === this.#segments.active && upTo <= segment.size, "the watermark lies within what was written");
     this.#synced = Math.max(this.#synced, upTo);
     this.#watermark.record(segment.number, Math.min(this.#synced, this.#wanted));
   }
@@ -307,6 +309,7 @@ export class Wal {
   }
 
   #write(segment: Segment, bytes: Uint8Array, chain: number, durably = false): void {
+    assert(segment.size >= this.#synced, "synced records are not overwritten");
     this.#segments.beforeWrite();
     try {
       segment.file.writeAt(bytes, segment.size, durably);
@@ -345,6 +348,8 @@ export class Wal {
       at += recordSize(length);
       this.#cache.add(entries[i]!);
     }
+    assert(at === this.#wanted, "the indexed records end where the write has ended");
+    assert(this.lastIndex === entries[0]!.index + entries.length - 1, "the log ends with the appended entries");
   }
 
   #segmentFor(size: number): Segment {
@@ -361,6 +366,7 @@ export class Wal {
   }
 
   #newSegment(): Segment {
+    assert(!this.unsynced, "a segment is durable before the next one begins");
     const hasWatermark = this.#watermark.ensure();
     const segment = this.#segments.begin({ identity: this.#identity, chain: this.#chain, hasWatermark });
     this.#synced = SEGMENT_HEADER;
@@ -396,6 +402,7 @@ export class Wal {
     const { file } = this.#segments.of(this.#index.segment(from));
     const cached = this.#cache.first;
     const stored = readRun(file, this.#index, from, cached > from ? Math.min(cached, to) : to, maxBytes);
+    assert(stored.length > 0 && from + stored.length <= to, "a read returns entries of the requested range");
     const { seal } = this.options;
     let bytes = 0;
     for (let i = 0; i < stored.length; i++) {

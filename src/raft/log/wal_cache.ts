@@ -1,4 +1,5 @@
 /** Caches the newest entries of the log, limited by count and by bytes. */
+import { assert } from "../../protocol/assert.ts";
 
 /** A stored entry. The caller defines `kind`, from 0 to 15. */
 export interface WalEntry {
@@ -35,6 +36,8 @@ export class WalCache {
   /** Adds the entry that follows the last one. */
   add(entry: WalEntry): void {
     if (this.#maxEntries === 0) return;
+    const last = this.#entries.at(-1);
+    assert(last === undefined || entry.index === last.index + 1, "cached entries are consecutive");
     this.#entries.push(entry);
     this.#bytes += entry.payload.length;
     while (this.#entries.length - this.#skip > this.#maxEntries || this.#bytes > MAX_BYTES) this.#dropFirst();

@@ -5,6 +5,7 @@
 import type { MsgStamp } from "./message_stamp.ts";
 import { varintLength, writeVarint } from "../../protocol/bytes/varint.ts";
 import { fromHalves, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
+import { assert } from "../../protocol/assert.ts";
 
 /** Words of an entry: sequence (2), offset (2), time (2), size, checksum; the layout of an index file. */
 export const WORDS = 8;
@@ -96,6 +97,8 @@ export class MessageBlock {
     }
     const stampLength = stamp.length;
     for (let i = 0; i < stampLength; i++) data[at++] = stamp.bytes[i]!;
+    // A write beyond the end of a typed array is ignored without an error.
+    assert(at <= data.length, "a message fits the room that was reserved");
     this.end = at;
     const size = at - record - header;
     this.#addEntry(sequence, record, stamp, size);
@@ -105,6 +108,7 @@ export class MessageBlock {
   #addEntry(sequence: Sequence, record: Offset, stamp: MsgStamp, size: number): void {
     const entries = this.entries;
     const entry = this.count * WORDS;
+    assert(entry + WORDS <= entries.length, "an index entry fits the room that was reserved");
     const offset = this.base + record;
     entries[entry] = sequence;
     entries[entry + 1] = sequence / HIGH;

@@ -10,6 +10,7 @@ import { type Extent, type Slice, unflushedBytes } from "./slice.ts";
 import { SliceCleanup } from "./slice_cleanup.ts";
 import { SYNCED_AT_ONCE, type Tail } from "./tail.ts";
 import { channelTitle } from "../../../protocol/channel_labels.ts";
+import { assert } from "../../../protocol/assert.ts";
 
 /** The most slices removed in one blocking step. The rest follow with the next flush or maintenance run. */
 const REMOVED_AT_ONCE = 16;
@@ -115,6 +116,7 @@ export class LogFlusher implements Flushable {
       if (!this.#kept().includes(slice)) continue;
       const atOnce = beside && slice === held.slices.at(-1) && extent.end - slice.flushed.end <= SYNCED_AT_ONCE;
       yield* atOnce ? tail.stepsAtOnce(slice, extent) : tail.steps(slice, extent);
+      assert(extent.records >= slice.flushed.records, "a flush never lowers what is flushed");
       if (!this.#before.has(slice)) this.#before.set(slice, slice.flushed);
       slice.flushed = extent;
     }
@@ -132,6 +134,8 @@ export class LogFlusher implements Flushable {
 
   flushed(): void {
     const { held, tail, firstMarker } = this.#log;
+    const isComplete = held.slices.every((slice) => !slice.dirty || slice.last > this.#flushTarget);
+    assert(isComplete, "a flush is acknowledged after it has written the messages from before its start");
     // A store that is only read must not write `.first`.
     if (this.dirty) firstMarker.moved(this.#flushedFirst);
     this.#setDirty();

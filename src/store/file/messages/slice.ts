@@ -195,6 +195,7 @@ export class Slice implements Extent {
   writeData(block: SliceBlock, end: Offset, toLog?: Append[]): void {
     const until = Math.min(block.end, end - block.base);
     if (until <= block.writtenData) return;
+    assert(block.base + until <= this.end, "written records lie within their slice");
     this.begin();
     const at = block.base + block.writtenData;
     if (this.physicalEnd > at && this.physicalEnd !== this.#dataAhead) {
@@ -255,6 +256,10 @@ export class Slice implements Extent {
   writeEntries(block: SliceBlock, last: Sequence, toLog?: Append[]): void {
     const until = Math.min(block.count, last - block.first + 1);
     if (until <= block.writtenEntries) return;
+    const newest = (until - 1) * WORDS;
+    const recordsEnd = block.payloadStart(newest, HEADER_SIZE) + block.payloadSize(newest);
+    assert(recordsEnd <= block.writtenData, "an index entry is written after its record");
+    assert(block.record + until <= this.records, "written index entries lie within their slice");
     const at = VERSION_SIZE + (block.record + block.writtenEntries) * ENTRY_SIZE;
     this.index.unsynced = true;
     const bytes = entryBytes(block.entries, block.writtenEntries * WORDS, until - block.writtenEntries);

@@ -18,6 +18,7 @@ import { type Checksum, HEADER_SIZE, sealEntry, writeHeader } from "../format/mo
 import { type Extent, type Slice, SliceBlock } from "./slice.ts";
 import type { DiskWriter, WriteSteps } from "../disk/mod.ts";
 import type { Append, WriteAheadLog } from "../wal/mod.ts";
+import { assert } from "../../../protocol/assert.ts";
 
 /** Written messages are kept up to this many bytes. */
 const KEPT_BYTES = 4 * BLOCK_SIZE;
@@ -67,6 +68,8 @@ export class Tail {
       blocks.push(block);
     }
     const record = block.end;
+    assert(block.base + record === slice.end, "a record is put at the end of its slice");
+    assert(block.record + block.count === slice.records, "an index entry is put at the end of its slice");
     const size = block.append(HEADER_SIZE, stamp, fields, start, end);
     writeHeader(block.data, record, 0, size, this.#checksum);
     sealEntry(block.entries, (block.count - 1) * WORDS, this.#checksum);
@@ -201,6 +204,8 @@ export class Tail {
     while (dropped < blocks.length && (all || bytes > KEPT_BYTES)) {
       const block = blocks[dropped]!;
       if (block.last > block.slice.flushed.last || (!all && dropped === blocks.length - 1)) break;
+      assert(block.writtenData === block.end, "a block leaves memory after its records were written");
+      assert(block.writtenEntries === block.count, "a block leaves memory after its index entries were written");
       bytes -= block.data.length;
       if (!all && block.data.length >= BLOCK_SIZE) this.#pool.give(block.data);
       dropped++;

@@ -21,6 +21,7 @@ import type { DiskWriter, FileHandle } from "../disk/mod.ts";
 import { anchorAt, FrameBuffer } from "./frame.ts";
 import { SyncFailed, syncPathNow, syncPaths } from "./path_sync.ts";
 import { Segment, SEGMENT_NAMES } from "./segment.ts";
+import { assert } from "../../../protocol/assert.ts";
 
 /** A larger flush of one file is not logged: writing it twice costs more than its own fsync. */
 const MAX_APPEND = 128 * 1024;
@@ -111,6 +112,7 @@ export class WriteAheadLog {
       logged = { name: this.#nameOf(handle.path), anchor: anchorAt(handle.file, at), end: at };
       this.#active.logged.set(handle.path, logged);
     }
+    assert(at >= logged.end, "logged bytes are not overwritten");
     logged.end = at + bytes.length;
     this.#frame.append(logged.name, at, bytes, logged.anchor);
   }
