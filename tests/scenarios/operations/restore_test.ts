@@ -6,6 +6,7 @@ import { adminClientOf } from "../../support/admin_client.ts";
 import { eventually } from "../../support/deadline.ts";
 import { connectDevice } from "../../support/mqtt/mqtt_clients.ts";
 import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
+import { freePorts } from "../../support/ports.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
 
@@ -13,7 +14,7 @@ async function started(fixture: Scenario, config: string, store: string) {
   const { server } = await serverInProcess(fixture, config, store);
   const connection = await connect({ servers: server.url });
   fixture.finally(() => connection.close());
-  const manager = await jetstreamManager(connection);
+  const manager = await jetstreamManager(connection, { checkAPI: false });
   return {
     manager,
     js: jetstream(connection),
@@ -49,7 +50,29 @@ scenario("restore fills the declared streams that have never had a message", asy
   assert.equal(await used.count("LOG"), 0);
 });
 
-scenario("restore merges the MQTT state of a backup with that of devices that have reconnected", async (fixture) => {
+/** Returns one node of a new cluster of three. */
+async function startedCluster(fixture: Scenario, config: string, store: string) {
+  const addresses = freePorts(3).map((port) => `127.0.0.1:${port}`);
+  const routes = addresses.map((address) => `"nats://${address}"`);
+  const [first, ...others] = addresses.map((listen, i) =>
+    `${config}\nserver_name: n${i}\ncluster { name: c, listen: "${listen}", routes: [${routes}] }`
+  );
+  const [node] = await Promise.all([
+    started(fixture, first!, store),
+    ...others.map((text, i) => serverInProcess(fixture, text, `${store}${i}`)),
+  ]);
+  await node.admin("doctor", "--wait", "60s");
+  return node;
+}
+
+for (const [place, start] of [["a server", started], ["a cluster", startedCluster]] as const) {
+  scenario(
+    `restore merges a backup's MQTT state with that of devices that have reconnected to ${place}`,
+    (fixture) => mergeMqtt(fixture, start),
+  );
+}
+
+async function mergeMqtt(fixture: Scenario, start: typeof started): Promise<void> {
   const config = "mqtt { host: 127.0.0.1, port: -1 }";
   const old = await started(fixture, config, "old");
   for (const name of ["absent", "early"]) {
@@ -63,7 +86,7 @@ scenario("restore merges the MQTT state of a backup with that of devices that ha
   await old.run("backup");
   await assert.rejects(old.run("restore"), /already in use/);
 
-  const fresh = await started(fixture, config, "fresh");
+  const fresh = await start(fixture, config, "fresh");
   const [early, newcomer] = [await fresh.device("early"), await fresh.device("newcomer")];
   await newcomer.client.subscribeAsync("news", { qos: 1 });
   await newcomer.client.endAsync();
@@ -81,7 +104,7 @@ scenario("restore merges the MQTT state of a backup with that of devices that ha
   assert.deepEqual(await (await fresh.device("newcomer")).take(1), ["news new"]);
   await early.client.subscribeAsync("state/#", { qos: 1 });
   assert.deepEqual(await early.take(2), ["state/a new", "state/b old"]);
-});
+}
 
 scenario("a newer backup adds the messages that an older one lacked", async (fixture) => {
   const config = "mqtt { host: 127.0.0.1, port: -1 }";
