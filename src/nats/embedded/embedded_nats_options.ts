@@ -313,6 +313,8 @@ export interface EmbeddedNatsOptions extends Readonly<NatsLimits> {
   readonly serverTags?: readonly string[];
   /** Shown by monitoring and in system messages. */
   readonly serverMetadata?: Readonly<Record<string, string>>;
+  /** Subjects that leaf connections may bring in, but never take out. */
+  readonly unexported?: readonly string[];
   /** The name of the system account. */
   readonly systemAccount?: string;
   /** The server accepts no connections and only provides monitoring pages. */

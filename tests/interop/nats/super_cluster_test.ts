@@ -4,6 +4,7 @@ import { AckPolicy, jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { blocksOf } from "../../scenarios/docs/page.ts";
+import { adminClientOf } from "../../support/admin_client.ts";
 import { eventually } from "../../support/deadline.ts";
 import { natsServerPath, startNatsServer } from "../../support/processes/nats_server.ts";
 import { freePorts } from "../../support/ports.ts";
@@ -67,6 +68,13 @@ scenario("a client in either region uses the streams of both, and one region sur
     for (const domain of REGIONS) await use(client, domain, `from ${name}`);
   }
   await eventually(async () => (await streams.info("west_copy")).state.messages === 2 || undefined, "the mirror");
+  // Both clusters have the default cluster ID.
+  for (const [name, { nodes }] of Object.entries({ east, west })) {
+    for (const node of nodes) {
+      const { output } = await adminClientOf(await node.natsUrl())("cluster", "info");
+      assert.match(output, new RegExp(`^${name}0 `, "m"));
+    }
+  }
 
   await west.lose();
   await use(east.client, "east", "alone");

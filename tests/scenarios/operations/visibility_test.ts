@@ -205,6 +205,23 @@ siteTest("a standalone server that is routed to a cluster with its ID reports th
   await site.until(async () => !/standalone, but/.test(`${await causes()}`));
 });
 
+siteTest("an admin command crosses a leaf connection only for another cluster ID", { config: HUB }, async (site) => {
+  const hub = site.nodes[0]!;
+  const twin = await site.startOther("twin", edgeConfig().replace("shop }", "twin }"));
+  await startEdge(site);
+  await site.sleep(5_000);
+  const nodes = [hub, twin];
+  for (const addressed of nodes) {
+    for (const node of nodes) await ask(node, "$JS.API.STREAM.CREATE.S", { name: "S", subjects: [`${node.name}.>`] });
+    await ask(addressed, "_STAN.admin.test-cluster.channel.rm", { channel: "$JS.S" });
+    await site.sleep(1_000);
+    for (const node of nodes) {
+      assert.equal("error" in await ask(node, "$JS.API.STREAM.INFO.S", ""), node === addressed, node.name);
+    }
+  }
+  assert.equal((await ask(hub, "_STAN.admin.shop.doctor.info")).examined.streams, 1);
+});
+
 const DECLARED = `jetstream { store_dir: "/data", streams { A { num_replicas: 5 } } }`;
 
 siteTest("doctor reports a declared stream that does not exist yet", { nodes: 3, config: DECLARED }, async (site) => {

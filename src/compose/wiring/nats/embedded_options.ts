@@ -1,7 +1,8 @@
 /** Translates the NATS configuration into the embedded server's options, and reads the files that it names. */
-import { natsLimitsOf, type NatsOptions, type NatsTlsOptions, type Options } from "../../../config/mod.ts";
+import { isNatsOnly, natsLimitsOf, type NatsOptions, type NatsTlsOptions, type Options } from "../../../config/mod.ts";
 import type { AccountOptions, EmbeddedNatsOptions, RouteTlsOptions, TlsRules } from "../../../nats/embedded/mod.ts";
 import type { TlsOptions } from "../../../ports/network.ts";
+import { adminSubject } from "../../../protocol/administration.ts";
 import { bufferSizes, fittingPending } from "../../../protocol/buffer_sizes.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { ALL_TIERS, UNLIMITED_ACCOUNT } from "../../../protocol/jetstream/account_limits.ts";
@@ -13,7 +14,8 @@ import { optionalTextFile, readTextFile } from "../texts.ts";
 
 const SECOND: Millis = 1000;
 
-export function embeddedOptions({ nats, streaming }: Options, system: System): EmbeddedNatsOptions {
+export function embeddedOptions(options: Options, system: System): EmbeddedNatsOptions {
+  const { nats, streaming } = options;
   const { host, port, serverName, clientAdvertise, systemAccount, serverTags, noHeaderSupport, jetstream } = nats;
   const { jetstreamDomain, serverMetadata, defaultDomains } = nats;
   return {
@@ -25,6 +27,7 @@ export function embeddedOptions({ nats, streaming }: Options, system: System): E
     noHeaderSupport,
     jetstream,
     jetstreamDomain,
+    unexported: ownAdminSubjects(options),
     ...given({
       serverName: serverName || undefined,
       clientAdvertise: clientAdvertise || undefined,
@@ -50,6 +53,17 @@ export function embeddedOptions({ nats, streaming }: Options, system: System): E
       mqtt: mqttOf({ nats, streaming }, system),
     }),
   };
+}
+
+/**
+ * A server beyond a leaf connection may have the same cluster ID, and must not execute the commands that are given here.
+ * Partitions, a standby's active server, and the nodes of a cluster without routes may really be there.
+ */
+function ownAdminSubjects(options: Options): string[] {
+  const { nats, streaming } = options;
+  const isSpread = streaming.partitioning || streaming.ftGroup !== "" ||
+    (streaming.cluster.clustered && nats.cluster.port === 0);
+  return isSpread || isNatsOnly(options) ? [] : [adminSubject(streaming.clusterId, ">")];
 }
 
 function httpOf(

@@ -198,7 +198,9 @@ export class AcceptedLeaf extends Leaf {
       incoming: new SubjectFilter(rules?.publish ?? {}, {
         deny: [...own, ...deniedInDomain(rules?.publish, account.domainPrefix)],
       }),
-      outgoing: new SubjectFilter(rules?.subscribe ?? {}, { deny: [...own, ...connect.denied] }),
+      outgoing: new SubjectFilter(rules?.subscribe ?? {}, {
+        deny: [...own, ...this.server.options.unexported ?? [], ...connect.denied],
+      }),
     });
   }
 

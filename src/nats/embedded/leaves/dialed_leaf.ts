@@ -97,7 +97,7 @@ export class DialedLeaf extends Leaf {
       isIsolated: this.#dial.isIsolated,
       rights: LeafRights.ofRemote(denyImports, denyExports),
       incoming: new SubjectFilter(subscribe, denyImports, { deny: own }),
-      outgoing: new SubjectFilter(publish, denyExports, { deny: own }),
+      outgoing: new SubjectFilter(publish, denyExports, { deny: [...own, ...this.server.options.unexported ?? []] }),
     });
   }
 

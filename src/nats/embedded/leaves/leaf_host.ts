@@ -10,7 +10,7 @@ import type { RemoteLatency } from "../imports/mod.ts";
 import type { TraceLoader } from "../trace_loader.ts";
 
 export interface LeafHost extends SessionHost {
-  readonly options: { readonly systemAccount?: string };
+  readonly options: { readonly systemAccount?: string; readonly unexported?: readonly string[] };
   readonly serverId: string;
   readonly serverName: string;
   readonly version: string;
