@@ -201,7 +201,7 @@ export class Broker implements MqttInspector {
       traffic: this.#trafficOf(account),
       server: this.#server,
       outcomes: this.#outcomes,
-      held: { sessionBytes: 0 },
+      held: { sessionBytes: 0, receipts: 0 },
     };
     const broker = new AccountBroker(deps, { ready, delay, wasFull, failed });
     const served: Served = { broker, key, since: clock.now() + delay, peers: new Set() };

@@ -26,8 +26,8 @@ export interface AccountDependencies {
   readonly problems: Pick<LimitedLog, "error" | "refusal">;
   readonly notice: (text: string) => void;
   readonly counters: Counters;
-  /** The estimated memory of the sessions with their wills. */
-  readonly held: { sessionBytes: number };
+  /** The estimated memory of the sessions with their wills, and the number of their QoS 2 receipts. */
+  readonly held: { sessionBytes: number; receipts: number };
   readonly traffic: Traffic;
   /** `startedAt` is on the monotonic clock. */
   readonly server: { readonly release: string; readonly startedAt: Millis };

@@ -1,6 +1,7 @@
 /** The publishes of MQTT clients, and the receipts that make QoS 2 exactly once. */
 import { type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
 import type { Awaitable } from "../../protocol/units.ts";
+import { refusalOfReceipt } from "./account_memory.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { type Attempt, encodeRecord, Kind, type ReceiptRecord } from "./records.ts";
 import type { Peer, Receipt, Session } from "./session.ts";
@@ -70,6 +71,8 @@ export class Publications {
     if (accepted.has(peer.token, number) === true) return this.#acceptAgain(publication);
     const receipt = message.qos === 2 ? session.receipts.get(id) : undefined;
     if (receipt !== undefined) return this.#repeat(publication, receipt);
+    const excess = message.qos === 2 ? refusalOfReceipt(this.#parts, session) : undefined;
+    if (excess !== undefined) return this.#refuseForSpace(publication, Reason.quotaExceeded, excess, isCaptured);
     if (!isCaptured) return this.#route(publication, true);
     // After the stream has stored the message, a refusal makes the client repeat it.
     const refusal = router.refusalOf(message, []);
@@ -92,10 +95,15 @@ export class Publications {
   }
 
   #storeReceipt(session: Session, id: number, attempt: Attempt): void {
-    const { log } = this.#parts;
+    const sequence = this.#parts.log.append(...receiptRecord(session, { id, attempt }));
+    this.#keep(session, id, { sequence, attempt });
+  }
+
+  #keep(session: Session, id: number, receipt: Receipt): void {
     const replaced = session.receipts.get(id);
-    session.receipts.set(id, { sequence: log.append(...receiptRecord(session, { id, attempt })), attempt });
-    if (replaced !== undefined) log.discard(replaced.sequence);
+    session.receipts.set(id, receipt);
+    if (replaced !== undefined) this.#parts.log.discard(replaced.sequence);
+    else if (!session.hasEnded) this.#parts.held.receipts++;
   }
 
   /**
@@ -111,7 +119,7 @@ export class Publications {
   #forget(session: Session, id: number): void {
     const receipt = session.receipts.get(id);
     if (receipt !== undefined) this.#parts.log.remove(receipt.sequence);
-    session.receipts.delete(id);
+    if (session.receipts.delete(id) && !session.hasEnded) this.#parts.held.receipts--;
   }
 
   /** The client, or its node, has sent a QoS 2 message again. */
@@ -165,9 +173,7 @@ export class Publications {
     if (message.retain) retained.set(message);
     const sequence = router.route(message, recipients, message.qos === 2 ? receiptRecord(session, { id }) : undefined);
     if (message.qos === 2) {
-      const replaced = session.receipts.get(id);
-      if (replaced !== undefined) log.discard(replaced.sequence);
-      session.receipts.set(id, { sequence });
+      this.#keep(session, id, { sequence });
       if (session.hasEnded) log.discard(sequence);
     } else if (isNewToNats && log.next > next) accepted.add(peer.token, peer.acceptedFrom, number);
     // A deletion on a full disk is not atomic with the record of a later publish.

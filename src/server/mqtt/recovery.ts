@@ -105,6 +105,7 @@ class Recovery {
       if (replaced !== undefined) log.discard(replaced.sequence);
       session.receipts.set(fields.id, { sequence, attempt: fields.attempt });
     }
+    this.#parts.held.receipts += session.receipts.size;
     const { queue } = session;
     for await (const [record, { fields: { entry, id } }] of this.#read<SubstituteRecord>(substituteSubjectOf(queue))) {
       const isOpen = log.index.has(entry) || log.index.subjectAt(entry + 1)?.name === queue.completionSubject;

@@ -246,6 +246,7 @@ export class Sessions {
     const records = [session, ...session.subscriptions.values(), ...session.receipts.values()];
     session.cancelTimer?.();
     session.hasEnded = true;
+    this.#parts.held.receipts -= session.receipts.size;
     this.#admission.count(session);
     this.all.delete(session.record.clientId);
     for (const subscription of [...session.subscriptions.values()]) subscriptions.remove(subscription);

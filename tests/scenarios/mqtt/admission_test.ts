@@ -175,3 +175,20 @@ siteTest("a request that makes the broker fail does not do so in a loop", {}, as
     Router.prototype.route = route;
   }
 });
+
+siteTest("unreleased QoS 2 messages have a memory limit, also after a restart", SMALL_SERVER, async (site) => {
+  const publish = async (client: MqttWire, first: number, count = 1) => {
+    for (let i = 0; i < count; i++) {
+      client.send({ cmd: "publish", topic: "t", payload: "", qos: 2, messageId: first + i });
+    }
+    let reason;
+    for (let i = 0; i < count; i++) reason = (await client.next("pubrec")).reasonCode ?? 0;
+    return reason;
+  };
+  for (let i = 0; i < 32; i++) assert.equal(await publish(await site.connect(`${i}`, PERSISTENT), 1, 1_024), 0);
+  await site.leader!.restart();
+  const client = await site.connect("other");
+  assert.deepEqual([await publish(client, 1), await publish(client, 2)], [0, 0x97]);
+  await site.connect("0");
+  assert.equal(await publish(client, 2), 0);
+});
