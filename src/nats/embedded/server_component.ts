@@ -15,8 +15,11 @@ import { type EmbeddedNatsOptions, type Limits, limitsOf } from "./embedded_nats
 import { newServerId } from "./identity.ts";
 import { Slabs, Turn } from "./output/mod.ts";
 import type { ServerKey } from "./security/mod.ts";
-import { CloseQueue, LoginBuffers } from "./sessions/mod.ts";
+import { CloseQueue, LoginBuffers, type SessionHost } from "./sessions/mod.ts";
 import { Totals } from "./totals.ts";
+
+/** The memory of a TLS handshake in progress. */
+const HANDSHAKE_BYTES = 48 * 1024;
 
 export interface NatsServerPorts {
   readonly network: Network;
@@ -57,6 +60,7 @@ export abstract class ServerComponent {
   readonly slabs: Slabs;
   readonly closes: CloseQueue;
   readonly loginBuffers: LoginBuffers;
+  readonly handshakes: SessionHost["handshakes"];
   /** The bytes that the subscriptions of one account may take. */
   readonly accountMemory: number;
   /** The bytes of output that may wait for all clients together. */
@@ -84,6 +88,7 @@ export abstract class ServerComponent {
     this.loginBuffers = other?.loginBuffers ??
       new LoginBuffers(bufferSizes(usage?.memoryLimit).logins, options.reclaimMemory);
     this.accountMemory = accountMemory(usage);
+    this.handshakes = other?.handshakes ?? { count: 0, limit: Math.floor(this.accountMemory / HANDSHAKE_BYTES) };
     this.outputMemory = outputMemory(usage);
     this.totals = other?.totals ?? new Totals();
     this.shared = other?.shared ?? {

@@ -200,12 +200,13 @@ export class LeafPort implements LeafAcceptor {
   }
 
   async #secured(raw: Connection, nonce: string): Promise<{ connection: Connection; informed: boolean }> {
-    const { network, clock } = this.#host;
+    const { network, clock, handshakes } = this.#host;
     const { tls } = this.#options;
     if (tls === undefined || raw.isWebSocket === true) return { connection: raw, informed: false };
     return await acceptHandshake(raw, {
       network,
       clock,
+      handshakes,
       tls,
       info: () => this.hello({ id: this.#host.nextConnectionId(), nonce, connection: raw }),
     });

@@ -139,6 +139,7 @@ export class ClientAcceptor {
       const handshake = await acceptHandshake(connection, {
         network: this.#server.network,
         clock: this.#server.clock,
+        handshakes: this.#server.handshakes,
         tls: this.#server.options.tls!,
         info: () => infoFrame(this.#server.clientPorts.infoFor({ id, connection, nonce })),
       });

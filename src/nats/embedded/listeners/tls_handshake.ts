@@ -12,6 +12,7 @@ import {
 import type { Millis } from "../../../protocol/units.ts";
 import { errorFrame } from "../../wire/frames.ts";
 import { refusalOfTls } from "../security/mod.ts";
+import type { SessionHost } from "../sessions/mod.ts";
 
 /** The first byte of a TLS handshake. */
 const HANDSHAKE = 0x16;
@@ -30,6 +31,7 @@ export interface HandshakeDependencies {
   readonly network: Network;
   readonly clock: Clock;
   readonly tls: ClientTlsOptions;
+  readonly handshakes: SessionHost["handshakes"];
   /** The INFO line for this client. */
   info(): Uint8Array;
 }
@@ -63,13 +65,22 @@ export async function acceptHandshake(raw: Connection, deps: HandshakeDependenci
 /** Performs the TLS handshake and checks the TLS rules. Rejects with NetworkFailed. */
 export async function secure(
   connection: Connection,
-  { network, tls }: Pick<HandshakeDependencies, "network" | "tls">,
+  { network, tls, handshakes }: Pick<HandshakeDependencies, "network" | "tls" | "handshakes">,
   refusal?: Uint8Array,
 ): Promise<Connection> {
+  // Evicting the oldest instead would let no handshake finish while many clients reconnect.
+  if (handshakes.count >= handshakes.limit) {
+    void connection.close();
+    throw new NetworkFailed(
+      "",
+      `TLS handshake error: ${handshakes.limit} are in progress: give the server more memory`,
+    );
+  }
+  handshakes.count++;
   const secured = await network.secureServer(connection, {
     ...{ ...tls, verify: demandsCertificates(tls) },
     ...(refusal === undefined ? {} : { refusal }),
-  });
+  }).finally(() => handshakes.count--);
   const fault = refusalOfTls(secured.tls, tls);
   if (fault === undefined) return secured;
   secured.close();

@@ -88,11 +88,11 @@ export class WebSocketPort {
   }
 
   async #letIn(connection: Connection): Promise<Connection | undefined> {
-    const { options, network, limits, loginBuffers, violations } = this.#server;
+    const { options, network, limits, loginBuffers, handshakes, violations } = this.#server;
     const { tls, compression = false, handshakeTimeout = HANDSHAKE_TIMEOUT, cookies, ...rules } = options.webSocket!;
     const secured = tls === undefined
       ? connection
-      : await secure(connection, { network, tls: { timeout: handshakeTimeout, ...tls } });
+      : await secure(connection, { network, handshakes, tls: { timeout: handshakeTimeout, ...tls } });
     let shown: Partial<Credentials> | undefined;
     const overhead = this.#server.accountMemory < 4 * FRAME_OVERHEAD ? SMALL_FRAME_OVERHEAD : FRAME_OVERHEAD;
     let isLeaf = false;

@@ -202,10 +202,11 @@ export class MqttPort implements MqttHost, ClientPort {
   }
 
   async #handshake(connection: Connection, usesTls: boolean): Promise<undefined> {
+    const { network, handshakes } = this.#deps.server;
     const tls = usesTls ? this.options.tls : undefined;
     if (tls === undefined) this.accept(connection);
     else if (!this.#rate.admits(tls.connectionRateLimit ?? 0)) void connection.close();
-    else this.accept(await secure(connection, { network: this.#deps.server.network, tls }));
+    else this.accept(await secure(connection, { network, handshakes, tls }));
     return undefined;
   }
 

@@ -37,6 +37,8 @@ export interface SessionHost {
   readonly slabs: Slabs;
   readonly closes: CloseQueue;
   readonly loginBuffers: LoginBuffers;
+  /** The TLS handshakes in progress at all ports but the cluster's. */
+  readonly handshakes: { count: number; readonly limit: number };
   /** The bytes that the subscriptions of one account may take. */
   readonly accountMemory: number;
   /** Returns a random delay of at most `upTo`, for the first ping. */
