@@ -12,7 +12,10 @@ export function pausableNetwork(inner: Network, stall: DiskStall): Network {
     dial: async (address, options) => pausable(await stall.after(inner.dial(address, options))),
     secureServer: async (connection, options) => pausable(await inner.secureServer(bare(connection), options)),
     secureClient: async (connection, options) => pausable(await inner.secureClient(bare(connection), options)),
-    ...inner.newIdentity && { newIdentity: inner.newIdentity },
+    // Offline commands such as `inspect` have no network, so nothing is read from it before it is used.
+    get newIdentity() {
+      return inner.newIdentity;
+    },
   };
 }
 

@@ -198,7 +198,7 @@ export interface Network {
   /** Starts TLS as the client. */
   secureClient(connection: Connection, options: TlsOptions): Promise<Connection>;
   /** Generates a key. Absent where TLS cannot identify peers by their keys. */
-  newIdentity?(): TlsIdentity;
+  readonly newIdentity?: (() => TlsIdentity) | undefined;
   /** Returns the check that a library must add if it uses `node:tls` itself, if this runtime needs one. */
   serverCheck?(authorities: string | undefined, checksName: boolean): Promise<ServerCheck | undefined>;
   /** Loads the server side of WebSocket. Absent on a network without it. */
