@@ -21,6 +21,9 @@ import { closeSlowest, isOutputCheckDue } from "./output_limit.ts";
 import { traceMessage, traceReply } from "./client_trace.ts";
 import { ConnectRequest } from "./connect_request.ts";
 
+/** The first bytes of a TLS handshake. */
+const TLS_RECORD = [0x16, 0x03];
+
 /** The connection that an INFO is sent to. */
 export interface InfoReader {
   readonly id: number;
@@ -415,7 +418,12 @@ export abstract class Client extends Session<ClientHost> implements Target {
 
   protected override parseFailed(failure: Failure): void {
     const refusal = refusalOfUnparsed(this.parser, failure);
-    if (failure === Failure.MaxPayload) {
+    const { buffer, failedAt } = this.parser;
+    if (!this.#connected && TLS_RECORD.every((byte, i) => buffer[failedAt + i] === byte)) {
+      // A client that waits for INFO during a start tries this too, so it is no error.
+      this.server.log.notice(`${this} - The client began with TLS, which this port does not use`);
+      this.close("Protocol Violation", true);
+    } else if (failure === Failure.MaxPayload) {
       this.fail("Maximum Payload Violation", "Maximum Message Payload Exceeded", refusal);
     } else if (failure === Failure.MaxControlLine) {
       this.fail("maximum control line exceeded", "Maximum Control Line Exceeded", refusal);

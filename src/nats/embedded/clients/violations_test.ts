@@ -35,3 +35,13 @@ Deno.test("a client cannot flood the log with permission violations", async () =
   );
   assert.equal(told.reduce((sum, count) => sum + count), 20_000);
 });
+
+Deno.test("a client that begins with TLS on a plain port is closed without an error in the log", async () => {
+  const log = new RecordingLog();
+  await withEmbedded({}, async (server) => {
+    const connection = await Deno.connect({ hostname: "127.0.0.1", port: server.address.port });
+    await connection.write(Uint8Array.of(0x16, 0x03, 0x01, 0, 0, 0x0d, 0x0a));
+    await connection.readable.pipeTo(new WritableStream());
+  }, { log });
+  assert.match(log.lines.join("\n"), /^INF .* The client began with TLS, which this port does not use$/);
+});
