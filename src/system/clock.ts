@@ -48,15 +48,16 @@ export class SystemClock implements Clock {
   }
 
   wakeAt(at: Millis, wake: () => void): Cancel {
-    if (at <= performance.now()) return this.#wakeSoon(wake);
-    let timer: ReturnType<typeof setTimeout> | undefined;
+    const first = at - performance.now();
+    if (first <= 0) return this.#wakeSoon(wake);
+    const after = (wait: Millis) => setTimeout(check, Math.min(Math.ceil(wait), longestTimer));
     // A timer may fire slightly early, and its delay is limited. In both cases it is set again.
-    const arm = () => {
+    const check = () => {
       const wait = at - performance.now();
       if (wait <= 0) wake();
-      else timer = setTimeout(arm, Math.min(Math.ceil(wait), longestTimer));
+      else timer = after(wait);
     };
-    arm();
+    let timer = after(first);
     return () => clearTimeout(timer);
   }
 

@@ -37,6 +37,19 @@ Deno.test("wakeAt() wakes at the time or later, never at once", async () => {
   }
 });
 
+Deno.test("wakeAt() does not wake at once if the time passes during the call", () => {
+  const clock = systemClock();
+  const times = [100, 102];
+  let isWoken = false;
+  performance.now = () => times.shift() ?? 102;
+  try {
+    clock.wakeAt(101, () => isWoken = true)();
+  } finally {
+    delete performance.now;
+  }
+  assert.equal(isWoken, false);
+});
+
 Deno.test("wakeAt() does not wake after its cancel, which may be called twice", async () => {
   const clock = systemClock();
   let woken = 0;
