@@ -60,7 +60,8 @@ function diagnoseNode(cluster: Cluster, member: Member, isAbsent: (member: Membe
     const absence = silent === undefined ? "has not responded to a new heartbeat" : `has not responded for ${silent} s`;
     return {
       ...{ code: "node_silent", level: "warning", about },
-      cause: `It ${absence}${lag === 0 ? "" : `, and ${lacks}`}.` +
+      // A leader knows nothing of the log of a node that has never replied to it.
+      cause: `It ${absence}${lag === 0 || match === 0 ? "" : `, and ${lacks}`}.` +
         (spare === 0 ? " One more failure stops the cluster." : ""),
       remedy: 'Start it, or repair its routes. If it is gone for good, replace it and run "cluster remove".',
     };

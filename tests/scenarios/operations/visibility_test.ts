@@ -118,6 +118,28 @@ for (const limit of ["max_queued_messages: 3", "max_queued_bytes: 3500"]) {
   });
 }
 
+conditionTest("a source that has missed messages", { config: HUB }, async (site, expect) => {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  const config = { name: "OUTBOX", subjects: ["orders.*"] };
+  await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
+  await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { ...config, max_msgs: 1 });
+  await order(edge, "a");
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+  const orderDuringOutage = async (payloads: string) => {
+    await site.sleep(20_000);
+    hub.kill();
+    await order(edge, payloads);
+    hub.start();
+    await site.sleep(20_000);
+  };
+  await orderDuringOutage("bc");
+  assert.match(await expect(hub, "source_missed", "StreamingSourceMissedMessages"), /lacks 1 message /);
+  await ask(edge, "$JS.API.STREAM.UPDATE.OUTBOX", config);
+  await orderDuringOutage("de");
+  await expect(hub);
+  assert.equal(await payloadsOf(hub, "ALL"), "acde");
+});
+
 conditionTest("a disk that is nearly full", {}, async (site, expect) => {
   const node = site.nodes[0]!;
   const size = 100 * 1024 ** 3;
