@@ -75,6 +75,8 @@ export const Feature = {
   originSetbacks: 5,
   /** A mirror or source records the creation time of its origin. */
   originIdentities: 5,
+  /** Message ids that differ in bytes that are not UTF-8, or in Unicode spaces at their ends, are no duplicates. */
+  exactIds: 5,
 } as const;
 
 export type Feature = typeof Feature[keyof typeof Feature];

@@ -72,7 +72,7 @@ import {
   trim,
 } from "./streams/mod.ts";
 import { followRetention, loadAcks, removeMessages } from "./retention/mod.ts";
-import { Feature } from "../protocol/features.ts";
+import { Feature, supports } from "../protocol/features.ts";
 
 const DONE: Outcome = { kind: "done" };
 
@@ -131,6 +131,7 @@ function append(channel: StreamChannel, operation: LoadMessages): Outcome {
   const { contents, index, ids, sizing, schedules } = channel.stream;
   const { records: bytes, idsSince } = operation;
   const hasTtl = recordsTtls(channel.stream) && index !== undefined;
+  const hasExactIds = supports(channel.stream, Feature.exactIds);
   const subject = { bytes, start: 0, end: 0 };
   for (const [id, sequence, time] of JSON.parse(operation.ids || "[]") as MessageIdRecord[]) {
     ids.add({ id, sequence, time });
@@ -151,7 +152,7 @@ function append(channel: StreamChannel, operation: LoadMessages): Outcome {
       loadSchedule(channel.stream, sequence, { subject, size: sizeOf(parts, sizing), schedule });
     }
     if (parts.headersStart === parts.headersEnd || (!hasTtl && timestamp < idsSince)) continue;
-    const { id, ttl, source } = readPublishConditions(bytes, parts.headersStart, parts.headersEnd) ?? {};
+    const { id, ttl, source } = readPublishConditions(bytes, parts.headersStart, parts.headersEnd, hasExactIds) ?? {};
     const time = Math.floor(millisFromNanos(timestamp));
     if (id !== undefined && source === undefined && timestamp >= idsSince) ids.add({ id, sequence, time });
     const end = hasTtl ? goneAt(ttl, time) : undefined;

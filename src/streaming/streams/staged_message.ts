@@ -50,7 +50,8 @@ function describe(
   isCopy: boolean,
 ): StagedMessage {
   parts.find(bytes, start, end);
-  const conditions = readPublishConditions(bytes, parts.headersStart, parts.headersEnd) ?? UNCONDITIONAL;
+  const hasExactIds = supports(stream, Feature.exactIds);
+  const conditions = readPublishConditions(bytes, parts.headersStart, parts.headersEnd, hasExactIds) ?? UNCONDITIONAL;
   if (stream.index === undefined) return { place, bytes, start, end, isCopy, conditions, arrival: undefined };
   const { rollup, ttl } = isCopy ? conditionsOfCopy(stream, conditions) : conditions;
   const subject = { bytes, start: parts.subjectStart, end: parts.subjectEnd };

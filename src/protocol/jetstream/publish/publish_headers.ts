@@ -1,4 +1,5 @@
 /** The headers with which a JetStream publisher sets preconditions and options. */
+import { byteTextIn } from "../../bytes/byte_text.ts";
 import { type ApiError, ApiErrors, rollupFailed, wrongLastMessageId, wrongLastSequence } from "../api_error.ts";
 import { SOURCE_HEADER } from "../streams/sources.ts";
 import { readTtl } from "./message_ttl.ts";
@@ -54,19 +55,38 @@ const NAMES = new Map<string, keyof PublishConditions>([
   ["Nats-Counter-Sources", "counterSources"],
 ]);
 const SEQUENCES: ReadonlySet<keyof PublishConditions> = new Set(["expectedLast", "expectedLastOfSubject"]);
+const IDS: ReadonlySet<keyof PublishConditions> = new Set(["id", "expectedLastId"]);
+const NOT_ASCII = /[\u0080-\uffff]/;
 
 const decoder = new TextDecoder();
 
-/** Parses a header block. Returns `undefined` if it sets no condition. */
-export function readPublishConditions(bytes: Uint8Array, start: Offset, end: Offset): PublishConditions | undefined {
+/**
+ * Parses a header block. Returns `undefined` if it sets no condition. `hasExactIds`: whether the stream has
+ * `Feature.exactIds`.
+ */
+export function readPublishConditions(
+  bytes: Uint8Array,
+  start: Offset,
+  end: Offset,
+  hasExactIds: boolean = true,
+): PublishConditions | undefined {
   if (end === start) return undefined;
   const conditions: Partial<Record<keyof PublishConditions, string | number>> = {};
   let any = false;
+  let byteLines: string[] | undefined;
+  let place = -1;
   for (const line of decoder.decode(bytes.subarray(start, end)).split("\r\n")) {
+    place++;
     const mark = line.indexOf(":");
     const condition = mark < 0 ? undefined : NAMES.get(line.slice(0, mark));
     if (condition === undefined) continue;
-    const value = line.slice(mark + 1).trim();
+    const field = line.slice(mark + 1);
+    let value = field.trim();
+    if (hasExactIds && IDS.has(condition) && losesBytes(field, value)) {
+      byteLines ??= byteTextIn(bytes, start, end).split("\r\n");
+      // One character per byte. No trimmed id begins with a space, so none equals this one.
+      value = (byteLines[place] ?? "").replace(/^[^:]*: */, " ");
+    }
     if (value === "") continue;
     if (SEQUENCES.has(condition)) {
       if (!/^\d+$/.test(value)) continue;
@@ -75,6 +95,13 @@ export function readPublishConditions(bytes: Uint8Array, start: Offset, end: Off
     any = true;
   }
   return any ? conditions as PublishConditions : undefined;
+}
+
+/** Whether decoding a header's field, or trimming it to `value`, has dropped more than ASCII white space. */
+function losesBytes(field: string, value: string): boolean {
+  if (!NOT_ASCII.test(field)) return false;
+  const first = field.length - field.trimStart().length;
+  return value.includes("\ufffd") || NOT_ASCII.test(field.slice(0, first) + field.slice(first + value.length));
 }
 
 /** The state of the stream against which preconditions are checked. */
