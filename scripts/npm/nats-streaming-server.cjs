@@ -21,6 +21,7 @@ const packages = [
   "@noble/ciphers/aes.js",
   "@noble/ciphers/chacha.js",
   "bcryptjs",
+  "mysql2",
   "mysql2/promise",
   "pg",
   "ws",
