@@ -252,3 +252,11 @@ siteTest(
     assert.equal(await create("B"), 10023);
   },
 );
+
+siteTest("CONNACK tells a client beyond max_connections the reason", { config: "max_connections: 1" }, async (site) => {
+  const first = await site.connect("a");
+  assert.equal((await site.leader!.tryConnect("b")).connack.reasonCode, 0x97);
+  assert.equal(await first.publish("t", "x"), 0);
+  await first.disconnect();
+  await site.connect("b");
+});

@@ -42,6 +42,8 @@ interface Handlers {
 }
 
 export class MqttClient extends MqttTransport implements RequestOwner {
+  /** Whether the connection has arrived at the server's connection limit. */
+  isSurplus = false;
   readonly #port: ClientPort;
   #handlers: Handlers | undefined;
   /** The subject of the will, while the user may publish it. */
@@ -129,6 +131,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     this.mqttClientId = packet.clientId || this.#port.uniqueId();
     Object.assign(this.request, { user: packet.user, password: packet.password });
     this.introduced();
+    if (this.isSurplus) return this.fail("maximum connections exceeded", "Maximum Connections Exceeded");
     const refusal = connectRefusal(packet, this.#port.options);
     if (refusal !== undefined) return this.disconnect(refusal);
     // The packet's views stay valid, because nothing is read before the reply.

@@ -32,6 +32,9 @@ const FAREWELL_TIME: Millis = 1_000;
 const CANCELLATION_TIME: Millis = 5_000;
 const FAREWELL_POLL_INTERVAL: Millis = 5;
 
+/** This many connections beyond the limit wait for their CONNECT, so that CONNACK can tell the reason. */
+const SURPLUS_MAX = 16;
+
 export interface MqttPortDependencies {
   readonly server: AcceptingServer & { readonly serverId: string; uniqueId(): string };
   readonly listener: Listener;
@@ -140,7 +143,9 @@ export class MqttPort implements MqttHost, ClientPort {
     if (this.#isStopping) return void connection.close();
     const client = new MqttClient(server.nextConnectionId(), connection, server, this);
     server.totals.connections++;
-    if (server.sessions.size >= clientLimitOf(server.options)) {
+    const surplus = server.sessions.size - clientLimitOf(server.options);
+    client.isSurplus = surplus >= 0;
+    if (surplus >= SURPLUS_MAX) {
       server.violations.error(() => `${client} - maximum connections exceeded`);
       return client.close("Maximum Connections Exceeded");
     }
