@@ -212,3 +212,17 @@ Deno.test("a closing server sends nothing to its clients", async () => {
   assert.equal(await client.untilClosed(), "");
   await client.close();
 });
+
+Deno.test("client port: a client that closes its sending side gets the pending output", async () => {
+  await withStillTime({}, async (server) => {
+    const socket = await Deno.connect({ hostname: "127.0.0.1", port: server.address.port });
+    const message = `PUB a 1000000\r\n${"x".repeat(1_000_000)}\r\n`;
+    const subscriptions = Array.from({ length: 12 }, (_, id) => `SUB a ${id}\r\n`).join("");
+    const input = new Blob([quietConnect(), subscriptions, message, "PING\r\n"]);
+    await input.stream().pipeTo(socket.writable, { preventClose: true });
+    await socket.closeWrite();
+    const output = await new Response(socket.readable).text();
+    assert.equal(output.split("MSG a").length - 1, 12);
+    assert.ok(output.includes("PONG\r\n"));
+  });
+});

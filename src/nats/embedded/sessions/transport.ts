@@ -168,7 +168,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
       while (!this.#closed) {
         const count = await this.connection.read(buffer.free);
         if (this.#closed) return;
-        if (count === 0) return this.#inputEnded("Client Closed");
+        if (count === 0) return this.#inputEnded("Client Closed", true);
         const begun = clock.now();
         this.reads++;
         buffer.filled += count;
@@ -216,8 +216,11 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     this.close("Authentication Timeout");
   }
 
-  #inputEnded(reason: string): void {
-    this.server.closes.add(() => this.close(this.#cancelLastInput === undefined ? reason : "Write Error"));
+  /** `mayRead`: the peer may have closed only its sending side, and wait for the replies. */
+  #inputEnded(reason: string, mayRead = false): void {
+    this.server.closes.add(() =>
+      this.#cancelLastInput === undefined ? this.close(reason, mayRead) : this.close("Write Error")
+    );
   }
 
   /** A peer that closes with unread output resets the connection. What it sent before is still readable, and counts. */
