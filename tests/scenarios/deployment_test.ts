@@ -337,6 +337,7 @@ const raisedBy: Readonly<Record<string, readonly string[]>> = {
   StreamingLeafDropsMessages: ['nss_problem{code="leaf_dropping"} 1'],
   StreamingSourceStopped: ['nss_source_error_code{stream="ALL"} 10045'],
   StreamingSourceBehind: ['nss_source_lag_messages{stream="ALL"} 5000'],
+  StreamingSourceMissedMessages: ['nss_problem{code="source_missed"} 1'],
   StreamingMqttQueueFull: ['nss_mqtt_queue_full{client_id="pump"} 1'],
   StreamingMqttMessagesMissed: ["nss_mqtt_overflowed_total 0+1x60"],
   StreamingMqttPublishesRefused: ["nss_mqtt_refused_total 0+1x60"],
