@@ -28,6 +28,7 @@ export class Filling {
       await sim.sleep(random.below(3_000));
       [this.#offered, this.#acknowledged, this.#unknown, this.#isRefused] = [0, 0, 0, false];
       const remedy = random.pick(["purge", "purge of a subject", "deletion", "acks", "MQTT subscriber"]);
+      const logs = sim.nodes.map(({ log }) => [log, log.lines.length] as const);
       sim.note(`the disks fill up, and the remedy will be: ${remedy}`);
       if (remedy === "MQTT subscriber") await this.#fillAndDrainQueue();
       else await this.#fillAndFreeStream(remedy);
@@ -37,6 +38,7 @@ export class Filling {
         async () => succeeded(await sim.client.request("probe", this.#payload)),
       );
       sim.note("publishing has resumed");
+      for (const [log, from] of logs) checkLoggedOnce(log.lines.slice(from));
     }
   }
 
@@ -70,6 +72,7 @@ export class Filling {
       await (random.chance(0.3) ? this.#sendBatch(count) : this.#sendBurst(count));
       await sim.sleep(random.pick([1, 100]));
     }
+    if (retention === "limits" && random.seed % 4 === 3) await this.#addConsumers();
     await sim.sleep(random.pick([0, 1_500]));
     const { messages } = (await client.insist("STREAM.INFO.BULK")).state;
     sim.note(`BULK has ${messages} messages`);
@@ -91,6 +94,15 @@ export class Filling {
       const reply = await client.api("STREAM.DELETE.BULK");
       return succeeded(reply) ?? reply?.error.code === 404;
     });
+  }
+
+  /** Together they are larger than the headroom and the reserves. */
+  async #addConsumers(): Promise<void> {
+    const metadata = { padding: "x".repeat(30_000) };
+    for (let i = 0; i * metadata.padding.length < this.sim.capacity / 4; i++) {
+      const config = { durable_name: `c${i}`, metadata };
+      await this.sim.client.api(`CONSUMER.CREATE.BULK.c${i}`, { stream_name: "BULK", config });
+    }
   }
 
   #count(reply: { error?: { description: string } } | undefined, messages: number): void {
@@ -166,4 +178,11 @@ export class Filling {
         return missing.size === 0;
       }));
   }
+}
+
+/** `lines` are what one process has logged during one episode. */
+function checkLoggedOnce(lines: readonly string[]): void {
+  const aboutSpace = lines.filter((line) => /^(WRN|ERR) .*(space|is full|almost full)/.test(line));
+  const repeated = aboutSpace.find((line, i) => aboutSpace.indexOf(line) < i);
+  if (repeated !== undefined) throw new Violation("an episode logs each line once", repeated);
 }
