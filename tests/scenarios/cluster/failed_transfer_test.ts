@@ -42,5 +42,5 @@ siteTest("a stopped node does not take over after its transfer has failed", { no
   target.clock.thaw();
   await site.sleep(3_000);
   assert.equal(site.leader, leader);
-  assert.equal(leader.log.count(/lost leadership/), 0);
+  assert.equal(leader.log.count(/lost leadership|could not be handed/), 0, "the target was asked to campaign");
 });

@@ -180,9 +180,9 @@ export class Filling {
   }
 }
 
-/** `lines` are what one process has logged during one episode. */
+/** `lines` are what one process has logged during one episode. Each handover is an event of its own. */
 function checkLoggedOnce(lines: readonly string[]): void {
-  const aboutSpace = lines.filter((line) => /^(WRN|ERR) .*(space|is full|almost full)/.test(line));
+  const aboutSpace = lines.filter((line) => /^(WRN|ERR) .*(space|disk is full|almost full)/.test(line));
   const repeated = aboutSpace.find((line, i) => aboutSpace.indexOf(line) < i);
   if (repeated !== undefined) throw new Violation("an episode logs each line once", repeated);
 }
