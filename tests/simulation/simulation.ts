@@ -49,6 +49,7 @@ export const INVARIANTS = [
   "wills are exact",
   "lifetimes are exact",
   "backups are whole",
+  "an episode logs each line once",
 ] as const;
 
 export type InvariantName = typeof INVARIANTS[number];
