@@ -13,7 +13,7 @@ import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { IDS_MAX, type StreamChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";
 import type { AccountDependencies, Schedule } from "./dependencies.ts";
-import type { Attempt } from "./records.ts";
+import { type Attempt, recordSizeOf } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
 import { type Capture, type Holders, STORED, Tally, type Verdict } from "./tally.ts";
 
@@ -24,12 +24,18 @@ const TIMED_OUT: Verdict = {
   isForSpace: false,
 };
 
+const WITHDRAWN: Verdict = { ...TIMED_OUT, text: "an earlier message has been refused" };
+
 export interface Offer {
   readonly message: MqttMessage;
   readonly attempt?: Attempt | undefined;
   readonly holders?: Holders | undefined;
   /** Nobody could publish a will again, so the other recipients get it even if a stream refuses it. */
   readonly isWill?: boolean;
+  /** Asked just before the message is published. A withdrawn offer fails, and reaches nobody. */
+  readonly isWithdrawn?: () => boolean;
+  /** Gets the verdict of the streams that can refuse the message at once, so that later offers can be withdrawn. */
+  readonly onDecided?: (verdict: Verdict) => void;
 }
 
 export class Captures {
@@ -44,6 +50,12 @@ export class Captures {
   readonly #waits = new Set<Cancel>();
   /** The number of offers per subject whose `done` has not run. */
   readonly #waiting = new Map<string, number>();
+  /**
+   * An almost full disk refuses a message only at its commit, and may still take a smaller one. While a message that may
+   * not fit is undecided, later ones are therefore held, so that they can be withdrawn.
+   */
+  #isHolding = false;
+  readonly #held: (() => void)[] = [];
   #lastToken = 0;
   /** The offers whose `done` has not run. */
   #unfinished = 0;
@@ -94,11 +106,30 @@ export class Captures {
     this.#countWaiting(subject, 1);
     const announce = this.#announcements.takePlace();
     const finish = this.#takeVerdictPlace((verdict) => (this.#countWaiting(subject, -1), done(verdict)));
-    this.#log.after(() => this.#publish(offer, (task) => announce(() => this.#schedule(task)), finish));
+    this.#inTurn(() => this.#publish(offer, (task) => announce(() => this.#schedule(task)), finish));
+  }
+
+  #inTurn(publish: () => void): void {
+    this.#log.after(() => this.#isHolding ? this.#held.push(publish) : publish());
+  }
+
+  #publishHeld(): void {
+    this.#isHolding = false;
+    while (!this.#isHolding && this.#held.length > 0) this.#held.shift()?.();
+  }
+
+  /** Whether the disks can take this size for each stream, even in one commit with all waiting publishes. */
+  #hasSpaceFor(captures: readonly Capture[], size: number): boolean {
+    const { journal, publisher, recorder } = this.#deps;
+    const bytes = publisher.unstoredBytes + captures.length * size;
+    return captures.every(({ channel }) => recorder.policy.refusalToGrow(channel.name, bytes) === undefined) &&
+      journal.hasSpaceFor?.(bytes) !== false;
   }
 
   /** `announce` runs the second step. */
-  #publish({ message, attempt, holders, isWill }: Offer, announce: Schedule, finish: (verdict: Verdict) => void): void {
+  #publish(offer: Offer, announce: Schedule, finish: (verdict: Verdict) => void): void {
+    const { message, attempt, holders, isWill } = offer;
+    if (offer.isWithdrawn?.() === true) return announce(() => finish(WITHDRAWN));
     const { subject, payload } = message;
     const captures = this.#capturesOf(subject);
     const invited = captures.filter(isInvited);
@@ -128,11 +159,16 @@ export class Captures {
         finish(verdict);
       });
     if (isHeld || invited.length === 0) return decided(STORED);
+    const mayNotFit = this.#isHolding = !this.#hasSpaceFor(invited, recordSizeOf(message) + headers.length);
     this.#await(
       invited,
       holders,
       (admits) => passOn = this.#tap.publishToStreams(subject, payload, parts, admits),
-      decided,
+      (verdict) => {
+        offer.onDecided?.(verdict);
+        decided(verdict);
+        if (mayNotFit) this.#schedule(() => this.#publishHeld());
+      },
     );
   }
 
@@ -140,7 +176,7 @@ export class Captures {
   cast(message: MqttMessage, done: () => void): void {
     const announce = this.#announcements.takePlace();
     const finish = this.#takeVerdictPlace(done);
-    this.#log.after(() => {
+    this.#inTurn(() => {
       const passOn = this.#tap.publishToStreams(message.subject, message.payload, toNats(message), isInvited);
       announce(() =>
         this.#schedule(() => {

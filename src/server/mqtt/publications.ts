@@ -10,6 +10,8 @@ import type { Holders, Verdict } from "./tally.ts";
 
 const SUCCESS = [Reason.success];
 
+type Failure = Extract<Verdict, { kind: "failed" }>;
+
 /** A PUBLISH with QoS 1 or 2. */
 export interface Publication {
   readonly peer: Peer;
@@ -145,18 +147,24 @@ export class Publications {
   #offer(publication: Publication, attempt: Attempt | undefined, holders?: Holders): void {
     const receipt = attempt && publication.session.receipts.get(publication.id);
     if (receipt !== undefined) this.#offered.add(receipt);
+    const { peer, number, message } = publication;
+    // The client repeats everything from a final refusal on, so a stream must not store a later message before that.
+    const isWithdrawn = () => number > peer.refusedAt;
+    const onDecided = (verdict: Verdict) => {
+      if (verdict.kind === "failed") noteRefusal(publication, this.#refusalOf(publication, verdict).reason);
+    };
     const done = (verdict: Verdict) => this.#captured(publication, receipt, verdict);
-    this.#parts.captures.offer({ message: publication.message, attempt, holders }, done);
+    this.#parts.captures.offer({ message, attempt, holders, isWithdrawn, onDecided }, done);
   }
 
   #captured(publication: Publication, receipt: Receipt | undefined, verdict: Verdict): void {
     if (receipt !== undefined) this.#offered.delete(receipt);
     if (verdict.kind === "stored") return this.#route(publication, false);
     // Only the receipt keeps a repeated QoS 2 message out of the streams that have it.
-    if (verdict.mayBeStored) return this.#refuse(publication, Reason.busy, verdict.text);
-    if (receipt !== undefined) this.#forget(publication.session, publication.id);
-    if (verdict.isForSpace) this.#refuseForSpace(publication, Reason.implementationSpecific, verdict.text, true);
-    else this.#refuseForStream(publication, verdict.text);
+    if (receipt !== undefined && !verdict.mayBeStored) this.#forget(publication.session, publication.id);
+    if (publication.number > publication.peer.refusedAt) return;
+    const { reason, text } = this.#refusalOf(publication, verdict);
+    this.#refuse(publication, reason, text);
   }
 
   #route(publication: Publication, isNewToNats: boolean): void {
@@ -188,30 +196,36 @@ export class Publications {
    * An ack must not refuse a message of which an earlier copy may be stored. The connection is closed instead, and the
    * client repeats the message until there is space.
    */
-  #refuseForSpace(publication: Publication, reason: number, text: string, isCaptured: boolean): void {
+  #reasonForSpace(publication: Publication, reason: number, isCaptured: boolean): number {
     const { peer, number, message, isRepeated, isDuplicate } = publication;
     // A QoS 2 message has a receipt, but a crash can keep its retained copy without that.
     const mayBeStored = message.qos === 2 ? isDuplicate === true && message.retain : isDuplicate === true ||
       (isRepeated === true && (isCaptured || this.#parts.accepted.has(peer.token, number) !== false));
-    this.#refuse(publication, mayBeStored ? Reason.busy : reason, text);
+    return mayBeStored ? Reason.busy : reason;
+  }
+
+  #refuseForSpace(publication: Publication, reason: number, text: string, isCaptured: boolean): void {
+    this.#refuse(publication, this.#reasonForSpace(publication, reason, isCaptured), text);
   }
 
   /**
    * A stored first copy can be the cause, e.g. with an expected sequence. The stream would then refuse every repetition, so
    * the connection stays open, and the reason code says that the outcome is unknown. QoS 2 has found its first copy by id.
    */
-  #refuseForStream(publication: Publication, text: string): void {
+  #refusalOf(publication: Publication, { text, mayBeStored, isForSpace }: Failure): { reason: number; text: string } {
     const { peer, message, isRepeated, isDuplicate } = publication;
-    if (peer.takesRefusals && message.qos === 1 && (isRepeated === true || isDuplicate === true)) {
-      this.#refuse(publication, Reason.unspecified, `${text}; it may have stored an earlier copy`);
-    } else this.#refuse(publication, Reason.implementationSpecific, text);
+    if (mayBeStored) return { reason: Reason.busy, text };
+    if (isForSpace) return { reason: this.#reasonForSpace(publication, Reason.implementationSpecific, true), text };
+    return peer.takesRefusals && message.qos === 1 && (isRepeated === true || isDuplicate === true)
+      ? { reason: Reason.unspecified, text: `${text}; it may have stored an earlier copy` }
+      : { reason: Reason.implementationSpecific, text };
   }
 
-  #refuse({ peer, session, number }: Publication, reason: number, text: string): void {
+  #refuse(publication: Publication, reason: number, text: string): void {
+    const { peer, session, number } = publication;
     peer.acceptedFrom = Infinity;
     this.#report(session, text);
-    const isFinal = reason === Reason.busy || !peer.takesRefusals;
-    if (isFinal) peer.refusedAt = Math.min(peer.refusedAt, number);
+    const isFinal = noteRefusal(publication, reason);
     this.#parts.log.after(() =>
       peer.send({ kind: "reply", connection: peer.id, number, reasons: [reason], text, isFinal })
     );
@@ -227,6 +241,13 @@ export class Publications {
         `is not stored: ${text}`,
     );
   }
+}
+
+/** Returns whether the refusal is final. The connection's later publishes are then dropped. */
+function noteRefusal({ peer, number }: Publication, reason: number): boolean {
+  const isFinal = reason === Reason.busy || !peer.takesRefusals;
+  if (isFinal) peer.refusedAt = Math.min(peer.refusedAt, number);
+  return isFinal;
 }
 
 function receiptRecord({ id }: Session, fields: ReceiptRecord): Record {

@@ -96,3 +96,45 @@ siteTest("a repetition that fails a condition because of its first copy has an u
   assert.equal(await publisher.publish("s", "2", 1, IF_EMPTY), 0x83);
   assert.equal((await (await follower!.nats()).api("STREAM.INFO.S")).state.messages, 1);
 });
+
+for (const [version, qos] of [[4, 1], [4, 2], [5, 1]] as const) {
+  const name = `a stream stores nothing after a QoS ${qos} message that a version ${version} client will repeat`;
+  siteTest(name, { config: SMALL_ACCOUNT }, async (site) => {
+    const nats = await site.leader!.nats();
+    await nats.api("STREAM.CREATE.S", { name: "S", subjects: ["s"] });
+    await nats.api("STREAM.CREATE.FILLER", { name: "FILLER", subjects: ["filler"] });
+    await nats.subscribe("s");
+    const payloads = ["1", LARGE, "3", "4"];
+    const sendFrom = async (first: number) => {
+      const publisher = await site.connect("pub", PERSISTENT, version);
+      for (const [i, payload] of [...payloads.entries()].slice(first)) {
+        publisher.send({ cmd: "publish", topic: "s", payload, qos, messageId: 1 + i, dup: true });
+      }
+      await site.sleep(500);
+      return (await nats.api("STREAM.INFO.S")).state.messages;
+    };
+    await (await site.connect("filler")).publish("filler", LARGE);
+    assert.equal(await sendFrom(0), 1);
+    await nats.api("STREAM.DELETE.FILLER");
+    assert.equal(await sendFrom(1), 4);
+    assert.deepEqual(nats.messages.map(({ payload }) => payload), payloads);
+  });
+}
+
+siteTest(
+  "a small message does not overtake one that almost full disks refuse",
+  { nodes: 3 },
+  async (site) => {
+    const nats = await site.leader!.nats();
+    await nats.api("STREAM.CREATE.S", { name: "S", subjects: ["s"] });
+    const publisher = await site.connect("pub", PERSISTENT, 4);
+    for (const { files } of site.nodes) Object.assign(files, { reportsSpace: true, capacity: files.used + 900_000 });
+    await site.sleep(2_000);
+    for (const [i, payload] of ["1", "x".repeat(1_000_000), "3", "4"].entries()) {
+      publisher.send({ cmd: "publish", topic: "s", payload, qos: 1, messageId: 1 + i });
+    }
+    await site.sleep(1_000);
+    assert.deepEqual(publisher.inbox.map(({ cmd }) => cmd), ["puback"]);
+    assert.equal((await nats.api("STREAM.INFO.S")).state.messages, 1);
+  },
+);
