@@ -45,7 +45,7 @@ Deno.test("wakeAt() does not wake at once if the time passes during the call", (
   try {
     clock.wakeAt(101, () => isWoken = true)();
   } finally {
-    delete performance.now;
+    Reflect.deleteProperty(performance, "now");
   }
   assert.equal(isWoken, false);
 });

@@ -419,8 +419,8 @@ Deno.test("a slow server without TLS is not reported as a fault of TLS", async (
     ...ports,
     clock,
   });
-  const refused = assert.rejects(connecting, (error) => !error.message.includes("TLS"));
-  const [slow, other] = [new Peer(await listener.accept()), new Peer(await listener.accept())];
+  const refused = assert.rejects(connecting, (error: Error) => !error.message.includes("TLS"));
+  const [slow, other] = [new Peer((await listener.accept())!), new Peer((await listener.accept())!)];
   clock.pace(1);
   await other.say('INFO {"max_payload":1048576}\r\n');
   slow.close();

@@ -1,30 +1,41 @@
 /** The choice of a link's handshake, on real sockets. */
 import assert from "node:assert/strict";
+import type { Connection } from "../../ports/network.ts";
 import { systemRandom } from "../../system/random.ts";
 import { systemNetwork } from "../../system/network/network.ts";
 import { readGreeting } from "./greeting.ts";
-import { LinkGuard } from "./link_guard.ts";
+import { type Announced, type Authenticated, LinkGuard } from "./link_guard.ts";
+import { LinkOffer } from "./link_offer.ts";
 
 const network = systemNetwork();
 const ignore = network.newIdentity === undefined;
 const withoutTls = { network: { ...network, newIdentity: undefined } };
 
-function node(boot, options = {}) {
+interface Node {
+  readonly guard: LinkGuard;
+  readonly announced: Announced;
+}
+
+function node(boot: string, options = {}): Node {
   const terms = { clusterId: "test", secret: "", encrypted: true, identity: () => "one" };
   const guard = new LinkGuard({ network, random: systemRandom(), boot: boot.repeat(16), ...terms, ...options });
-  return { guard, announced: { boot: boot.repeat(16), offer: guard.offered } };
+  return { guard, announced: { boot: boot.repeat(16), offer: LinkOffer.decode(LinkOffer.encode(guard.offered)) } };
 }
 
 /** Returns how both ends of the link are protected. Each side expects the other unless `expected` says otherwise. */
-async function link(dialler, listener, expected = {}) {
+async function link(dialler: Node, listener: Node, expected: { dialler?: Node; listener?: Node } = {}) {
   const port = await network.listen({ host: "127.0.0.1", port: 0 });
-  const [dialled, accepted] = await Promise.all([network.dial(port.address, { timeout: 60_000 }), port.accept()]);
+  const [dialled, accepted] = await Promise.all([
+    network.dial(port.address, { timeout: 60_000 }),
+    port.accept().then((connection) => connection!),
+  ]);
   const accept = async () => {
-    const { handshake, boot } = await readGreeting(accepted);
+    const { handshake, boot } = (await readGreeting(accepted))!;
     assert.equal(boot, dialler.announced.boot);
     return await listener.guard.accept(accepted, (expected.dialler ?? dialler).announced, handshake);
   };
-  const outcome = async (attempt, raw) => await attempt.catch(() => undefined) ?? void raw.close();
+  const outcome = async (attempt: Promise<Authenticated | undefined>, raw: Connection) =>
+    await attempt.catch(() => undefined) ?? void raw.close();
   const ends = await Promise.all([
     outcome(dialler.guard.dial(dialled, (expected.listener ?? listener).announced), dialled),
     outcome(accept(), accepted),

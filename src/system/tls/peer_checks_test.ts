@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { X509Certificate } from "node:crypto";
 import { serverIdentity, version1Identity } from "../../../tests/support/certificates.ts";
 import { isCurrentRuntime } from "../runtime_version.ts";
@@ -8,7 +9,7 @@ import { hasTrustedKey } from "./peer_checks.ts";
 Deno.test("a trusted key counts only in a certificate for which the runtime checks the signature", {
   ignore: !isCurrentRuntime,
 }, () => {
-  const trusts = (bytes) => {
+  const trusts = (bytes: string | Uint8Array) => {
     const certificate = new X509Certificate(bytes);
     return hasTrustedKey(certificate, [peerOf(certificate).keyDigest]);
   };

@@ -1,5 +1,6 @@
 /** Both record layers, with the ciphertext cut at random places. */
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import tls from "node:tls";
 import fc from "fast-check";
 import { serverIdentity } from "../../../tests/support/certificates.ts";
@@ -12,28 +13,28 @@ const ignore = !isCurrentRuntime;
 class End {
   local = { host: "127.0.0.1", port: 1 };
   remote = this.local;
-  peer;
+  peer: End = this;
   most = Infinity;
   corrupts = false;
-  #input = [];
+  #input: Uint8Array[] = [];
   #isClosed = false;
   #wake = () => {};
 
-  async read(into) {
+  async read(into: Uint8Array) {
     while (this.#input.length === 0) {
       if (this.#isClosed || this.peer.#isClosed) return 0;
-      await new Promise((resolve) => this.#wake = resolve);
+      await new Promise<void>((resolve) => this.#wake = resolve);
     }
-    const part = this.#input[0].subarray(0, Math.min(into.length, this.most));
+    const part = this.#input[0]!.subarray(0, Math.min(into.length, this.most));
     into.set(part);
-    this.#input[0] = this.#input[0].subarray(part.length);
-    if (this.#input[0].length === 0) this.#input.shift();
+    this.#input[0] = this.#input[0]!.subarray(part.length);
+    if (this.#input[0]!.length === 0) this.#input.shift();
     return part.length;
   }
 
-  async write(bytes) {
+  async write(bytes: Uint8Array) {
     const copy = Uint8Array.from(bytes);
-    if (this.corrupts) copy[copy.length - 1] ^= 1;
+    if (this.corrupts) copy[copy.length - 1]! ^= 1;
     this.peer.#input.push(copy);
     this.peer.#wake();
   }
@@ -46,22 +47,22 @@ class End {
 }
 
 /** The client writes `early` as soon as it can, so that it arrives with the end of the handshake. */
-async function pair(isDirect, { early = "", maxVersion = "TLSv1.3" } = {}) {
-  const ends = [new End(), new End()];
+async function pair(isDirect: boolean, { early = "", maxVersion = "TLSv1.3" as tls.SecureVersion } = {}) {
+  const ends = [new End(), new End()] as const;
   [ends[0].peer, ends[1].peer] = [ends[1], ends[0]];
-  const [server, client] = ends.map((end) => new TlsConnection(end));
+  const [server, client] = [new TlsConnection(ends[0]), new TlsConnection(ends[1])];
   const acceptor = tls.createServer({ cert: serverIdentity.certificate, key: serverIdentity.key });
-  const accepted = new Promise((resolve) => acceptor.once("secureConnection", resolve));
+  const accepted = new Promise<tls.TLSSocket>((resolve) => acceptor.once("secureConnection", resolve));
   acceptor.emit("connection", server.encrypted);
   const socket = tls.connect({ socket: client.encrypted, rejectUnauthorized: false, maxVersion });
   if (early !== "") socket.write(early);
-  const connected = new Promise((resolve) => socket.once("secureConnect", () => resolve(socket)));
+  const connected = new Promise<tls.TLSSocket>((resolve) => socket.once("secureConnect", () => resolve(socket)));
   await Promise.all([server.handshake(accepted, isDirect), client.handshake(connected, isDirect)]);
-  const close = () => Promise.all([server.close(), client.close()]);
+  const close = async () => void await Promise.all([server.close(), client.close()]);
   return { server, client, ends, socket, [Symbol.asyncDispose]: close };
 }
 
-async function readAll(connection, size) {
+async function readAll(connection: TlsConnection, size: number) {
   const parts = [];
   for (;;) {
     const buffer = new Uint8Array(size);
@@ -86,7 +87,7 @@ for (const isDirect of [true, false]) {
       maxLength: 4,
     });
     const buffer = fc.constantFrom(300, 4_096, 65_536, 400_000);
-    const version = fc.constantFrom("TLSv1.2", "TLSv1.3");
+    const version = fc.constantFrom<tls.SecureVersion>("TLSv1.2", "TLSv1.3");
     const property = fc.asyncProperty(sizes, buffer, buffer, version, async (sizes, most, size, maxVersion) => {
       await using sides = await pair(isDirect, { early: "early", maxVersion });
       sides.ends[0].most = most;

@@ -13,8 +13,15 @@ import {
   untrustedIdentity,
   version1Identity,
 } from "../../../tests/support/certificates.ts";
-import { type Connection, GoneBeforeHandshake, NetworkFailed, type TlsOptions } from "../../ports/network.ts";
+import {
+  type Connection,
+  GoneBeforeHandshake,
+  NetworkFailed,
+  type TlsIdentity,
+  type TlsOptions,
+} from "../../ports/network.ts";
 import { systemNetwork } from "../network/network.ts";
+import { selfSignedIdentity } from "./self_signed.ts";
 
 const network = systemNetwork();
 
@@ -265,7 +272,7 @@ for (const [name, server] of Object.entries(forgedIdentities)) {
   );
 }
 
-for (const signature of ["p521", "pss", "ed25519"]) {
+for (const signature of ["p521", "pss", "ed25519"] as const) {
   Deno.test(`the client accepts a certificate that is signed with ${signature}`, { ignore }, () =>
     handshake(
       { server: rareIdentity(signature), client: { authorities: rareAuthorities } },
@@ -274,8 +281,8 @@ for (const signature of ["p521", "pss", "ed25519"]) {
 }
 
 Deno.test("peers with generated keys accept only the keys that they trust", { ignore }, async () => {
-  const [a, b, c] = [network.newIdentity(), network.newIdentity(), network.newIdentity()];
-  const side = (own, peer) => ({ ...own, verify: true, trustedKeys: [peer.keyDigest] });
+  const [a, b, c] = [selfSignedIdentity(), selfSignedIdentity(), selfSignedIdentity()];
+  const side = (own: TlsIdentity, peer: TlsIdentity) => ({ ...own, verify: true, trustedKeys: [peer.keyDigest] });
   await handshake({ server: side(a, b), client: side(b, a) }, async (sides) => {
     await transfer(connected(sides.client), connected(sides.server), 10);
   });
