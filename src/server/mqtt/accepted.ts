@@ -1,7 +1,7 @@
 /**
  * The publishes with QoS 1 that each connection has had accepted lately. A node repeats a publish whose reply it has not
  * got, and a refusal of that repetition would be wrong if the first copy is stored. Each commit with such publishes
- * therefore ends with a record of their numbers.
+ * therefore ends with a record of their numbers. Before MQTT 5 an ack cannot refuse, so those connections need no record.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { NODE_TIMEOUT } from "../../ports/mqtt.ts";

@@ -183,7 +183,9 @@ export class Publications {
     if (message.qos === 2) {
       this.#keep(session, id, { sequence });
       if (session.hasEnded) log.discard(sequence);
-    } else if (isNewToNats && log.next > next) accepted.add(peer.token, peer.acceptedFrom, number);
+    } else if (isNewToNats && peer.takesRefusals && log.next > next) {
+      accepted.add(peer.token, peer.acceptedFrom, number);
+    }
     // A deletion on a full disk is not atomic with the record of a later publish.
     if (message.retain && log.next === next) peer.acceptedFrom = Infinity;
     log.afterQuorum(() => {

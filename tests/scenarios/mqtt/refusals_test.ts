@@ -138,3 +138,22 @@ siteTest(
     assert.equal((await nats.api("STREAM.INFO.S")).state.messages, 1);
   },
 );
+
+siteTest("a version 4 client repeats a message that has filled the store before a leader change", {
+  nodes: 3,
+  config: SMALL_ACCOUNT,
+  mqtt: ONE_REPLICA,
+}, async (site) => {
+  const [leader, [follower]] = [site.leader!, site.followers];
+  await leaveSubscriber(site);
+  const publisher = await follower!.connect("pub", PERSISTENT, 4);
+  site.cut.add(`${leader.name}>${follower!.name}`);
+  publisher.send({ cmd: "publish", topic: "a", payload: LARGE, qos: 1, messageId: 1 });
+  await site.sleep(100);
+  leader.kill();
+  await publisher.closeReason();
+  assert.deepEqual(publisher.inbox, []);
+  assert.deepEqual(await (await follower!.connect("sub", PERSISTENT)).drain(), [`a ${LARGE}`]);
+  await site.sleep(500);
+  assert.equal(await (await follower!.connect("pub", PERSISTENT, 4)).publish("a", LARGE, 1, { dup: true }), 0);
+});
