@@ -137,7 +137,7 @@ export class Cluster {
       running: () => this.#running,
       replica: () => this.#replica,
       stopped: () => this.#stopped,
-      replies: async (member) => (await this.unresponsiveMembers(member)).length === 0,
+      replies: async (member) => (await this.#silentPeers(member)).length === 0,
       follow: () => events.follow(),
       failed: (error) => this.#failed(error),
     });
@@ -184,10 +184,14 @@ export class Cluster {
     return this.#running?.readIndex.confirm() ?? Promise.resolve(false);
   }
 
-  unresponsiveMembers(only?: string): Promise<readonly string[]> {
-    const peers = () => this.#running?.node.raft.status().peers.filter(({ id }) => id === (only ?? id)) ?? [];
-    const silent = unresponsivePeers(peers, this.#ports.clock, this.#options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT);
+  unresponsiveMembers(): Promise<readonly string[]> {
+    const silent = this.#silentPeers();
     return this.#running?.alarms.examine(silent) ?? silent;
+  }
+
+  #silentPeers(only?: string): Promise<readonly string[]> {
+    const peers = () => this.#running?.node.raft.status().peers.filter(({ id }) => id === (only ?? id)) ?? [];
+    return unresponsivePeers(peers, this.#ports.clock, this.#options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT);
   }
 
   get followerReads(): FollowerReads {
