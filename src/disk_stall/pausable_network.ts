@@ -12,9 +12,9 @@ export function pausableNetwork(inner: Network, stall: DiskStall): Network {
     dial: async (address, options) => pausable(await stall.after(inner.dial(address, options))),
     secureServer: async (connection, options) => pausable(await inner.secureServer(bare(connection), options)),
     secureClient: async (connection, options) => pausable(await inner.secureClient(bare(connection), options)),
-    // Offline commands such as `inspect` have no network, so nothing is read from it before it is used.
+    // Offline commands such as `inspect`, and some tests, have no network.
     get newIdentity() {
-      return inner.newIdentity;
+      return inner?.newIdentity;
     },
   };
 }
