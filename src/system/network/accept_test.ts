@@ -55,11 +55,11 @@ for (const forWebSocket of [false, true]) {
       await dial();
       console.log((await accepting ?? await listener.accept()).remote.host);
       Deno.exit();`;
-      const { stdout } = await new Deno.Command("sh", {
+      const { stdout, stderr } = await new Deno.Command("sh", {
         args: ["-c", 'ulimit -n 100 && exec "$0" eval "$1"', Deno.execPath(), program],
         signal: AbortSignal.timeout(TEST_TIMEOUT),
       }).output();
-      assert.equal(new TextDecoder().decode(stdout), "127.0.0.1\n");
+      assert.equal(new TextDecoder().decode(stdout), "127.0.0.1\n", new TextDecoder().decode(stderr));
     },
   );
 }

@@ -87,7 +87,7 @@ const ROWS: readonly Row[] = [
   ["limits.wildcards", { limits: { exports: 1, wildcards: false }, account: { exports: [stream("x.*")] } }, REFUSED],
   ["exports of an unknown type", { account: { exports: [{ subject: "x", type: "both" }] } }, REFUSED],
   ["signing_keys of an unknown kind", { account: { signing_keys: [{ kind: "other" }] } }, REFUSED],
-  ["revocations", { account: { revocations: { [user.getPublicKey()]: now + 10 } } }, REFUSED],
+  ["revocations", { account: { revocations: { [user.getPublicKey()]: now + 86_400 } } }, REFUSED],
   ["revocations of the wrong type", { account: { revocations: { "*": "now" } } }, REFUSED],
   ["default_permissions", { account: { default_permissions: { pub: { deny: ["of-ann"] } } } }, NO_PUBLISH],
   // nats-server does not map what arrives in the same packet as CONNECT.
