@@ -1,6 +1,7 @@
 /** A small web server for the monitoring pages. */
 import { type Address, NetworkFailed } from "../../ports/network.ts";
 import { listeningHosts } from "./any_address.ts";
+import { type ConnectionLimits, serveWithinLimits } from "./http_connections.ts";
 import { isFailureOfOnePeer, networkFailure } from "./network_failures.ts";
 import { listenWithNoDelay } from "./no_delay.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -30,6 +31,8 @@ export interface HttpResponse {
 export interface HttpOptions extends Address {
   /** PEM texts; with them the server speaks HTTPS. */
   readonly tls?: { readonly certificate: string; readonly key: string };
+  /** By default they follow from the memory limit. */
+  readonly limits?: ConnectionLimits;
   /** Called when a handler throws. The client gets status 500. */
   readonly onError?: (error: unknown) => void;
   /** Called when the port has failed. It is opened again after a second. */
@@ -86,25 +89,25 @@ function listen(options: HttpOptions, handler: HttpHandler, stop: AbortSignal): 
     own.abort();
   };
   const serve = () =>
-    Deno.serve({
+    serveWithinLimits({
       hostname: options.host,
       port: options.port,
+      tls: options.tls && { cert: options.tls.certificate, key: options.tls.key },
       signal: own.signal,
-      onListen() {},
+      limits: options.limits,
       onError: (error) => {
         options.onError?.(error);
         return new Response("500 internal server error\n", { status: 500 });
       },
-      ...(options.tls === undefined ? {} : { cert: options.tls.certificate, key: options.tls.key }),
     }, async (request) => toResponse(request.method, await handler(requestOf(request))));
-  // The runtime turns Nagle's algorithm off only without TLS.
+  // The runtime's TLS connections cannot turn Nagle's algorithm off.
   const server = options.tls === undefined ? serve() : listenWithNoDelay(serve).listener;
   stop.addEventListener("abort", end);
   return { port: server.addr.port, finished: server.finished.finally(end) };
 }
 
 /**
- * The runtime ends a server whose accept fails, as it does without a free file descriptor. Closing its connections returns
+ * A server ends if its accept fails, as that does without a free file descriptor. Closing its connections returns
  * their descriptors to the store.
  */
 async function keepListening(

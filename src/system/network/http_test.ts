@@ -146,3 +146,39 @@ Deno.test("a server closes after a garbage collection", async () => {
   await server.close();
   await assert.rejects(Deno.connect({ hostname: "127.0.0.1", port }), /refused/i);
 });
+
+const fine = () => ({ status: 200, headers: {}, body: "fine" });
+
+/** Sends `text`. `rest` resolves when the server has closed the connection. */
+async function stalled(port: number, text: string): Promise<{ rest: Promise<string> }> {
+  const connection = await Deno.connect({ hostname: "127.0.0.1", port });
+  await connection.write(new TextEncoder().encode(text));
+  return { rest: new Response(connection.readable).text().catch(() => "") };
+}
+
+Deno.test("a silent connection is closed: before TLS, within a request, and after a response", async () => {
+  const limits = { connections: 9, firstRequest: 50, idle: 60_000 };
+  await serving({ limits, tls: serverIdentity }, fine, async (port) => {
+    assert.equal(await (await stalled(port, "")).rest, "");
+  });
+  await serving({ limits }, fine, async (port) => {
+    for (const text of ["", "GET / HTTP/1.1\r\nA: b"]) assert.equal(await (await stalled(port, text)).rest, "");
+  });
+  await serving({ limits: { ...limits, firstRequest: 60_000, idle: 200 } }, fine, async (port) => {
+    assert.match(await (await stalled(port, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")).rest, /fine$/);
+  });
+});
+
+Deno.test("at the limit a new connection replaces a silent one, and not one that waits for its page", async () => {
+  const [asked, ready] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const page: HttpHandler = ({ path }) => path === "/slow" ? (asked.resolve(), ready.promise.then(fine)) : fine();
+  await serving({ limits: { connections: 2, firstRequest: 60_000, idle: 60_000 } }, page, async (port) => {
+    const slow = raw(port, "GET /slow HTTP/1.1");
+    await asked.promise;
+    const { rest } = await stalled(port, "GET /");
+    assert.match(await raw(port, "GET / HTTP/1.1"), /fine$/);
+    assert.equal(await rest, "");
+    ready.resolve();
+    assert.match(await slow, /fine$/);
+  });
+});
