@@ -15,7 +15,7 @@ import { type EmbeddedNatsOptions, type Limits, limitsOf } from "./embedded_nats
 import { newServerId } from "./identity.ts";
 import { Slabs, Turn } from "./output/mod.ts";
 import type { ServerKey } from "./security/mod.ts";
-import { CloseQueue, LoginBuffers, type SessionHost } from "./sessions/mod.ts";
+import { CloseQueue, InputBuffers, type SessionHost } from "./sessions/mod.ts";
 import { Totals } from "./totals.ts";
 
 /** The memory of a TLS handshake in progress. */
@@ -59,7 +59,8 @@ export abstract class ServerComponent {
   readonly delivery: Delivery;
   readonly slabs: Slabs;
   readonly closes: CloseQueue;
-  readonly loginBuffers: LoginBuffers;
+  readonly loginBuffers: InputBuffers;
+  readonly frameBuffers: InputBuffers;
   readonly handshakes: SessionHost["handshakes"];
   /** The bytes that the subscriptions of one account may take. */
   readonly accountMemory: number;
@@ -85,8 +86,25 @@ export abstract class ServerComponent {
     this.slabs = other?.slabs ?? new Slabs();
     this.closes = other?.closes ?? new CloseQueue(clock);
     const usage: (MemoryLimits & { readonly memory: number }) | undefined = options.usage?.();
-    this.loginBuffers = other?.loginBuffers ??
-      new LoginBuffers(bufferSizes(usage?.memoryLimit).logins, options.reclaimMemory);
+    const { logins } = bufferSizes(usage?.memoryLimit);
+    this.loginBuffers = other?.loginBuffers ?? new InputBuffers({
+      bytes: logins,
+      // A real login is over quickly, so the oldest is not one.
+      most: () => logins,
+      why: (limit) => `connections without a login have sent more than ${limit} bytes: closing the oldest`,
+      usual: 0,
+      reclaimAfter: logins,
+      reclaim: options.reclaimMemory,
+    });
+    this.frameBuffers = other?.frameBuffers ?? new InputBuffers({
+      bytes: accountMemory(usage),
+      // A buffer may have twice the size of its message.
+      most: () => Math.max(this.outputMemory, this.limits.maxPending, 2 * this.limits.maxPayload),
+      why: (limit) => `incomplete messages take more than ${limit} bytes: closing the client that is silent longest`,
+      usual: 2 * logins,
+      reclaimAfter: logins / 4,
+      reclaim: options.reclaimMemory,
+    });
     this.accountMemory = accountMemory(usage);
     this.handshakes = other?.handshakes ?? { count: 0, limit: Math.floor(this.accountMemory / HANDSHAKE_BYTES) };
     this.outputMemory = outputMemory(usage);

@@ -1,4 +1,5 @@
 /** Extreme input for the parsers of clients, WebSocket, routes and leaf connections. */
+import assert from "node:assert/strict";
 import { deflateRawSync } from "node:zlib";
 import { Buffer } from "node:buffer";
 import { peerConnect, peerInfo } from "../nats/raw_route_peer.ts";
@@ -64,6 +65,28 @@ export const NATS_SHAPES: Record<string, Shape> = {
   "NATS: large messages for stalled subscribers": async (target) => {
     for (let i = 0; i < 10; i++) (await (await target.nats()).flush(...times(30, (id) => `SUB a ${id}\r\n`))).stall();
     await (await target.nats()).flush(`PUB a ${MAX_PAYLOAD}\r\n`, new Uint8Array(MAX_PAYLOAD), "\r\n");
+  },
+  "NATS: stalled publishers of large messages": async (target) => {
+    const [head, most] = [`PUB a ${MAX_PAYLOAD}\r\n`, new Uint8Array(MAX_PAYLOAD - 1)];
+    const healthy = await Promise.all(times(5, () => target.nats()));
+    for (let i = 0; i < 12; i++) {
+      await Promise.all([
+        ...times(8, async () => (await target.nats()).send(head, most)),
+        ...healthy.map((wire) => wire.flush(head, most, "x\r\n")),
+      ]);
+    }
+    assert.ok(
+      healthy.every((wire) => !wire.isClosed),
+      `a healthy client is closed; server runs: ${target.server.running}`,
+    );
+  },
+  "HTTP: stalled requests": async (target) => {
+    const request = Buffer.from(`GET /varz HTTP/1.1\r\nHost: h\r\nCookie: ${"x".repeat(60_000)}`);
+    for (let i = 0; i < 15; i++) {
+      await Promise.all(times(100, () => target.dial("http").send(request)));
+      const check = await target.dial("http").ask("\r\n\r\n", "GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n");
+      assert.match(check.text, /^HTTP\/1.1 200 /);
+    }
   },
   "NATS: overlapping queue groups": async (target) => {
     const wire = await target.nats();

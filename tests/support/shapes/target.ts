@@ -12,6 +12,7 @@ const LISTENING = {
   mqtt: /Listening for MQTT clients on .*:(\d+)$/,
   webSocket: /Listening for websocket clients on .*:(\d+)$/,
   route: /Listening for route connections on .*:(\d+)$/,
+  http: /Starting http monitor on .*:(\d+)$/,
   leaf: /Listening for leafnode connections on .*:(\d+)$/,
 };
 
@@ -25,6 +26,7 @@ function configOf(maxControlLine: number): string {
   const login = "authorization { user: a, password: a, timeout: 60";
   return `
     listen: "127.0.0.1:-1", server_name: s, max_control_line: ${maxControlLine}, authorization { timeout: 60 }
+    http: "127.0.0.1:-1"
     jetstream { store_dir: data }
     mqtt { listen: "127.0.0.1:-1" }
     websocket { listen: "127.0.0.1:-1", no_tls: true, compression: true, handshake_timeout: "60s" }

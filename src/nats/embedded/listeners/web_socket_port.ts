@@ -4,7 +4,7 @@ import { hostPort } from "../../../protocol/addresses.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { type AcceptingServer, ClientAcceptor } from "./client_acceptor.ts";
 import { demandsCertificates, type EmbeddedNatsOptions, limitsOf } from "../embedded_nats_options.ts";
-import type { LoginHolder } from "../sessions/mod.ts";
+import type { InputHolder } from "../sessions/mod.ts";
 import { secure } from "./tls_handshake.ts";
 import { type LeafTable, MAX_WEB_SOCKET_MESSAGE, WEB_SOCKET_PATH } from "../leaves/mod.ts";
 import { type Authenticator, cookieCredentials, type Credentials, refusalOfOrigin } from "../security/mod.ts";
@@ -97,7 +97,7 @@ export class WebSocketPort {
     const overhead = this.#server.accountMemory < 4 * FRAME_OVERHEAD ? SMALL_FRAME_OVERHEAD : FRAME_OVERHEAD;
     let isLeaf = false;
     let isMqtt = false;
-    const holder: LoginHolder = {
+    const holder: InputHolder = {
       evict: (why) => {
         violations.error(() => `${hostPort(connection.remote.host, connection.remote.port)} - ${why}`);
         void secured.close();

@@ -6,7 +6,7 @@
  */
 export { type BufferSizes, CLIENT_BUFFERS, PEER_BUFFERS } from "./read_buffer.ts";
 export { CloseQueue } from "./close_queue.ts";
-export { LoginBuffers, type LoginHolder } from "./login_buffers.ts";
+export { InputBuffers, type InputHolder } from "./input_buffers.ts";
 export { Session } from "./session.ts";
 export { watchWriteDeadlines } from "./write_deadlines.ts";
 export { type SessionHost, Transport } from "./transport.ts";

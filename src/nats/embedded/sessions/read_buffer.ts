@@ -55,6 +55,11 @@ export class ReadBuffer {
     return this.filled === this.bytes.length;
   }
 
+  /** The size of the buffer if it has grown for a large frame and is not empty, otherwise 0. */
+  get heldForFrame(): number {
+    return this.filled > 0 && this.bytes.length > LARGE ? this.bytes.length : 0;
+  }
+
   /**
    * Discards the first `used` bytes and resizes the buffer. `count` is the size of the last read, and `wanted` that of
    * the incomplete frame. The buffer grows with the bytes that arrive, not with an announced size, until the peer has

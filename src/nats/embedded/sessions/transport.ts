@@ -10,8 +10,8 @@ import type { Millis, Nanos } from "../../../protocol/units.ts";
 import type { Limits } from "../embedded_nats_options.ts";
 import { caughtUp, type Consumer, drain, Outbox, readyInTime, type Slabs, type Turn } from "../output/mod.ts";
 import type { CloseQueue } from "./close_queue.ts";
-import type { LoginBuffers, LoginHolder } from "./login_buffers.ts";
-import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
+import type { InputBuffers, InputHolder } from "./input_buffers.ts";
+import { type BufferSizes, PEER_BUFFERS, ReadBuffer } from "./read_buffer.ts";
 import { ReadBudget, yieldToInput } from "../../../ports/time_slices.ts";
 
 /** These take a few milliseconds. */
@@ -36,7 +36,10 @@ export interface SessionHost {
   readonly turn: Turn;
   readonly slabs: Slabs;
   readonly closes: CloseQueue;
-  readonly loginBuffers: LoginBuffers;
+  /** The input of connections that have not logged in. */
+  readonly loginBuffers: InputBuffers;
+  /** The incomplete large frames of clients that have logged in. */
+  readonly frameBuffers: InputBuffers;
   /** The TLS handshakes in progress at all ports but the cluster's. */
   readonly handshakes: { count: number; readonly limit: number };
   /** The bytes that the subscriptions of one account may take. */
@@ -51,7 +54,7 @@ interface InputBeforeLogin {
   below: number;
 }
 
-export abstract class Transport<Host extends SessionHost = SessionHost> implements Consumer, LoginHolder {
+export abstract class Transport<Host extends SessionHost = SessionHost> implements Consumer, InputHolder {
   readonly id: number;
   readonly server: Host;
   readonly connection: Connection;
@@ -83,6 +86,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   /** The changes of interest in the current read. */
   #changes = 0;
   #beforeLogin: InputBeforeLogin | undefined;
+  #holdsFrame = false;
 
   constructor(id: number, connection: Connection, server: Host, buffers: BufferSizes) {
     const { clock, slabs } = server;
@@ -184,6 +188,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         this.#changes = 0;
         buffer.consume(used, count, this.frameLength);
         if (this.#beforeLogin !== undefined && !this.#closed) this.#countInput(buffer, this.#beforeLogin);
+        if (this.#holdsFrame || buffer.heldForFrame > 0) this.#countFrame(buffer.heldForFrame);
         if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
         if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
         if (budget.spend(count, begun)) await budget.pause();
@@ -211,9 +216,16 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     this.server.loginBuffers.release(this);
   }
 
+  /** Other servers are few, and carry the messages of many clients. */
+  #countFrame(bytes: number): void {
+    if (this.#closed || this.#beforeLogin !== undefined || this.#buffers === PEER_BUFFERS) return;
+    this.#holdsFrame = bytes > 0;
+    this.server.frameBuffers.renew(this, bytes);
+  }
+
   evict(why: string): void {
     this.server.violations.error(() => `${this} - ${why}`);
-    this.close("Authentication Timeout");
+    this.close(this.#holdsFrame ? "Stale Connection" : "Authentication Timeout");
   }
 
   /** `mayRead`: the peer may have closed only its sending side, and wait for the replies. */
@@ -284,6 +296,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     this.#closed = true;
     this.#cancelLastInput?.();
     this.server.loginBuffers.release(this);
+    this.server.frameBuffers.release(this);
     this.stopTimers();
     this.left(reason);
     if (flush && this.outbox.pending > 0) this.#part();
