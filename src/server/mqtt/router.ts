@@ -29,7 +29,10 @@ export class Router {
   /** Returns why the limits do not admit what the message would store. */
   refusalOf(message: MqttMessage, recipients: readonly Recipient[]): string | undefined {
     const size = storageOf(message, recipients) + (message.qos === 2 ? RECORD_BYTES : 0);
-    return this.refusalToRetain(message) ?? (size === 0 ? undefined : this.#log.refusalToGrow(size));
+    if (size === 0) return undefined;
+    const freed = message.retain && message.payload.length === 0 ? this.#retained.sizeOf(message.subject) : 0;
+    if (freed > 0) return this.#log.refusalToExchange(size, freed);
+    return this.refusalToRetain(message) ?? this.#log.refusalToGrow(size);
   }
 
   /** Returns why the limits on retained messages do not admit this one. */

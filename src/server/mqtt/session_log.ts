@@ -125,7 +125,13 @@ export class SessionLog {
       ?.description;
   }
 
-  /** By how much connections and their wills may exceed the storage limits. */
+  /** As {@link refusalToGrow}, for a change that also frees bytes. It may use the reserve, because it makes space. */
+  refusalToExchange(size: number, freed: number): string | undefined {
+    if (!this.#hasSpaceFor(size)) return this.refusalToGrow(size);
+    return size <= freed ? undefined : this.refusalToGrow(size - freed - this.reserveBytes);
+  }
+
+  /** By how much connections, their wills and the deletions of retained messages may exceed the storage limits. */
   get reserveBytes(): number {
     return Math.max(RESERVE_MIN, Math.floor(this.storedBytes * RESERVE_SHARE));
   }

@@ -74,6 +74,22 @@ siteTest(
   },
 );
 
+siteTest("at the storage limit a retained message is cleared with any QoS", LIMITED, async (site) => {
+  const [publisher, absent] = [await site.connect("pub"), await site.connect("absent", PERSISTENT)];
+  for (const qos of [1, 2]) await publisher.publish(`status/${qos}`, "x", 1, { retain: true });
+  await absent.subscribe("#");
+  await absent.disconnect();
+  for (const qos of [1, 2] as const) {
+    await fill(publisher, "a");
+    assert.equal(await publisher.publish("status/none", "", qos, { retain: true }), 0x97);
+    assert.equal(await publisher.publish(`status/${qos}`, "", qos, { retain: true }), 0);
+  }
+  const reader = await site.connect("reader");
+  await reader.subscribe("status/+");
+  assert.deepEqual(await reader.drain(), []);
+  await assertNearLimit(site);
+});
+
 siteTest("at the storage limit a clean session subscribes, within the reserve", LIMITED, async (site) => {
   const publisher = await site.connect("pub");
   await publisher.publish("status", "x".repeat(1_000), 1, { retain: true });
