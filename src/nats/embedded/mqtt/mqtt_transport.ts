@@ -18,6 +18,7 @@ import type { Millis } from "../../../protocol/units.ts";
 import { Client } from "../clients/mod.ts";
 import { Deadline, type DeadlineOwner } from "./deadline.ts";
 import type { Refusal } from "./rights.ts";
+import { payloadRemedyOf } from "./rights.ts";
 
 /** The time for CONNECT on a port without users, where the authentication timeout would be too short for slow links. */
 const CONNECT_TIMEOUT: Millis = 10_000;
@@ -186,7 +187,8 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
         const length = this.#wanted = packetLength(bytes, at, to);
         const { maxPayload, maxControlLine } = this.limits;
         if (length > maxPayload + maxControlLine) {
-          throw new BadPacket(Reason.tooLarge, `a packet has ${length} bytes, but max_payload is ${maxPayload}`);
+          const text = `a packet has ${length} bytes, but the limit is ${maxPayload}: ${payloadRemedyOf(this)}`;
+          throw new BadPacket(Reason.tooLarge, text);
         }
         if (length === 0 || at + length > to) break;
         this.#wanted = 0;

@@ -57,8 +57,15 @@ export function admitMessage(user: User, names: Names, name: Name, content: Cont
       ? Reason.tooLarge
       : Reason.implementationSpecific,
     name,
-    `has a message of more than ${user.limits.maxPayload} bytes with its headers: raise max_payload`,
+    `has a message of more than ${user.limits.maxPayload} bytes with its headers: ${payloadRemedyOf(user)}`,
   );
+}
+
+/** Names the setting that limits the user's messages. */
+export function payloadRemedyOf({ limits, server }: Pick<User, "limits" | "server">): string {
+  return limits.maxPayload < server.limits.maxPayload
+    ? "raise the payload limit of the user or its account"
+    : "raise max_payload";
 }
 
 /** Whether the user may still publish a message that was admitted earlier. */
