@@ -16,6 +16,7 @@ import { Operator } from "../../support/nats/operator.ts";
 import { scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
 
+const MQTT_5 = { protocolVersion: 5 };
 const LISTEN = 'listen: "127.0.0.1:-1"';
 
 scenario("the subprotocol selects MQTT at any path, and a text frame is not accepted", async (fixture) => {
@@ -106,7 +107,7 @@ scenario("a stored login follows the scope and the revocations of its account", 
   const [operator, account, signer, user] = [new Operator(), createAccount(), createAccount(), createUser()];
   const limits = { ...NO_LIMITS, disk_storage: -1, mem_storage: -1, streams: -1, consumer: -1 };
   const config = (deny: string, revocations = {}, more = {}) => {
-    const template = { ...more, bearer_token: true, sub: { deny: [`${deny}.{{name()}}`] } };
+    const template = { bearer_token: true, ...more, sub: { deny: [`${deny}.{{name()}}`] } };
     const signing_keys = [{ kind: "user_scope", key: signer.getPublicKey(), template }];
     return `${operator.config([[account, { limits, signing_keys, revocations }]])}mqtt { ${LISTEN} }`;
   };
@@ -127,14 +128,50 @@ scenario("a stored login follows the scope and the revocations of its account", 
   const returned = await connect("senior", free);
   assert.deepEqual(await returned.take(2), ["jobs/ann x", "jobs/ann x"]);
   await returned.client.endAsync();
-  await reload(config("none", {}, { allowed_connection_types: ["STANDARD"] }));
-  for (const topic of jobs.slice(2)) await client.publishAsync(topic, "y", { qos: 1 });
-  const again = await connect("senior", free);
-  assert.deepEqual(await again.take(2), ["jobs/bob y", "jobs/bob y"]);
-  await again.client.endAsync();
+  for (
+    const barring of [{ allowed_connection_types: ["STANDARD"] }, { bearer_token: false }, { proxy_required: true }]
+  ) {
+    await reload(config("none", {}, barring));
+    for (const topic of jobs.slice(2)) await client.publishAsync(topic, "y", { qos: 1 });
+    const again = await connect("senior", free);
+    assert.deepEqual(await again.take(2), ["jobs/bob y", "jobs/bob y"]);
+    await again.client.endAsync();
+  }
   await reload(config("jobs", { [user.getPublicKey()]: Math.floor(Date.now() / 1_000) + 10 }));
   for (const topic of jobs.slice(2)) await client.publishAsync(topic, "x", { qos: 1 });
   assert.deepEqual(await (await connect("senior", free)).take(2), ["jobs/bob x", "jobs/bob x"]);
+});
+
+scenario("an offline session keeps its share when its user's password changes", async (fixture) => {
+  const config = (password: string) =>
+    `authorization { users: [{ user: a, password: ${password} }, { user: b, password: b }] }\nmqtt { ${LISTEN} }`;
+  const { server, reload } = await serverInProcess(fixture, config("old"));
+  const connect = (username: string, password: string, clientId = username) =>
+    connectDevice(fixture, server.mqttUrl, { clientId, username, password, ...PERSISTENT });
+  for (const { client } of [await connect("a", "old"), await connect("b", "b")]) {
+    await client.subscribeAsync("$share/g/jobs", { qos: 1 });
+    await client.endAsync();
+  }
+  await reload(config("new"));
+  const { client } = await connect("b", "b", "publisher");
+  for (let i = 0; i < 2; i++) await client.publishAsync("jobs", "x", { qos: 1 });
+  assert.deepEqual(await (await connect("a", "new")).take(1), ["jobs x"]);
+});
+
+scenario("a refusal for the payload limit of a JWT does not name max_payload", async (fixture) => {
+  const [operator, account] = [new Operator(), createAccount()];
+  const limits = { ...NO_LIMITS, disk_storage: -1, mem_storage: -1, streams: -1, consumer: -1 };
+  const { server } = await serverInProcess(fixture, `${operator.config([[account, { limits }]])}mqtt { ${LISTEN} }`);
+  const password = token(account, createUser(), "user", { bearer_token: true, subs: -1, payload: 1_000 });
+  for (const size of [1_001, 100_000]) {
+    const { client } = await connectDevice(fixture, server.mqttUrl, { clientId: "a", username: "x", password });
+    const told = new Promise<string | undefined>((resolve) =>
+      client.on("disconnect", ({ properties }) => resolve(properties?.reasonString))
+    );
+    const payload = "x".repeat(size);
+    client.stream.write(generate({ cmd: "publish", topic: "a", payload, qos: 0, dup: false, retain: false }, MQTT_5));
+    assert.match(await told ?? "", /1000.*: raise the payload limit of the user or its account$/);
+  }
 });
 
 scenario("a scope that spells out an absent limit keeps its connections", async (fixture) => {

@@ -62,6 +62,7 @@ export class Logins {
       user,
       account,
       claims: fields.has("claims") ? fields.fields("claims") : undefined,
+      isBearer: fields.isSet("isBearer"),
     });
     if (rules === undefined) return undefined;
     const permissions = this.#permissionsOf(rules, user, clientId);
@@ -79,11 +80,12 @@ export class Logins {
 }
 
 /** Describes a login without its secret, so that any node can tell its rights while the client is away. */
-export function storedLoginOf({ user, claims }: Admission, connection: Connection): string {
+export function storedLoginOf({ user, claims, isBearer }: Admission, connection: Connection): string {
   const transport = transportOf(connection);
   if (claims === undefined) return JSON.stringify({ user, transport });
-  const { issuer, subject, issuedAt, name, nats: { pub, sub, resp, tags } } = claims;
-  return JSON.stringify({ user, transport, claims: { issuer, subject, issuedAt, name, pub, sub, resp, tags } });
+  const { issuer, subject, issuedAt, name, nats: { pub, sub, resp, tags, bearer_token } } = claims;
+  const kept = { issuer, subject, issuedAt, name, pub, sub, resp, tags, bearer_token };
+  return JSON.stringify({ user, transport, claims: kept, isBearer });
 }
 
 function transportOf({ isWebSocket, tls }: Connection): Transport {

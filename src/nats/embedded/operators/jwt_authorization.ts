@@ -56,12 +56,15 @@ export class JwtAuthorization implements Authenticator {
   }
 
   /** Expiry does not count, because the client can return with a renewed JWT. */
-  recall({ account: { name }, claims }: StoredLogin): PermissionRules | undefined {
+  recall({ account: { name }, claims, isBearer }: StoredLogin): PermissionRules | undefined {
     const account = this.#deps.accounts.get(name);
     if (account === undefined || claims === undefined || !account.signers.has(claims.text("issuer"))) return undefined;
     if (isRevoked(account.revoked, claims.text("subject"), claims.number("issuedAt"))) return undefined;
     const rights = account.signers.get(claims.text("issuer"));
     if (rights !== undefined && !allowsType(rights, this.#deps.connectionType)) return undefined;
+    // An MQTT client can sign no nonce, neither itself nor through a proxy.
+    if (isBearer === true && !(account.takesBearers && (rights ?? claims).isSet("bearer_token"))) return undefined;
+    if (rights?.isSet("proxy_required") === true) return undefined;
     return recalledRules(claims, account.defaultPermissions, rights && { rights, account });
   }
 
@@ -139,6 +142,7 @@ export class JwtAuthorization implements Authenticator {
       permissions: this.#permissions(rules),
       user: claims.subject,
       claims,
+      isBearer: rights.isSet("bearer_token"),
       scope: account.scopeTexts.get(claims.issuer),
       limits: {
         maxSubscriptions: Math.min(limit("subs"), account.connectionLimits.maxSubscriptions),

@@ -78,8 +78,10 @@ export interface LoginAttempt {
 export interface StoredLogin {
   readonly user: string;
   readonly account: Account;
-  /** If a JWT has granted it: `issuer`, `subject`, `issuedAt`, `name`, `tags`, and the permissions. */
+  /** If a JWT has granted it: `issuer`, `subject`, `issuedAt`, `name`, `tags`, `bearer_token`, and the permissions. */
   readonly claims: Fields | undefined;
+  /** See {@link Admission.isBearer}. */
+  readonly isBearer?: boolean;
 }
 
 /** Authenticates the connections of one port. */
@@ -100,7 +102,10 @@ export interface Authenticator {
   anonymous(): Admission | undefined;
   /** Checks credentials. Returns `undefined` for a refusal. */
   check(attempt: LoginAttempt): Awaitable<Admission | undefined>;
-  /** Returns the rules that an earlier login has now, or `undefined` if its user is gone. */
+  /**
+   * Returns the rules that an earlier MQTT login has now, or `undefined` if its user is gone or can no longer log in
+   * with MQTT. A changed password does not count, because the user can return with the new one.
+   */
   recall(login: StoredLogin): PermissionRules | undefined;
   /** Whether some user of an account may connect and publish to a subject. */
   someoneMayPublish(subject: string, account: Account): boolean;
@@ -134,6 +139,8 @@ export interface Admission {
   readonly matchedHash?: string;
   /** The claims of the JWT that has granted the login. */
   readonly claims?: Claims;
+  /** Whether the login has relied on `bearer_token`, instead of a signature. */
+  readonly isBearer?: boolean;
   /** The scope of the key that has signed the user. A change closes the connection. */
   readonly scope?: string | undefined;
   /** When the credentials expire, on the monotonic clock. */

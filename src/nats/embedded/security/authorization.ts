@@ -109,6 +109,7 @@ export class Authorization implements Authenticator {
     const unlisted = isShared ? { user: name } : name === "" ? anonymous && { user: name, ...anonymous } : undefined;
     const user: UserOptions | NkeyUserOptions | undefined = unlisted ?? this.#nkeys.get(name) ?? this.#userNamed(name);
     if (user === undefined || user.barred === true || this.#deps.account(user.account) !== account) return undefined;
+    if (user.proxyRequired === true) return undefined;
     return user.permissions ?? this.#options.defaultPermissions ?? {};
   }
 
