@@ -22,8 +22,8 @@ export interface ConnectionLimits {
   readonly idle: Millis;
 }
 
-/** How long a connection is not replaced after the accept, and after a response. A burst of clients then only waits. */
-const NEW_GRACE: Millis = 250, RESPONSE_GRACE: Millis = 1_000;
+/** How long a connection is not replaced in each phase. A burst of clients then only waits. */
+const HANDSHAKE_GRACE: Millis = 1_000, REQUEST_GRACE: Millis = 250, RESPONSE_GRACE: Millis = 1_000;
 
 export interface ServeOptions {
   readonly hostname: string;
@@ -153,7 +153,7 @@ class HttpConnections {
       open.close();
       this.#open.delete(open);
     };
-    open.keep(NEW_GRACE, this.#limits.firstRequest);
+    open.keep(HANDSHAKE_GRACE, this.#limits.firstRequest);
     this.#open.add(open);
     // A failure concerns only this peer. The runtime may have closed its socket already.
     open.finished = this.#serve(connection, open).catch(() => connection[Symbol.dispose]()).finally(ended);
@@ -164,7 +164,7 @@ class HttpConnections {
     if (tls === undefined) (connection as Deno.TcpConn).setNoDelay(true);
     else await handshake(connection as Deno.TlsConn, open.signal);
     open.signal.throwIfAborted();
-    open.keep(NEW_GRACE, this.#limits.firstRequest);
+    open.keep(REQUEST_GRACE, this.#limits.firstRequest);
     const { idle } = this.#limits;
     const handle = (request: Request) => {
       // The handler of another method may wait for a body that never comes.
