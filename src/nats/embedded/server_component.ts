@@ -88,20 +88,17 @@ export abstract class ServerComponent {
     const usage: (MemoryLimits & { readonly memory: number }) | undefined = options.usage?.();
     const { logins } = bufferSizes(usage?.memoryLimit);
     this.loginBuffers = other?.loginBuffers ?? new InputBuffers({
-      bytes: logins,
-      // A real login is over quickly, so the oldest is not one.
-      most: () => logins,
+      bytes: () => logins,
       why: (limit) => `connections without a login have sent more than ${limit} bytes: closing the oldest`,
       usual: 0,
       reclaimAfter: logins,
       reclaim: options.reclaimMemory,
     });
     this.frameBuffers = other?.frameBuffers ?? new InputBuffers({
-      bytes: accountMemory(usage),
       // A buffer may have twice the size of its message.
-      most: () => Math.max(this.outputMemory, this.limits.maxPending, 2 * this.limits.maxPayload),
+      bytes: () => Math.max(this.accountMemory, 2 * this.limits.maxPayload),
       why: (limit) => `incomplete messages take more than ${limit} bytes: closing the client that is silent longest`,
-      usual: 2 * logins,
+      usual: logins,
       reclaimAfter: logins / 4,
       reclaim: options.reclaimMemory,
     });

@@ -2,8 +2,6 @@
 
 /** A connection may hold this much without being counted. It is enough for the longest CONNECT of a default NATS client. */
 const UNCOUNTED = 8 * 1024;
-/** A holder has stalled if the others have been read this often on average since its last input. */
-const STALLED_READS = 2;
 
 export interface InputHolder {
   /** Closes the connection. `why` is for the log. */
@@ -11,10 +9,7 @@ export interface InputHolder {
 }
 
 export interface InputLimit {
-  /** Above this total, holders that have stalled are evicted. */
-  readonly bytes: number;
-  /** Above this total, holders are evicted although they are still sending. */
-  most(): number;
+  bytes(): number;
   /** Returns the log text for an eviction. */
   why(limit: number): string;
   /** Up to this total, the input is ordinary traffic and causes no call of `reclaim`. */
@@ -26,10 +21,9 @@ export interface InputLimit {
 
 export class InputBuffers {
   readonly #limit: InputLimit;
-  /** The oldest first. `read` is the value of `#reads` at the holder's last input. */
-  readonly #held = new Map<InputHolder, { readonly bytes: number; readonly read: number }>();
+  /** The oldest first. */
+  readonly #held = new Map<InputHolder, number>();
   #total = 0;
-  #reads = 0;
   /** The bytes that have arrived since the last call of `reclaim`. */
   #arrived = 0;
 
@@ -41,24 +35,23 @@ export class InputBuffers {
   hold(holder: InputHolder, bytes: number): void {
     if (bytes <= UNCOUNTED) return this.release(holder);
     const limit = this.#limit;
-    const growth = bytes - (this.#held.get(holder)?.bytes ?? 0);
+    const growth = bytes - (this.#held.get(holder) ?? 0);
     this.#total += growth;
-    this.#held.set(holder, { bytes, read: ++this.#reads });
+    this.#held.set(holder, bytes);
     if (this.#total > limit.usual) this.#arrived += Math.max(0, growth);
     if (this.#arrived >= limit.reclaimAfter) {
       this.#arrived = 0;
       limit.reclaim?.();
     }
-    for (const [oldest, { read }] of this.#held) {
-      const hasStalled = this.#reads - read > STALLED_READS * this.#held.size;
-      const allowed = hasStalled ? limit.bytes : limit.most();
+    const allowed = limit.bytes();
+    for (const oldest of this.#held.keys()) {
       if (this.#total <= allowed) return;
       this.release(oldest);
       oldest.evict(limit.why(allowed));
     }
   }
 
-  /** As {@link hold}, but the holder becomes the newest. */
+  /** As {@link hold}, but the holder becomes the newest, so that those that have stalled are evicted first. */
   renew(holder: InputHolder, bytes: number): void {
     const held = this.#held.get(holder);
     if (held !== undefined && this.#held.delete(holder)) this.#held.set(holder, held);
@@ -66,7 +59,7 @@ export class InputBuffers {
   }
 
   release(holder: InputHolder): void {
-    this.#total -= this.#held.get(holder)?.bytes ?? 0;
+    this.#total -= this.#held.get(holder) ?? 0;
     this.#held.delete(holder);
   }
 }

@@ -220,7 +220,8 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   #countFrame(bytes: number): void {
     if (this.#closed || this.#beforeLogin !== undefined || this.#buffers === PEER_BUFFERS) return;
     this.#holdsFrame = bytes > 0;
-    this.server.frameBuffers.renew(this, bytes);
+    // The whole frame counts at once, because evicting buffers that have grown would free their memory too late.
+    this.server.frameBuffers.renew(this, bytes > 0 ? Math.max(bytes, this.frameLength) : 0);
   }
 
   evict(why: string): void {
