@@ -104,7 +104,7 @@ export const limitRows: readonly OptionRow[] = [
     flags: ["dead_letter"],
     keys: ["dead_letter"],
     help: "Channel that receives messages after `max_deliver` unacknowledged attempts",
-    more: "See [Administration](administration.md).",
+    more: "See [dead letters](stan.md#dead-letters).",
     defaultText: "none",
   },
   {
