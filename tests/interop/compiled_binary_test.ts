@@ -21,7 +21,9 @@ if (ignore) reportSkip("no compiled binary; make one with `deno task compile`");
 
 scenario("the compiled binary serves a client with each store and keeps what it was given", async (fixture) => {
   const binary = `${fixture.folder}/nats-streaming-server`;
-  Deno.copyFileSync(built, binary);
+  // A child that another test forks would inherit this process's open copy, and Linux refuses to run an open file.
+  if (Deno.build.os === "linux") assert.ok((await new Deno.Command("cp", { args: [built, binary] }).output()).success);
+  else Deno.copyFileSync(built, binary);
   const launch = { command: [binary], clearEnv: true };
   const { server, url } = await fixture.server(["-store", "file", "-dir", "data"], launch);
   const client = await fixture.client(url, "me");
