@@ -66,7 +66,7 @@ scenario(`backups pass between ${nameOf(RELEASE)} and this one, with the command
 
   await adminClientOf(loaded.url)("backup", fileOf("third"), "--fast");
   for (
-    const [file, refusal] of [["third", /stream single was backed up by a later/], [
+    const [file, refusal] of [["third", /stream single cannot be loaded yet/], [
       "first",
       /kept would lose/,
     ]] as const
