@@ -12,7 +12,7 @@ const root = new URL("../../", import.meta.url);
 const FILE = `/** Options → a store on tape, which is memory here. */
 import { openMemoryStore } from "../../store/memory/mod.ts";
 import type { StorePlugin } from "../registry.ts";
-import { storeLimits } from "./store_limits.ts";
+import { storeLimits } from "../wiring/store_limits.ts";
 
 export const tapeStore: StorePlugin = {
   open: (options) => Object.assign(openMemoryStore({ limits: storeLimits(options) }), { name: "TAPE" }),
