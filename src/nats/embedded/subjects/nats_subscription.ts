@@ -39,8 +39,9 @@ export class NatsSubscription extends Interest {
     return this.#sidBytes ??= latin1Bytes(this.sid);
   }
 
+  /** The sid is held as text, as a map key, as bytes and in the prefix. */
   override get textLength(): number {
-    return super.textLength + this.sid.length;
+    return super.textLength + 4 * this.sid.length;
   }
 
   /** `HMSG <subject> <sid> `, for a literal subscription. */
