@@ -6,7 +6,6 @@
 interface Figures {
   readonly rate: number;
   readonly cpu: number;
-  readonly p99: number;
 }
 
 interface Comparison {
@@ -62,10 +61,10 @@ function foundOrAdded<T>(list: T[], matches: (each: T) => boolean, added: T): T 
 
 function comparisonOf(name: string, line: string): Comparison {
   const figuresAt = (place: number): Figures => {
-    const [rate = 0, cpu = 0, , p99 = 0] = line.slice(NAME_LENGTH).split("|")[place]?.trim().split(/ +/).map(Number) ??
+    const [rate = 0, cpu = 0] = line.slice(NAME_LENGTH).split("|")[place]?.trim().split(/ +/).map(Number) ??
       [];
     if (!(rate > 0)) throw new Error(`a run of "${name}" has failed; run the benchmark again`);
-    return { rate, cpu, p99 };
+    return { rate, cpu };
   };
   return { ours: figuresAt(0), peer: figuresAt(1) };
 }
@@ -79,15 +78,13 @@ export function tableOf({ title, rows }: Section): string {
   const lines = rows.map((row) => [
     row.name,
     ...SERIES.flatMap(([series]) => {
-      if (row[series] === undefined) return ["", "", "", ""];
+      if (row[series] === undefined) return ["", "", ""];
       const { ours, peer } = row[series];
-      const both = (figure: keyof Figures) =>
-        ours[figure] === 0 ? "" : [ours, peer].map((each) => rounded(each[figure], 2)).join("/");
+      const cpu = [ours, peer].map((each) => rounded(each.cpu, 2)).join("/");
       return [
         rounded(ours.rate, 3),
         hasFixedRate(row) ? "" : (ours.rate / peer.rate).toFixed(2),
-        both("cpu"),
-        both("p99"),
+        cpu,
       ];
     }),
   ]);
@@ -96,11 +93,9 @@ export function tableOf({ title, rows }: Section): string {
     "Per second",
     "Ratio",
     "CPU, µs",
-    "p99, ms",
     "TLS: per second",
     "Ratio",
     "CPU, µs",
-    "p99, ms",
   ];
   return `${title}:\n\n${[head, head.map(() => "-"), ...lines].map((cells) => `| ${cells.join(" | ")} |\n`).join("")}`;
 }

@@ -11,8 +11,8 @@ consume and ack                     5000   50.0   0.80    3.60 |   10000   42.0 
 
 Deno.test("a table has the figures with TLS beside those without", () => {
   assert.deepEqual(readResults(OUTPUT).flatMap((section) => tableOf(section).trim().split("\n").slice(4)), [
-    "| Consume and ack | 60,000 | 2.00 | 22/47 |  | 5,000 | 0.50 | 50/42 | 3.6/4.5 |",
-    "| End to end at 2000/s | 2,000 |  | 790/670 | 37/50 |  |  |  |  |",
+    "| Consume and ack | 60,000 | 2.00 | 22/47 | 5,000 | 0.50 | 50/42 |",
+    "| End to end at 2000/s | 2,000 |  | 790/670 |  |  |  |",
   ]);
 });
 
