@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { collect, routePort, startMember } from "../../support/nats/mesh.ts";
 import { RawNatsClient } from "../../support/nats/raw_nats_client.ts";
+import { eventually } from "../../support/deadline.ts";
 import { unpacked } from "../../support/archives.ts";
 
 const folder = unpacked("routes");
@@ -70,8 +71,13 @@ async function replay(text: string): Promise<void> {
   const isRoute = info.server_id !== undefined && info.route_account === undefined;
   const routes = ours.routes.list().map((route) => route.remoteId);
   assert.deepEqual(routes, isRoute && !hungUp ? [info.server_id] : []);
-  if (isRoute && !hungUp) assert.equal(ours.globalAccount.tree.remoteCount, wantedAfter(text));
-  assert.equal(messages.length, isRoute ? [...text.matchAll(/^(RMSG|HMSG) \$G /gm)].length : 0);
+  const count = isRoute ? [...text.matchAll(/^(RMSG|HMSG) \$G /gm)].length : 0;
+  if (isRoute && !hungUp) {
+    // The PONG may be the reply to a PING in the middle of the transcript.
+    const isDone = () => ours.globalAccount.tree.remoteCount === wantedAfter(text) && messages.length === count;
+    await eventually(() => isDone() || undefined, "the transcript's subscriptions and messages");
+  }
+  assert.equal(messages.length, count);
   await peer.close();
   await ours.close();
 }
