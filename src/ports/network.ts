@@ -86,6 +86,9 @@ export interface TlsIdentity {
 /** Returns why a server is refused. `certificate` is the result of `getPeerCertificate(true)` in `node:tls`. */
 export type ServerCheck = (host: string, certificate: object) => Error | undefined;
 
+/** Sets the bytes that a connection is about to hold; 0 for none. If it returns a promise, the input waits for that. */
+export type ReserveInput = (bytes: number) => Promise<void> | undefined;
+
 export interface Connection {
   readonly local: Address;
   readonly remote: Address;
@@ -102,6 +105,8 @@ export interface Connection {
    * ends that. Absent: it holds no more than a socket.
    */
   watchInput?(listener: ((bytes: number) => void) | undefined): void;
+  /** From now on, the connection holds a large message that `read` cannot return yet only after reserving its size. */
+  limitInput?(reserve: ReserveInput): void;
   /** Resolves with the count of bytes put at the start of `into`; 0 when the peer has closed. Rejects with NetworkFailed. */
   read(into: Uint8Array): Promise<number>;
   /** Resolves when all of `bytes` is handed to the operating system. Rejects with NetworkFailed. */

@@ -5,7 +5,7 @@ import { SHAPES, Target } from "../support/shapes/mod.ts";
 
 /** These cover every parser. The others run only in the long series. */
 const CHIEF =
-  /NATS: (deep|one|many headers)|frames|compressed|aliases|stalled|leaf nodes: deep|routes: |MQTT: (deep|many [ph])|with deep/;
+  /NATS: (deep|one|many he)|frames|compressed|aliases|stalled|leaf nodes: deep|routes: |MQTT: (deep|many [ph])|with deep/;
 const isLong = rounds(1, 2) === 2;
 
 // `deno task bench shapes` runs further seeds, and reports how long the other client has waited.

@@ -15,7 +15,7 @@ import { type EmbeddedNatsOptions, type Limits, limitsOf } from "./embedded_nats
 import { newServerId } from "./identity.ts";
 import { Slabs, Turn } from "./output/mod.ts";
 import type { ServerKey } from "./security/mod.ts";
-import { CloseQueue, InputBuffers, type SessionHost } from "./sessions/mod.ts";
+import { CloseQueue, FrameMemory, InputBuffers, type SessionHost } from "./sessions/mod.ts";
 import { Totals } from "./totals.ts";
 
 /** The memory of a TLS handshake in progress. */
@@ -60,7 +60,7 @@ export abstract class ServerComponent {
   readonly slabs: Slabs;
   readonly closes: CloseQueue;
   readonly loginBuffers: InputBuffers;
-  readonly frameBuffers: InputBuffers;
+  readonly frameMemory: FrameMemory;
   readonly handshakes: SessionHost["handshakes"];
   /** The bytes that the subscriptions of one account may take. */
   readonly accountMemory: number;
@@ -87,21 +87,13 @@ export abstract class ServerComponent {
     this.closes = other?.closes ?? new CloseQueue(clock);
     const usage: (MemoryLimits & { readonly memory: number }) | undefined = options.usage?.();
     const { logins } = bufferSizes(usage?.memoryLimit);
-    this.loginBuffers = other?.loginBuffers ?? new InputBuffers({
-      bytes: () => logins,
-      why: (limit) => `connections without a login have sent more than ${limit} bytes: closing the oldest`,
-      usual: 0,
-      reclaimAfter: logins,
-      reclaim: options.reclaimMemory,
-    });
-    this.frameBuffers = other?.frameBuffers ?? new InputBuffers({
-      // A buffer may have twice the size of its message.
-      bytes: () => Math.max(this.accountMemory, 2 * this.limits.maxPayload),
-      why: (limit) => `incomplete messages take more than ${limit} bytes: closing the client that is silent longest`,
-      usual: logins,
+    this.loginBuffers = other?.loginBuffers ?? new InputBuffers(logins, options.reclaimMemory);
+    this.frameMemory = other?.frameMemory ?? new FrameMemory({
+      // A complete frame is copied at least once on its way.
+      bytes: () => Math.floor(this.accountMemory / 2),
       reclaimAfter: logins / 4,
       reclaim: options.reclaimMemory,
-    });
+    }, clock);
     this.accountMemory = accountMemory(usage);
     this.handshakes = other?.handshakes ?? { count: 0, limit: Math.floor(this.accountMemory / HANDSHAKE_BYTES) };
     this.outputMemory = outputMemory(usage);

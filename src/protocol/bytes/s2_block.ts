@@ -83,11 +83,18 @@ function writeCopy(offset: number, length: number, output: Uint8Array, at: numbe
   return to;
 }
 
+/** Returns the length that the block announces for its decoded bytes, and the offset of its first element. */
+export function blockHeader(block: Uint8Array): { readonly total: number; readonly start: number } {
+  let start = 0;
+  let total = 0;
+  do total += (block[start]! & 127) * 128 ** start; while (block[start++]! >= 128 && start < 5);
+  return { total, start };
+}
+
 /** Returns the decoded bytes, or `undefined` if the block is corrupt or decodes to more than `maxLength` bytes. */
 export function decodeBlock(block: Uint8Array, maxLength: number): Uint8Array | undefined {
-  let at = 0;
-  let total = 0;
-  do total += (block[at]! & 127) * 128 ** at; while (block[at++]! >= 128 && at < 5);
+  const { total, start } = blockHeader(block);
+  let at = start;
   if (at > block.length || total > maxLength) return undefined;
   const output = new Uint8Array(total);
   let to = 0;

@@ -1,7 +1,7 @@
 /** The S2 stream format, which is Snappy's framing: chunks of one type byte, three length bytes and a body. */
 import { latin1 } from "./bytes.ts";
 import { crcByTables, crcTables } from "./crc_tables.ts";
-import { decodeBlock, encodeBlock, MAX_ENCODER_INPUT, maxEncodedLength, numberAt } from "./s2_block.ts";
+import { blockHeader, decodeBlock, encodeBlock, MAX_ENCODER_INPUT, maxEncodedLength, numberAt } from "./s2_block.ts";
 
 export const CHUNK_HEADER_SIZE = 4;
 /** A stream begins with this chunk, and may repeat it. */
@@ -42,6 +42,12 @@ export function chunkSize(bytes: Uint8Array, at: number): number {
   const length = numberAt(bytes, at + 1, 3);
   if (length > maxEncodedLength(MAX_BLOCK)) throw new CorruptStream(`a chunk has ${length} bytes`);
   return CHUNK_HEADER_SIZE + length;
+}
+
+/** Returns the most memory that {@link decodeChunk} allocates. */
+export function decodingMemory(chunk: Uint8Array): number {
+  if (chunk[0] !== Type.compressed) return 0;
+  return Math.min(MAX_BLOCK, blockHeader(chunk.subarray(CHUNK_HEADER_SIZE + CHECKSUM_SIZE)).total);
 }
 
 /** Returns the data of a whole chunk, which may be empty or a view of `chunk`. Throws CorruptStream. */

@@ -35,10 +35,18 @@ export function keepWithin(limit: number): () => void {
   return () => clearInterval(timer);
 }
 
-/** For input that turns into garbage faster than {@link keepWithin} checks. */
+/** The least memory in use since {@link reclaimMemory} last collected. */
+let leastUsed = 0;
+
+/** For input that turns into garbage faster than {@link keepWithin} checks. Input that reuses its buffers costs nothing. */
 export function reclaimMemory(): void {
   const limit = memoryLimit();
-  if (isSmall(limit) && limit - ownMemory() < 1.5 * HEADROOM) void returnMemory("regular");
+  if (!isSmall(limit)) return;
+  const used = ownMemory();
+  leastUsed = Math.min(leastUsed, used);
+  if (limit - used >= 1.5 * HEADROOM || used - leastUsed < (limit - used) / 8) return;
+  leastUsed = used;
+  void returnMemory("regular");
 }
 
 function isSmall(limit: number): boolean {

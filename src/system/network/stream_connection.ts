@@ -43,7 +43,10 @@ export abstract class StreamConnection implements Connection {
     while (this.#first === this.#chunks.length) {
       if (this.#failure !== undefined) throw this.#failure;
       if (this.#ended) return 0;
-      await new Promise<void>((resolve) => this.#wakeReader = resolve);
+      await new Promise<void>((resolve) => {
+        this.#wakeReader = resolve;
+        this.readerWaits();
+      });
     }
     const chunk = this.#chunks[this.#first]!;
     const count = Math.min(chunk.length, into.length);
@@ -79,6 +82,13 @@ export abstract class StreamConnection implements Connection {
     this.#stream.destroy();
     this.#wake();
   }
+
+  protected get isReaderWaiting(): boolean {
+    return this.#wakeReader !== undefined;
+  }
+
+  /** Called when a read finds no input. */
+  protected readerWaits(): void {}
 
   /** Starts collecting the stream's chunks. */
   protected attach(): void {

@@ -4,6 +4,7 @@
  */
 import type { Duplex } from "node:stream";
 import type { Millis } from "../../protocol/units.ts";
+import type { Intake } from "./web_socket_intake.ts";
 import { DEFLATE_OPTIONS, type Inflater } from "./web_socket_library.ts";
 
 /** The most that a message inflates to while its connection is watched. A login with the largest will fits. */
@@ -26,7 +27,7 @@ export class Inflation {
   #isWatched = false;
 
   /** `payloads` is paused while its reader lags. */
-  constructor(inflater: Inflater, payloads: Duplex, onGrowth: () => void) {
+  constructor(inflater: Inflater, payloads: Duplex, intake: Intake, onGrowth: () => void) {
     this.#inflater = inflater;
     this.#maxMessage = inflater._maxPayload;
     const decompress = inflater.decompress.bind(inflater);
@@ -41,7 +42,7 @@ export class Inflation {
           else setTimeout(done, inflated.length / LARGE_BYTES_PER_MILLI, error, inflated);
         });
       };
-      const begin = () => this.#isWatched ? inWatchedTurn(inflate) : inflate();
+      const begin = () => this.#isWatched ? inWatchedTurn(inflate) : intake.admitInflation(data.length, inflate);
       if (payloads.isPaused()) payloads.once("resume", begin);
       else begin();
     };

@@ -17,10 +17,22 @@ export interface WebSocketEnd {
   /** Not public in the package, which has no other way to limit or observe inflation. A test depends on it. */
   readonly _extensions: { readonly "permessage-deflate"?: Inflater };
   /** Not public either. It holds the incomplete message. */
-  readonly _receiver: { _buffers: Uint8Array[]; _bufferedBytes: number; _fragments: Uint8Array[] };
+  readonly _receiver: FrameReceiver;
   close(code: number): void;
   once(event: "close", listener: () => void): void;
   on(event: "message", listener: (data: unknown, isBinary: boolean) => void): void;
+}
+
+export interface FrameReceiver {
+  _buffers: Uint8Array[];
+  _bufferedBytes: number;
+  _fragments: Uint8Array[];
+  readonly _maxPayload: number;
+  /** Of the incomplete message: whether it is compressed, the sizes that its frames announce, and that of its fragments. */
+  readonly _compressed: boolean;
+  readonly _totalPayloadLength: number;
+  readonly _messageLength: number;
+  _write(chunk: Uint8Array, encoding: string, done: (error?: Error | null) => void): void;
 }
 
 export interface Inflater {

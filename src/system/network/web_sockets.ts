@@ -9,6 +9,7 @@ import {
   type Connection,
   GoneBeforeHandshake,
   NetworkFailed,
+  type ReserveInput,
   type TlsInfo,
   type WebSocketHandshake,
   type WebSocketOptions,
@@ -19,6 +20,7 @@ import { byteStream } from "./byte_stream.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import { StreamConnection } from "./stream_connection.ts";
 import { Inflation } from "./web_socket_inflation.ts";
+import { Intake } from "./web_socket_intake.ts";
 import {
   DEFLATE_OPTIONS,
   loadWebSocketLibrary,
@@ -149,6 +151,7 @@ class WebSocketConnection extends StreamConnection {
   receivedBytes = 0;
   readonly #plain: Connection;
   readonly #socket: WebSocketEnd;
+  readonly #intake: Intake;
   readonly #inflation: Inflation | undefined;
   #onInput: ((bytes: number) => void) | undefined;
   #closed: Promise<void> | undefined;
@@ -162,13 +165,22 @@ class WebSocketConnection extends StreamConnection {
       this.receivedBytes += chunk.length;
       this.#reportInput();
     });
+    this.#intake = new Intake(socket, () => this.isReaderWaiting && payloads.readableLength === 0);
     const inflater = socket._extensions["permessage-deflate"];
-    this.#inflation = inflater && new Inflation(inflater, payloads, () => this.#reportInput());
+    this.#inflation = inflater && new Inflation(inflater, payloads, this.#intake, () => this.#reportInput());
   }
 
   watchInput(listener: ((bytes: number) => void) | undefined): void {
     this.#onInput = listener;
     if (this.#inflation !== undefined) this.#inflation.isWatched = listener !== undefined;
+  }
+
+  limitInput(reserve: ReserveInput): void {
+    this.#intake.limit(reserve);
+  }
+
+  protected override readerWaits(): void {
+    this.#intake.drained();
   }
 
   #reportInput(): void {
@@ -198,7 +210,8 @@ class WebSocketConnection extends StreamConnection {
         Object.assign(this.#socket._receiver, { _buffers: [], _bufferedBytes: 0, _fragments: [] });
         resolve();
       };
-      const timer = setTimeout(end, this.#socket.readyState === CLOSED ? 0 : CLOSE_TIMEOUT);
+      const mayReply = this.#socket.readyState !== CLOSED && !this.#intake.holdsLargeMessage;
+      const timer = setTimeout(end, mayReply ? CLOSE_TIMEOUT : 0);
       this.#socket.once("close", end);
       this.#socket.close(NORMAL_CLOSURE);
       if (this.#onInput === undefined) return;

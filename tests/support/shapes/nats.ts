@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { deflateRawSync } from "node:zlib";
 import { Buffer } from "node:buffer";
+import { encodeChunks } from "../../../src/protocol/bytes/s2_stream.ts";
 import { peerConnect, peerInfo } from "../nats/raw_route_peer.ts";
 import type { Shape, Target, Wire } from "./target.ts";
 import { deep, headerBlocks, MAX_PAYLOAD, near, overlapping, times, withHeaders } from "./texts.ts";
@@ -35,8 +36,22 @@ async function loggedIn(wire: Wire): Promise<Wire> {
   return wire;
 }
 
-function leaf(target: Target): Promise<Wire> {
-  return target.dial("leaf").flush(`CONNECT ${JSON.stringify({ ...LOGIN, name: "leaf", headers: true })}\r\n`);
+function leafConnect(name: string): string {
+  return `CONNECT ${JSON.stringify({ ...LOGIN, name, headers: true })}\r\n`;
+}
+
+function leaf(target: Target, name = "leaf"): Promise<Wire> {
+  return target.dial("leaf").flush(leafConnect(name));
+}
+
+/** Another account's large messages pass until a stalled connection has been closed. */
+async function assertOthersPublish(target: Target): Promise<void> {
+  const wire = await target.nats("b");
+  const publish = () => wire.flush(`PUB a ${MAX_PAYLOAD}\r\n`, new Uint8Array(MAX_PAYLOAD), "\r\n");
+  await publish();
+  await target.server.line(/closing a client that has stalled/);
+  await publish();
+  assert.ok(!wire.isClosed, "a healthy client is closed");
 }
 
 function route(target: Target): Promise<Wire> {
@@ -69,16 +84,26 @@ export const NATS_SHAPES: Record<string, Shape> = {
   "NATS: stalled publishers of large messages": async (target) => {
     const [head, most] = [`PUB a ${MAX_PAYLOAD}\r\n`, new Uint8Array(MAX_PAYLOAD - 1)];
     const healthy = await Promise.all(times(5, () => target.nats()));
-    for (let i = 0; i < 12; i++) {
-      await Promise.all([
-        ...times(8, async () => (await target.nats()).send(head, most)),
-        ...healthy.map((wire) => wire.flush(head, most, "x\r\n")),
-      ]);
-    }
+    const stall = (count: number) => Promise.all(times(count, async () => (await target.nats()).push(head, most)));
+    await stall(16);
+    await Promise.all(healthy.map((wire) => wire.flush(head, most, "x\r\n")));
+    await stall(100);
+    await assertOthersPublish(target);
     assert.ok(
       healthy.every((wire) => !wire.isClosed),
       `a healthy client is closed; server runs: ${target.server.running}`,
     );
+  },
+  "NATS: many healthy publishers of large messages": async (target) => {
+    const message = Buffer.from(`PUB a ${MAX_PAYLOAD}\r\n${"x".repeat(MAX_PAYLOAD)}\r\n`);
+    const frame = Buffer.concat([frameHead(0x82, message.length), message]);
+    const wires = await Promise.all(times(100, () => target.nats()));
+    const browsers = await Promise.all(times(50, async () => loggedIn(await webSocket(target))));
+    await Promise.all([
+      ...wires.map((wire) => wire.flush(message)),
+      ...browsers.map((wire) => wire.ask("PONG", frame, frameHead(0x82, 6), "PING\r\n")),
+    ]);
+    assert.ok([...wires, ...browsers].every((wire) => !wire.isClosed), "a healthy client is closed");
   },
   "HTTP: stalled requests": async (target) => {
     const request = Buffer.from(`GET /varz HTTP/1.1\r\nHost: h\r\nCookie: ${"x".repeat(60_000)}`);
@@ -134,6 +159,15 @@ export const NATS_SHAPES: Record<string, Shape> = {
       await Promise.all(times(150, async () => (await webSocket(target, DEFLATE)).ask("\x8a", ...frames)));
     }
   },
+  "WebSocket: stalled messages after the login": async (target) => {
+    const bytes = new Uint8Array(4 * MAX_PAYLOAD);
+    const block = deflateRawSync(new Uint8Array(8 * MAX_PAYLOAD), { finishFlush: 2 });
+    for (let i = 0; i < 20; i++) {
+      (await loggedIn(await webSocket(target))).push(frameHead(0x82, bytes.length + 1), bytes);
+      (await loggedIn(await webSocket(target, DEFLATE))).push(frameHead(0x42, block.length), block);
+    }
+    await assertOthersPublish(target);
+  },
   "WebSocket: the largest compressed messages": async (target) => {
     for (const megabytes of [9, 17]) {
       const wire = await loggedIn(await webSocket(target, DEFLATE));
@@ -160,6 +194,17 @@ export const NATS_SHAPES: Record<string, Shape> = {
       const wire = await target.dial("leaf").ask("\r\n");
       await (await wire.ask("S2sTwO", info)).send("\x01\0\0\x40", block);
     }));
+  },
+  "leaf nodes: stalled large messages and blocks": async (target) => {
+    const [block, most] = [new Uint8Array(4_000_000), new Uint8Array(MAX_PAYLOAD - 1)];
+    const info = `INFO ${JSON.stringify({ server_id: "leaf", compression: "s2_fast" })}\r\n`;
+    for (let i = 0; i < 30; i++) {
+      (await leaf(target, `plain${i}`)).push(`LMSG a ${MAX_PAYLOAD}\r\n`, most);
+      const wire = await (await target.dial("leaf").ask("\r\n")).ask("S2sTwO", info);
+      await wire.ask("PONG", encodeChunks(Buffer.from(`${leafConnect(`framed${i}`)}PING\r\n`), false));
+      wire.push("\x01\0\0\x40", block);
+    }
+    await assertOthersPublish(target);
   },
   "leaf nodes: deep interest and many queue names": async (target, random) => {
     const wire = await leaf(target);

@@ -43,6 +43,10 @@ function configOf(maxControlLine: number): string {
     system_account: SYS`;
 }
 
+function joined(parts: Bytes[]): Buffer {
+  return Buffer.concat(parts.map((part) => typeof part === "string" ? Buffer.from(part, "latin1") : part));
+}
+
 /** A connection that keeps only the end of what it receives, as one character per byte. */
 export class Wire {
   text = "";
@@ -65,11 +69,16 @@ export class Wire {
   }
 
   send(...parts: Bytes[]): Promise<void> {
-    const bytes = Buffer.concat(parts.map((part) => typeof part === "string" ? Buffer.from(part, "latin1") : part));
+    const bytes = joined(parts);
     return deadline(
       new Promise((resolve) => this.#socket.write(bytes, () => resolve())),
       () => new Error("a write hangs"),
     );
+  }
+
+  /** Sends without waiting, because the server may not read. */
+  push(...parts: Bytes[]): void {
+    this.#socket.write(joined(parts));
   }
 
   /** Resolves when the reply has arrived, or the connection has ended. */

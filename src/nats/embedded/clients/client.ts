@@ -431,8 +431,12 @@ export abstract class Client extends Session<ClientHost> implements Target {
   }
 
   /** No ping may precede the reply to CONNECT. */
+  get accountName(): string {
+    return this.#account.name;
+  }
+
   override get pingable(): boolean {
-    return !this.isWaiting && !this.isUnauthenticated;
+    return super.pingable && !this.isUnauthenticated;
   }
 
   override toString(): string {

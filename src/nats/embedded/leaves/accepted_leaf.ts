@@ -85,7 +85,7 @@ export class AcceptedLeaf extends Leaf {
 
   /** A plain ping would corrupt the stream of a peer that has already switched to S2. */
   override get pingable(): boolean {
-    return this.#isKnown;
+    return this.#isKnown && super.pingable;
   }
 
   /** Handles the INFO that may precede CONNECT. Later ones carry nothing that this side uses. */

@@ -15,7 +15,7 @@ import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
 import { mapped } from "../messages/readdressed.ts";
 import type { Admission } from "../security/mod.ts";
-import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
+import { LEAF_BUFFERS, Session } from "../sessions/mod.ts";
 import { type Interest, NO_MEMORY_TO_SUBSCRIBE, USER_INFO, validSubject } from "../subjects/mod.ts";
 import { textMessage } from "../messages/text_message.ts";
 import { hasTraceHeaders, untraced } from "../messages/trace_headers.ts";
@@ -101,7 +101,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   #leftOut = 0;
 
   constructor(link: LeafLink, server: LeafHost, board: LeafRegistry, compression: LeafCompression) {
-    const kind = { verbs: leafVerbs, limits: UNAUTHENTICATED_LIMITS, buffers: PEER_BUFFERS, pings: PINGS };
+    const kind = { verbs: leafVerbs, limits: UNAUTHENTICATED_LIMITS, buffers: LEAF_BUFFERS, pings: PINGS };
     super(server.nextConnectionId(), link, server, kind);
     this.link = link;
     this.compressionOptions = compression;

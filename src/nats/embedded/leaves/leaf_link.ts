@@ -1,16 +1,24 @@
 /** The byte stream under a leaf connection: compresses it once that is negotiated, and counts what arrives. */
-import { type Address, type Connection, NetworkFailed, type TlsInfo } from "../../../ports/network.ts";
+import {
+  type Address,
+  type Connection,
+  NetworkFailed,
+  type ReserveInput,
+  type TlsInfo,
+} from "../../../ports/network.ts";
 import { joined } from "../../../protocol/bytes/bytes.ts";
 import {
   CHUNK_HEADER_SIZE,
   chunkSize,
   CorruptStream,
   decodeChunk,
+  decodingMemory,
   encodeChunks,
   STREAM_IDENTIFIER,
 } from "../../../protocol/bytes/s2_stream.ts";
 
 const READ_SIZE = 128 * 1024;
+const NOTHING: Uint8Array = new Uint8Array(0);
 
 export class LeafLink implements Connection {
   readonly local: Address;
@@ -27,13 +35,16 @@ export class LeafLink implements Connection {
   readonly #inner: Connection;
   #received = 0;
   #onInput: ((bytes: number) => void) | undefined;
+  #reserve: ReserveInput | undefined;
+  /** The memory that is reserved for a large chunk. */
+  #reserved = 0;
   #hasIdentified = false;
   /** The encoded bytes that are not decoded yet are `#input[#start, #end)`. */
   #input = new Uint8Array(0);
   #start = 0;
   #end = 0;
   /** Decoded bytes that were not read yet. They may be a view of `#input`, which is not reused until they are. */
-  #decoded: Uint8Array = new Uint8Array(0);
+  #decoded = NOTHING;
 
   constructor(inner: Connection) {
     this.#inner = inner;
@@ -53,6 +64,11 @@ export class LeafLink implements Connection {
   watchInput(listener: ((bytes: number) => void) | undefined): void {
     this.#onInput = listener;
     this.#inner.watchInput?.(listener);
+  }
+
+  limitInput(reserve: ReserveInput): void {
+    this.#reserve = reserve;
+    this.#inner.limitInput?.(reserve);
   }
 
   /** Begins the S2 stream. No read may be in flight, and the peer must not have sent plain bytes that are unread. */
@@ -112,7 +128,7 @@ export class LeafLink implements Connection {
     while (filled < into.length) {
       if (this.#decoded.length === 0) {
         const end = this.#start + this.#nextSize;
-        if (end > this.#end) break;
+        if (end > this.#end || this.#nextMemory > this.#reserved) break;
         this.#decoded = decodeChunk(this.#input.subarray(this.#start, end));
         this.#start = end;
         this.#onInput?.(this.#end + this.#decoded.length);
@@ -130,12 +146,27 @@ export class LeafLink implements Connection {
     return this.#end - this.#start < CHUNK_HEADER_SIZE ? CHUNK_HEADER_SIZE : chunkSize(this.#input, this.#start);
   }
 
-  /** Reads more of the next chunk. Returns `false` at the end of the stream. */
-  async #fill(): Promise<boolean> {
+  /** The memory that the next chunk needs a reservation for. Its decoded size counts once it is complete. */
+  get #nextMemory(): number {
+    if (this.#reserve === undefined) return 0;
     const size = this.#nextSize;
-    if (this.#start > 0 || size > this.#input.length) {
+    const end = this.#start + size;
+    const decoded = end > this.#end ? 0 : decodingMemory(this.#input.subarray(this.#start, end));
+    return Math.max(size, decoded) > READ_SIZE ? size + decoded : 0;
+  }
+
+  /** Reads more of the next chunk, or reserves memory for it. Returns `false` at the end of the stream. */
+  async #fill(): Promise<boolean> {
+    const memory = this.#nextMemory;
+    if (memory !== this.#reserved) await this.#reserve?.(this.#reserved = memory);
+    const size = this.#nextSize;
+    if (this.#start + size <= this.#end) return true;
+    const capacity = Math.max(size, READ_SIZE);
+    if (this.#start > 0 || capacity !== this.#input.length) {
       const rest = this.#input.subarray(this.#start, this.#end);
-      if (size > this.#input.length) this.#input = new Uint8Array(size);
+      if (capacity !== this.#input.length) this.#input = new Uint8Array(capacity);
+      // This view could keep a large chunk in memory.
+      this.#decoded = NOTHING;
       this.#input.set(rest);
       this.#start = 0;
       this.#end = rest.length;

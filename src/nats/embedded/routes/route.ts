@@ -10,7 +10,7 @@ import type { Account, OwnInterest, ServerLink } from "../delivery/mod.ts";
 import type { Message } from "../messages/message.ts";
 import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, writePeerMessage } from "../peers/mod.ts";
-import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
+import { ROUTE_BUFFERS, Session } from "../sessions/mod.ts";
 import type { Interest } from "../subjects/mod.ts";
 import { untraced } from "../messages/trace_headers.ts";
 import type { RouteHost } from "./route_host.ts";
@@ -71,7 +71,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   #mustSayWho: boolean;
 
   constructor(connection: Connection, server: RouteHost, mesh: RouteMesh, dialed: RouteUrl | undefined) {
-    const kind = { verbs: routeVerbs, limits: UNAUTHENTICATED_LIMITS, buffers: PEER_BUFFERS, pings: PINGS };
+    const kind = { verbs: routeVerbs, limits: UNAUTHENTICATED_LIMITS, buffers: ROUTE_BUFFERS, pings: PINGS };
     const stream = new RouteStream(connection, server, (received) => this.write(receivedLine(received)));
     super(server.nextConnectionId(), stream, server, kind);
     this.mesh = mesh;
@@ -128,6 +128,10 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     if (this.#hasSentInfo) return;
     this.#hasSentInfo = true;
     this.write(this.mesh.hello(this));
+  }
+
+  get accountName(): string {
+    return "";
   }
 
   override get pingable(): boolean {

@@ -1,4 +1,4 @@
-/** Limits the input that is buffered for a group of connections together. */
+/** Limits the input that is buffered for all connections that have not logged in. */
 
 /** A connection may hold this much without being counted. It is enough for the longest CONNECT of a default NATS client. */
 const UNCOUNTED = 8 * 1024;
@@ -8,27 +8,19 @@ export interface InputHolder {
   evict(why: string): void;
 }
 
-export interface InputLimit {
-  bytes(): number;
-  /** Returns the log text for an eviction. */
-  why(limit: number): string;
-  /** Up to this total, the input is ordinary traffic and causes no call of `reclaim`. */
-  readonly usual: number;
-  /** Evicted input stays in memory until it is collected, so this is called after every `reclaimAfter` bytes. */
-  readonly reclaim: (() => void) | undefined;
-  readonly reclaimAfter: number;
-}
-
 export class InputBuffers {
-  readonly #limit: InputLimit;
+  readonly #limit: number;
+  readonly #reclaim: (() => void) | undefined;
   /** The oldest first. */
   readonly #held = new Map<InputHolder, number>();
   #total = 0;
   /** The bytes that have arrived since the last call of `reclaim`. */
   #arrived = 0;
 
-  constructor(limit: InputLimit) {
+  /** Evicted input stays in memory until it is collected, so `reclaim` is called after every `limit` bytes. */
+  constructor(limit: number, reclaim: (() => void) | undefined) {
     this.#limit = limit;
+    this.#reclaim = reclaim;
   }
 
   /** Above the limit the oldest holders are evicted. */
@@ -38,24 +30,16 @@ export class InputBuffers {
     const growth = bytes - (this.#held.get(holder) ?? 0);
     this.#total += growth;
     this.#held.set(holder, bytes);
-    if (this.#total > limit.usual) this.#arrived += Math.max(0, growth);
-    if (this.#arrived >= limit.reclaimAfter) {
+    this.#arrived += Math.max(0, growth);
+    if (this.#arrived >= limit) {
       this.#arrived = 0;
-      limit.reclaim?.();
+      this.#reclaim?.();
     }
-    const allowed = limit.bytes();
     for (const oldest of this.#held.keys()) {
-      if (this.#total <= allowed) return;
+      if (this.#total <= limit) return;
       this.release(oldest);
-      oldest.evict(limit.why(allowed));
+      oldest.evict(`connections without a login have sent more than ${limit} bytes: closing the oldest`);
     }
-  }
-
-  /** As {@link hold}, but the holder becomes the newest, so that those that have stalled are evicted first. */
-  renew(holder: InputHolder, bytes: number): void {
-    const held = this.#held.get(holder);
-    if (held !== undefined && this.#held.delete(holder)) this.#held.set(holder, held);
-    this.hold(holder, bytes);
   }
 
   release(holder: InputHolder): void {

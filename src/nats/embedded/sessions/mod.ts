@@ -4,8 +4,9 @@
  * each.
  * Must not know what a line means, or who the peer is.
  */
-export { type BufferSizes, CLIENT_BUFFERS, PEER_BUFFERS } from "./read_buffer.ts";
+export { type BufferSizes, CLIENT_BUFFERS, LEAF_BUFFERS, ROUTE_BUFFERS } from "./read_buffer.ts";
 export { CloseQueue } from "./close_queue.ts";
+export { FrameMemory } from "./frame_memory.ts";
 export { InputBuffers, type InputHolder } from "./input_buffers.ts";
 export { Session } from "./session.ts";
 export { watchWriteDeadlines } from "./write_deadlines.ts";

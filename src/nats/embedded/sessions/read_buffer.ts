@@ -12,12 +12,15 @@ export interface BufferSizes {
   readonly smallest: number;
   /** A buffer above this size is released whenever it is empty. */
   readonly kept: number;
+  /** Whether a large frame needs a reservation. */
+  readonly isReserved: boolean;
 }
 
 /** For client connections, which are many and often idle. */
-export const CLIENT_BUFFERS: BufferSizes = { smallest: SMALL, kept: LARGE };
-/** For connections between servers. */
-export const PEER_BUFFERS: BufferSizes = { first: SMALL, smallest: LARGE, kept: 16 * LARGE };
+export const CLIENT_BUFFERS: BufferSizes = { smallest: SMALL, kept: LARGE, isReserved: true };
+export const LEAF_BUFFERS: BufferSizes = { first: SMALL, smallest: LARGE, kept: LARGE, isReserved: true };
+/** Routes are few, and carry the cluster's own traffic, which must not wait for clients. */
+export const ROUTE_BUFFERS: BufferSizes = { first: SMALL, smallest: LARGE, kept: 16 * LARGE, isReserved: false };
 
 /** The memory of the last large frame, until it is collected. Clearing new memory for each costs as much as a copy. */
 let spare: WeakRef<ArrayBufferLike> | undefined;
@@ -36,8 +39,6 @@ export class ReadBuffer {
   filled = 0;
   readonly #sizes: BufferSizes;
   #smallReads = 0;
-  /** Size of the largest buffer that a message has filled here. */
-  #largest = 0;
   /** The buffer to return to after a large frame. */
   #outgrown: Uint8Array | undefined;
 
@@ -55,26 +56,27 @@ export class ReadBuffer {
     return this.filled === this.bytes.length;
   }
 
-  /** The size of the buffer if it has grown for a large frame and is not empty, otherwise 0. */
-  get heldForFrame(): number {
-    return this.filled > 0 && this.bytes.length > LARGE ? this.bytes.length : 0;
+  /** The memory that the incomplete frame after `used` needs, if that is large, otherwise 0. See {@link consume}. */
+  neededAfter(used: number, wanted: number): number {
+    const size = Math.max(wanted, this.bytes.length);
+    return used < this.filled && size > LARGE ? size : 0;
   }
 
   /**
    * Discards the first `used` bytes and resizes the buffer. `count` is the size of the last read, and `wanted` that of
-   * the incomplete frame. The buffer grows with the bytes that arrive, not with an announced size, until the peer has
-   * actually sent a message that large.
+   * the incomplete frame. The buffer grows with the bytes that arrive, unless `isAdmitted` lets a large frame have its
+   * announced size at once.
    */
-  consume(used: number, count: number, wanted: number): void {
+  consume(used: number, count: number, wanted: number, isAdmitted: boolean): void {
     const wasFull = this.isFull;
     if (used > 0 && used < this.filled) this.bytes.copyWithin(0, used, this.filled);
     this.filled -= used;
     this.#smallReads = count < SMALL ? this.#smallReads + 1 : 0;
-    const size = this.#fitting(wasFull, wanted);
+    const size = isAdmitted && wanted > Math.max(LARGE, this.bytes.length) ? wanted : this.#fitting(wasFull, wanted);
     if (size === this.bytes.length) return;
     const fitting = this.#outgrown?.length === size ? this.#outgrown : allocate(size);
     if (size <= LARGE) this.#outgrown = undefined;
-    else if (this.bytes.length === LARGE) this.#outgrown = this.bytes;
+    else if (this.bytes.length <= LARGE) this.#outgrown = this.bytes;
     fitting.set(this.bytes.subarray(0, this.filled));
     if (this.bytes.length > Math.max(size, LARGE)) spare = new WeakRef(this.bytes.buffer);
     this.bytes = fitting;
@@ -83,12 +85,9 @@ export class ReadBuffer {
   #fitting(wasFull: boolean, wanted: number): number {
     const { filled, bytes: { length: size } } = this;
     const { smallest, kept } = this.#sizes;
-    if (wanted > size && wanted <= this.#largest) return wanted;
     if (filled === size) return wanted > size ? Math.min(2 * size, wanted) : 2 * size;
     if (wasFull && size < LARGE) return 2 * size;
     if (filled === 0 && this.#smallReads > SMALL_READS) return Math.min(size, smallest);
-    if (filled > 0 || size <= kept) return size;
-    this.#largest = size;
-    return LARGE;
+    return filled > 0 || size <= kept ? size : Math.max(smallest, this.#outgrown?.length ?? 0);
   }
 }

@@ -10,10 +10,10 @@ function receive(buffer: ReadBuffer, value: number, length: number): ArrayBuffer
     const { length: count } = buffer.free.subarray(0, length - buffer.filled).fill(value);
     memory = buffer.bytes.buffer;
     buffer.filled += count;
-    if (buffer.filled < FRAME) buffer.consume(0, count, FRAME);
+    if (buffer.filled < FRAME) buffer.consume(0, count, FRAME, true);
   }
   assert.ok(buffer.bytes.subarray(0, length).every((byte) => byte === value));
-  if (length === FRAME) buffer.consume(FRAME, FRAME, 0);
+  if (length === FRAME) buffer.consume(FRAME, FRAME, 0, true);
   return memory;
 }
 
@@ -35,7 +35,7 @@ Deno.test("a buffer keeps its first size until a frame needs more, and does not 
         const count = Math.min(left, buffer.free.length);
         buffer.filled += count;
         left -= count;
-        buffer.consume(left === 0 ? length : 0, count, left === 0 ? 0 : length);
+        buffer.consume(left === 0 ? length : 0, count, left === 0 ? 0 : length, true);
       }
     }
     return buffer.bytes.length;

@@ -62,7 +62,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> extends Tr
 
   /** Whether a ping may be sent now. */
   get pingable(): boolean {
-    return true;
+    return !this.isWaiting;
   }
 
   /** The round trip of the last ping; 0 before the first. */

@@ -14,6 +14,7 @@ const PINGS = { first: 60_000, longestInterval: 60_000, roundTripAge: 0 };
 /** A minimal kind of session, which handles only PING. */
 class PingedSession extends Session {
   protected readonly isUnauthenticated = false;
+  readonly accountName = "";
   pinged = 0;
   reason = "";
 

@@ -10,8 +10,8 @@ import type { Millis, Nanos } from "../../../protocol/units.ts";
 import type { Limits } from "../embedded_nats_options.ts";
 import { caughtUp, type Consumer, drain, Outbox, readyInTime, type Slabs, type Turn } from "../output/mod.ts";
 import type { CloseQueue } from "./close_queue.ts";
-import type { InputBuffers, InputHolder } from "./input_buffers.ts";
-import { type BufferSizes, PEER_BUFFERS, ReadBuffer } from "./read_buffer.ts";
+import { type InputLimits, InputMeter } from "./input_meter.ts";
+import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
 import { ReadBudget, yieldToInput } from "../../../ports/time_slices.ts";
 
 /** These take a few milliseconds. */
@@ -28,7 +28,7 @@ const LINGER_PAYLOADS = 4;
 const LAST_INPUT_TIME: Millis = 10_000;
 
 /** What every session needs from its server. */
-export interface SessionHost {
+export interface SessionHost extends InputLimits {
   readonly limits: Limits;
   readonly clock: Clock;
   readonly log: Log;
@@ -36,10 +36,6 @@ export interface SessionHost {
   readonly turn: Turn;
   readonly slabs: Slabs;
   readonly closes: CloseQueue;
-  /** The input of connections that have not logged in. */
-  readonly loginBuffers: InputBuffers;
-  /** The incomplete large frames of clients that have logged in. */
-  readonly frameBuffers: InputBuffers;
   /** The TLS handshakes in progress at all ports but the cluster's. */
   readonly handshakes: { count: number; readonly limit: number };
   /** The bytes that the subscriptions of one account may take. */
@@ -48,13 +44,7 @@ export interface SessionHost {
   spread(upTo: Millis): Millis;
 }
 
-/** The bytes that the read buffer, and the connection below it, hold. */
-interface InputBeforeLogin {
-  own: number;
-  below: number;
-}
-
-export abstract class Transport<Host extends SessionHost = SessionHost> implements Consumer, InputHolder {
+export abstract class Transport<Host extends SessionHost = SessionHost> implements Consumer {
   readonly id: number;
   readonly server: Host;
   readonly connection: Connection;
@@ -85,8 +75,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   #spoke = false;
   /** The changes of interest in the current read. */
   #changes = 0;
-  #beforeLogin: InputBeforeLogin | undefined;
-  #holdsFrame = false;
+  readonly #meter: InputMeter;
 
   constructor(id: number, connection: Connection, server: Host, buffers: BufferSizes) {
     const { clock, slabs } = server;
@@ -95,6 +84,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     this.server = server;
     this.started = clock.wall();
     this.#buffers = buffers;
+    this.#meter = new InputMeter(this, server);
     this.ended = new Promise((resolve) => this.#end = resolve);
     this.outbox = new Outbox(connection, slabs, clock, { writeFailed: (error) => this.#writeFailed(error) });
   }
@@ -123,11 +113,14 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   /** Cancels the protocol's timers. */
   protected abstract stopTimers(): void;
 
-  /** Drops the references to the read buffer, because cached matches may keep the session reachable. */
+  /** Drops the references to a read buffer that is no longer used. Cached matches may keep a closed session reachable. */
   protected abstract release(): void;
 
   /** Called once when the session closes. Its counters no longer change. */
   protected abstract left(reason: string): void;
+
+  /** Empty for a route. */
+  abstract get accountName(): string;
 
   /** Returns the session's name in log lines. */
   abstract toString(): string;
@@ -167,10 +160,14 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     const { clock } = this.server;
     const buffer = new ReadBuffer(this.#buffers);
     const budget = new ReadBudget(clock);
-    if (this.isUnauthenticated) this.#countUntilLogin();
+    const meter = this.#meter;
+    if (this.isUnauthenticated) meter.beginLogin();
+    else meter.endLogin(this.#buffers.isReserved);
     try {
       while (!this.#closed) {
+        meter.isReading = true;
         const count = await this.connection.read(buffer.free);
+        meter.received(count);
         if (this.#closed) return;
         if (count === 0) return this.#inputEnded("Client Closed", true);
         const begun = clock.now();
@@ -186,9 +183,15 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         if (this.#spoke) this.wasActive(begun);
         this.#spoke = false;
         this.#changes = 0;
-        buffer.consume(used, count, this.frameLength);
-        if (this.#beforeLogin !== undefined && !this.#closed) this.#countInput(buffer, this.#beforeLogin);
-        if (this.#holdsFrame || buffer.heldForFrame > 0) this.#countFrame(buffer.heldForFrame);
+        if (meter.isBeforeLogin && !this.isUnauthenticated) meter.endLogin(this.#buffers.isReserved);
+        const granted = meter.isBeforeLogin ? undefined : meter.reserve(buffer.neededAfter(used, this.frameLength));
+        // Released buffers can be collected only once the event loop has had a turn.
+        if (granted !== undefined) await granted.then(() => yieldToInput(clock));
+        if (this.#closed) return;
+        const { length } = buffer.bytes;
+        buffer.consume(used, count, this.frameLength, !meter.isBeforeLogin);
+        if (buffer.bytes.length < length) this.release();
+        if (meter.isBeforeLogin) meter.holdForLogin(buffer.bytes.length);
         if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
         if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
         if (budget.spend(count, begun)) await budget.pause();
@@ -200,33 +203,9 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     }
   }
 
-  #countUntilLogin(): void {
-    const held = this.#beforeLogin = { own: 0, below: 0 };
-    this.connection.watchInput?.((bytes) => {
-      held.below = bytes;
-      if (!this.#closed) this.server.loginBuffers.hold(this, held.own + held.below);
-    });
-  }
-
-  #countInput({ bytes }: ReadBuffer, held: InputBeforeLogin): void {
-    held.own = bytes.length;
-    if (this.isUnauthenticated) return this.server.loginBuffers.hold(this, held.own + held.below);
-    this.#beforeLogin = undefined;
-    this.connection.watchInput?.(undefined);
-    this.server.loginBuffers.release(this);
-  }
-
-  /** Other servers are few, and carry the messages of many clients. */
-  #countFrame(bytes: number): void {
-    if (this.#closed || this.#beforeLogin !== undefined || this.#buffers === PEER_BUFFERS) return;
-    this.#holdsFrame = bytes > 0;
-    // The whole frame counts at once, because evicting buffers that have grown would free their memory too late.
-    this.server.frameBuffers.renew(this, bytes > 0 ? Math.max(bytes, this.frameLength) : 0);
-  }
-
-  evict(why: string): void {
+  evict(why: string, reason: string): void {
     this.server.violations.error(() => `${this} - ${why}`);
-    this.close(this.#holdsFrame ? "Stale Connection" : "Authentication Timeout");
+    this.close(reason);
   }
 
   /** `mayRead`: the peer may have closed only its sending side, and wait for the replies. */
@@ -249,8 +228,9 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     this.#waitFor = done;
   }
 
+  /** Whether the server has stopped reading, so that the peer's silence means nothing. */
   protected get isWaiting(): boolean {
-    return this.#waitFor !== undefined;
+    return this.#waitFor !== undefined || this.#meter.isWaiting;
   }
 
   /** Records a change of interest. A peer may send hundreds of thousands, so other connections get turns between. */
@@ -296,8 +276,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     if (this.#closed) return;
     this.#closed = true;
     this.#cancelLastInput?.();
-    this.server.loginBuffers.release(this);
-    this.server.frameBuffers.release(this);
+    this.#meter.close();
     this.stopTimers();
     this.left(reason);
     if (flush && this.outbox.pending > 0) this.#part();

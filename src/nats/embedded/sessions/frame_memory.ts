@@ -1,0 +1,149 @@
+/**
+ * Admits large incoming frames by the memory that they take. A connection is not read until its frame fits.
+ *
+ * Invariants:
+ * - A connection is closed only if it has stalled while it holds memory that another connection waits for.
+ * - Each account can always receive one frame, so no account delays another, and no wait is circular.
+ * - The total exceeds the limit by at most one connection of each account.
+ */
+import type { Cancel, Clock } from "../../../ports/clock.ts";
+import type { Millis } from "../../../protocol/units.ts";
+import type { InputHolder } from "./input_buffers.ts";
+
+/** Stalls are counted in checks and not in time, so that a pause of this process closes no connection. */
+const CHECK_INTERVAL: Millis = 500;
+const STALLED_CHECKS = 4;
+/** Fewer bytes within those checks are a stall. A line of 20 kbit/s carries more. */
+const PROGRESS = 4 * 1024;
+
+export interface FrameHolder extends InputHolder {
+  readonly accountName: string;
+  /** The bytes received so far. `undefined` while the server does not read the connection. */
+  readonly progress: number | undefined;
+}
+
+export interface FrameLimit {
+  bytes(): number;
+  /** A released frame stays in memory until it is collected, so this is called after every `reclaimAfter` bytes. */
+  readonly reclaim: (() => void) | undefined;
+  readonly reclaimAfter: number;
+}
+
+interface Reservation {
+  readonly account: string;
+  granted: number;
+  /** Set while the holder waits for more than is granted. */
+  request: (PromiseWithResolvers<void> & { bytes: number }) | undefined;
+  progress: number;
+  idleChecks: number;
+}
+
+export class FrameMemory {
+  readonly #limit: FrameLimit;
+  readonly #clock: Clock;
+  readonly #reservations = new Map<FrameHolder, Reservation>();
+  /** Holders that already have memory come first, because they free it when they finish. */
+  #queue: Reservation[] = [];
+  /** By account: the holders that have memory and do not wait. */
+  readonly #receiving = new Map<string, number>();
+  #total = 0;
+  #grantedSinceReclaim = 0;
+  #cancelCheck: Cancel | undefined;
+
+  constructor(limit: FrameLimit, clock: Clock) {
+    this.#limit = limit;
+    this.#clock = clock;
+  }
+
+  /**
+   * Sets the bytes that the holder needs; 0 releases all. Returns a promise if the holder must wait. It resolves when the
+   * holder has what it last asked for.
+   */
+  reserve(holder: FrameHolder, bytes: number): Promise<void> | undefined {
+    let reservation = this.#reservations.get(holder);
+    if (reservation === undefined) {
+      if (bytes === 0) return undefined;
+      reservation = { account: holder.accountName, granted: 0, request: undefined, progress: 0, idleChecks: 0 };
+      this.#reservations.set(holder, reservation);
+    }
+    if (bytes <= reservation.granted) {
+      if (bytes === reservation.granted && reservation.request === undefined) return undefined;
+      if (reservation.request !== undefined) this.#queue.splice(this.#queue.indexOf(reservation), 1);
+      if (bytes === 0) this.#reservations.delete(holder);
+      this.#grant(reservation, bytes);
+    } else if (reservation.request !== undefined) reservation.request.bytes = bytes;
+    else this.#enqueue(reservation, bytes);
+    this.#admit();
+    return reservation.request?.promise;
+  }
+
+  #enqueue(reservation: Reservation, bytes: number): void {
+    this.#count(reservation, -1);
+    reservation.request = { ...Promise.withResolvers<void>(), bytes };
+    if (reservation.granted > 0) this.#queue.unshift(reservation);
+    else this.#queue.push(reservation);
+  }
+
+  #admit(): void {
+    const limit = this.#limit.bytes();
+    const waiting: Reservation[] = [];
+    for (const reservation of this.#queue) {
+      const bytes = reservation.request?.bytes ?? 0;
+      const fits = waiting.length === 0 && this.#total + bytes - reservation.granted <= limit;
+      if (fits || !this.#receiving.has(reservation.account)) this.#grant(reservation, bytes);
+      else waiting.push(reservation);
+    }
+    this.#queue = waiting;
+    if (waiting.length > 0) return this.#scheduleCheck();
+    this.#cancelCheck?.();
+    this.#cancelCheck = undefined;
+  }
+
+  #grant(reservation: Reservation, bytes: number): void {
+    const growth = bytes - reservation.granted;
+    this.#count(reservation, -1);
+    reservation.request?.resolve();
+    reservation.request = undefined;
+    reservation.granted = bytes;
+    reservation.idleChecks = 0;
+    this.#count(reservation, 1);
+    this.#total += growth;
+    if (growth <= 0) return;
+    this.#grantedSinceReclaim += growth;
+    if (this.#grantedSinceReclaim < this.#limit.reclaimAfter) return;
+    this.#grantedSinceReclaim = 0;
+    this.#limit.reclaim?.();
+  }
+
+  #count({ account, granted, request }: Reservation, change: 1 | -1): void {
+    if (granted === 0 || request !== undefined) return;
+    const count = (this.#receiving.get(account) ?? 0) + change;
+    if (count === 0) this.#receiving.delete(account);
+    else this.#receiving.set(account, count);
+  }
+
+  #scheduleCheck(): void {
+    this.#cancelCheck ??= this.#clock.wakeAt(this.#clock.now() + CHECK_INTERVAL, () => this.#check());
+  }
+
+  #check(): void {
+    this.#cancelCheck = undefined;
+    const stalled = [...this.#reservations].filter(([holder, reservation]) => hasStalled(holder, reservation));
+    const why = `incomplete messages take more than ${this.#limit.bytes()} bytes: closing a client that has stalled`;
+    for (const [holder] of stalled) {
+      if (this.#queue.length === 0) return;
+      this.reserve(holder, 0);
+      holder.evict(why);
+    }
+    if (this.#queue.length > 0) this.#scheduleCheck();
+  }
+}
+
+/** Counts one check. */
+function hasStalled({ progress }: FrameHolder, reservation: Reservation): boolean {
+  const isExcused = progress === undefined || reservation.request !== undefined;
+  if (!isExcused && progress - reservation.progress < PROGRESS) return ++reservation.idleChecks >= STALLED_CHECKS;
+  reservation.progress = progress ?? reservation.progress;
+  reservation.idleChecks = 0;
+  return false;
+}

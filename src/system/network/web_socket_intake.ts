@@ -1,0 +1,88 @@
+/**
+ * Pauses the input of a WebSocket connection until there is memory for its large message. The package buffers each
+ * message whole, so the reader cannot do that.
+ *
+ * Invariant: a connection has at most one large message, which is either incomplete or not read yet.
+ */
+import type { ReserveInput } from "../../ports/network.ts";
+import type { FrameReceiver, WebSocketEnd } from "./web_socket_library.ts";
+
+const LARGE_MESSAGE = 64 * 1024;
+/** Reservations are multiples of this, so that a fragmented message seldom needs a second one. */
+const GRANULE = 1024 * 1024;
+/** The most that one byte of deflate's output can stand for. */
+const MAX_INFLATION = 1032;
+/** A smaller compressed frame is counted only after its inflation, so that small messages never wait. */
+const LARGE_COMPRESSED_FRAME = 256;
+
+export class Intake {
+  readonly #receiver: FrameReceiver;
+  readonly #isDrained: () => boolean;
+  #reserve: ReserveInput | undefined;
+  #reserved = 0;
+  /** Whether a message has ended since the last reservation. */
+  #hasEnded = false;
+  /** Continues the input once the reader has taken all messages. */
+  #resume: (() => void) | undefined;
+  /** Pending while the first reservation waits. */
+  #first: Promise<void> | undefined;
+
+  /** `isDrained`: whether the reader waits, and no complete message is left. */
+  constructor(socket: WebSocketEnd, isDrained: () => boolean) {
+    const receiver = this.#receiver = socket._receiver;
+    this.#isDrained = isDrained;
+    socket.on("message", () => this.#hasEnded = true);
+    const write = receiver._write.bind(receiver);
+    receiver._write = (chunk, encoding, done) =>
+      write(chunk, encoding, (error) => error ? done(error) : this.#admit(this.#incomplete, done));
+  }
+
+  get holdsLargeMessage(): boolean {
+    return this.#incomplete > LARGE_MESSAGE;
+  }
+
+  limit(reserve: ReserveInput): void {
+    this.#reserve = reserve;
+    if (this.holdsLargeMessage) this.#first = this.#reserveFor(this.#incomplete)?.then(() => this.#first = undefined);
+  }
+
+  /** Calls `inflate` once the output of a compressed frame of this size fits. */
+  admitInflation(size: number, inflate: () => void): void {
+    const { _messageLength: before, _maxPayload: most } = this.#receiver;
+    this.#admit(size < LARGE_COMPRESSED_FRAME ? before : Math.min(most, before + size * MAX_INFLATION), inflate);
+  }
+
+  /** Called when the reader begins to wait. */
+  drained(): void {
+    const resume = this.#resume;
+    if (resume === undefined || !this.#isDrained()) return;
+    this.#resume = undefined;
+    resume();
+  }
+
+  /** The announced or inflated size of the message that is being received. */
+  get #incomplete(): number {
+    const { _totalPayloadLength: announced, _messageLength: inflated, _compressed: isCompressed } = this.#receiver;
+    return isCompressed ? announced + inflated : announced;
+  }
+
+  #admit(bytes: number, proceed: () => void): void {
+    const isLarge = bytes > LARGE_MESSAGE;
+    if (this.#reserve === undefined || (!isLarge && this.#reserved === 0)) return proceed();
+    if (isLarge && bytes <= this.#reserved && !this.#hasEnded && this.#first === undefined) return proceed();
+    this.#resume = () => {
+      // The next message waits behind those of other connections.
+      if (this.#hasEnded) this.#reserveFor(0);
+      const granted = this.#reserveFor(isLarge ? bytes : 0) ?? this.#first;
+      if (granted === undefined) proceed();
+      else void granted.then(proceed);
+    };
+    this.drained();
+  }
+
+  #reserveFor(bytes: number): Promise<void> | undefined {
+    this.#hasEnded = false;
+    this.#reserved = Math.ceil(bytes / GRANULE) * GRANULE;
+    return this.#reserve?.(this.#reserved);
+  }
+}
