@@ -14,7 +14,7 @@ const FILLER = " ".repeat(20_000);
 
 /** A server that can be killed and started again on its store. */
 class Peer {
-  #stop: () => Promise<unknown> = () => Promise.resolve();
+  #stop: (isClean?: boolean) => Promise<unknown> = () => Promise.resolve();
   connection!: NatsConnection;
 
   /** Without a `path` it is this server. */
@@ -30,7 +30,7 @@ class Peer {
     if (path === undefined) {
       await Deno.writeTextFile(`${fixture.folder}/${name}.conf`, `listen: "127.0.0.1:${port}"\n${config}`);
       const server = await fixture.launch(["-c", `${name}.conf`]).ready();
-      this.#stop = () => server.kill();
+      this.#stop = (isClean) => isClean ? server.terminate() : server.kill();
     } else {
       const server = await startNatsServer({ path, config, port });
       // nats-server does not sync its store by default, so it is stopped cleanly.
@@ -40,9 +40,9 @@ class Peer {
     return this;
   }
 
-  async kill(): Promise<void> {
+  async kill(isClean = false): Promise<void> {
     await this.connection?.close();
-    await this.#stop();
+    await this.#stop(isClean);
   }
 
   async add(config: Partial<StreamConfig> & { name: string }): Promise<void> {
@@ -112,4 +112,31 @@ for (const [version, path] of Object.entries(versions)) {
       }
     });
   }
+}
+
+for (const [version, path] of Object.entries(versions)) {
+  scenario(`a source notices a replaced stream on nats-server (${version}) that denies its info`, async (fixture) => {
+    const leafPort = freePort();
+    const hub = await new Peer(fixture, "hub", `host: 127.0.0.1, port: ${leafPort}`).start();
+    const denied = `deny_imports: ["$JS.site.API.STREAM.>"]`;
+    const remotes = `reconnect: 1, remotes: [{ url: "nats://127.0.0.1:${leafPort}", ${denied} }]`;
+    const site = await new Peer(fixture, "site", remotes, path).start();
+    const publish = async (count: number) => {
+      for (let i = 0; i < count; i++) await jetstream(site.connection).publish("o", "x");
+    };
+    await site.add({ name: "O", subjects: ["o"] });
+    await publish(3);
+    await hub.add({ name: "C", sources: [{ name: "O", domain: "site" }] });
+    await hub.until("C", "messages", 3);
+    await hub.kill(true);
+    await publish(1);
+    await hub.start();
+    await hub.until("C", "messages", 4);
+    await hub.kill(true);
+    await (await jetstreamManager(site.connection)).streams.delete("O");
+    await site.add({ name: "O", subjects: ["o"] });
+    await publish(6);
+    await hub.start();
+    await hub.until("C", "messages", 10);
+  });
 }

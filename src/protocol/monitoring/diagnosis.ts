@@ -24,6 +24,7 @@ export const FINDING_CODES = [
   "source_silent",
   "source_missed",
   "source_unidentified",
+  "source_unverified",
   "queue_full",
   "limit_near",
   // The server or the cluster

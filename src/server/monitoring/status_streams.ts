@@ -24,6 +24,8 @@ export interface JetStreamState {
     readonly missed?: number;
     /** The origin does not tell which stream it is. */
     readonly isUnidentified?: boolean;
+    /** The position at which it has recently continued although the origin may have been replaced. */
+    readonly unverified?: number;
   }[];
   waitingPulls(consumer: Consumer): number | undefined;
   hasSubscriber(consumer: Consumer): boolean;

@@ -60,7 +60,7 @@ function copyText({ config }: Stream, { name, external }: Source): string {
 
 /** What may be wrong with a copy that is running. */
 function sourceDoubts(stream: Stream, source: Source): Cause[] {
-  const { missed = 0, isUnidentified = false } = source;
+  const { missed = 0, isUnidentified = false, unverified = 0 } = source;
   const causes: Cause[] = [];
   if (missed > 0) {
     causes.push({
@@ -70,15 +70,18 @@ function sourceDoubts(stream: Stream, source: Source): Cause[] {
       remedy: "Raise the origin's limits, or give it discard: new. This warning ends after an hour.",
     });
   }
-  if (isUnidentified) {
+  const allow = "Export or allow STREAM.INFO of the origin.";
+  if (unverified > 0) {
     causes.push({
-      code: "source_unidentified",
-      level: "notice",
-      cause: `${
-        copyText(stream, source)
-      } would not notice that the origin was replaced, and would skip its first messages.`,
-      remedy: "Export or allow STREAM.INFO of the origin.",
+      code: "source_unverified",
+      level: "warning",
+      cause: `${copyText(stream, source)} has continued after message ${unverified}, and cannot tell whether the ` +
+        "origin was replaced.",
+      remedy: `If it was, run "source reset". ${allow} This warning ends after an hour.`,
     });
+  } else if (isUnidentified) {
+    const cause = `${copyText(stream, source)} cannot always tell whether the origin was replaced.`;
+    causes.push({ code: "source_unidentified", level: "notice", cause, remedy: allow });
   }
   return causes;
 }

@@ -210,6 +210,10 @@ virtualTest("a mirror lags by more than is in flight", started(), async (servers
   origin.deliver([2]);
   await servers.clock.advance(100);
   await assertFindings(servers, unidentified);
+  origin.lose();
+  origin.deliver([4]);
+  await servers.clock.advance(100);
+  await assertFindings(servers, /^warning source_unverified stream "M": .* has continued after message 2, and cannot/);
 });
 
 virtualTest("a node is silent and behind", started({}, "", ["a", "b", "c"]), async (servers) => {

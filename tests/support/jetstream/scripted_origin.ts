@@ -12,6 +12,7 @@ export type OriginKind = "limits" | "work queue" | "first release" | "nats-serve
 export interface RequestedConfig {
   readonly name?: string;
   readonly sourcing?: boolean;
+  readonly headers_only?: boolean;
   readonly opt_start_seq?: Sequence;
   readonly deliver_subject: string;
   readonly inactive_threshold: number;
@@ -94,6 +95,8 @@ export class ScriptedOrigin {
   #create(config: RequestedConfig | undefined): object {
     if (config === undefined) return { error: { code: 400, err_code: 10056 } };
     if (this.kind === "nats-server 2.12" && config.sourcing) return { error: { code: 400, err_code: 10025 } };
+    // The consumers of a survey are not scripted.
+    if (config.headers_only) return { error: { code: 400, err_code: 10026 } };
     this.created.push(config);
     this.#number = 0;
     const { name = "ephemeral", opt_start_seq: start = 1 } = config;

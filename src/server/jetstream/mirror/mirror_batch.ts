@@ -12,7 +12,7 @@ import { MessagePacker } from "../../../protocol/operations/message_packer.ts";
 import type { Publish } from "../../../protocol/operations/operations.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { type Copied, copyMark, microsFromNanos } from "../../../streaming/mod.ts";
-import type { OriginMessage } from "./mirror_reader.ts";
+import type { OriginMessage } from "./message_sink.ts";
 import { SubjectRewriting } from "../publish/republishing.ts";
 import { natsHash } from "../../../protocol/accounts/account_hashes.ts";
 

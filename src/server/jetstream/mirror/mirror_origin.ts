@@ -14,6 +14,7 @@ import {
   countIn,
   createRequest,
   createSubjects,
+  deliveryIn,
   errorIn,
   historyInInfo,
   isNameConflict,
@@ -32,6 +33,7 @@ import {
   isRecreated,
   isSameMessage,
 } from "./origin_history.ts";
+import { type Sighting, surveyOrigin, surveyRequest, type SurveyStart, verdictOf } from "./origin_survey.ts";
 import { Predecessors } from "./predecessors.ts";
 
 /** The time that an origin has to handle a request, without the time on the link. */
@@ -82,6 +84,8 @@ export interface CopyProgress extends Pick<ConsumerRequest, "position" | "wasRes
 export interface CheckedConsumer extends OriginConsumer {
   /** The origin was recreated, so its sequences up to the position are not those that were copied. */
   readonly isOfNewStream: boolean;
+  /** Nothing shows whether the origin was recreated, and it may hold messages up to the position. */
+  readonly isUnverified?: boolean;
 }
 
 type WantedConsumer = Omit<ConsumerRequest, "roundTrip">;
@@ -121,6 +125,8 @@ export class OriginApi {
       : {};
     const history = historyInInfo(info) ?? made.history;
     const consumer = { ...made, history };
+    const skips = consumer.start > position && position > 0;
+    if (history === undefined && skips && own === undefined) return this.#checkBySurvey(consumer, progress);
     if (isRecreated(history, position, time)) return { ...consumer, isOfNewStream: true };
     if (
       history !== undefined && position > 0 && history.first <= position && isOtherStream(history, progress.created)
@@ -131,7 +137,6 @@ export class OriginApi {
     }
     // Deliveries up to `position` would be acknowledged as duplicates, which they are not if the origin was restored.
     // A consumer that begins after `position` would skip them.
-    const skips = consumer.start > position && position > 0;
     const end = info.state === undefined ? undefined : countIn(objectIn(info.state).last_seq);
     const last = (isBehind ? end : undefined) ?? (skips ? consumer.originLast ?? end : undefined) ?? position;
     if (last < position) {
@@ -142,14 +147,50 @@ export class OriginApi {
         ? { ...consumer, isOfNewStream: true }
         : replaced(`the origin ends at sequence ${last}, but ${position} is already stored here`);
     }
-    if (!skips) return { ...consumer, isOfNewStream: false };
+    if (!skips) return { ...consumer, isOfNewStream: false, isUnverified: history === undefined && isBehind };
     const mayAsk = consumer.originLast === undefined && end !== undefined && (history?.first ?? 0) <= position;
     const held = mayAsk ? await this.#timeOf(position) : consumer.previousTime;
     const isReused = (own === undefined && consumer.wasCreatedBeyond) ||
       isOtherMessage(held, progress.atPosition, consumer.isDurable);
     return isReused
       ? replaced(`the origin's message ${position} is not the one that is stored here`)
-      : { ...consumer, isOfNewStream: false };
+      : { ...consumer, isOfNewStream: false, isUnverified: history === undefined };
+  }
+
+  async #checkBySurvey(consumer: OriginConsumer, progress: CopyProgress): Promise<CheckedConsumer | ApiError> {
+    const { position, atPosition } = progress;
+    const survey = await surveyOrigin(position, (start) => this.#sight(start));
+    const verdict = survey === undefined ? "unverified" : verdictOf(survey, position, atPosition);
+    if (verdict === "reused" || (verdict !== "new stream" && consumer.wasCreatedBeyond)) {
+      return replaced(`the origin's message ${position} is not the one that is stored here`);
+    }
+    return { ...consumer, isOfNewStream: verdict === "new stream", isUnverified: verdict === "unverified" };
+  }
+
+  /** The consumer expires by itself. */
+  async #sight(start: SurveyStart): Promise<Sighting | undefined> {
+    const { bus, clock, nuid } = this.#deps;
+    const [name, inbox] = [nuid.next(), inboxOf(this.#origin, nuid)];
+    const request = { ...this.#identity, origin: this.#origin, inbox, roundTrip: this.#roundTrip };
+    const body = surveyRequest(start, { ...request, name: this.#form > 0 ? name : undefined });
+    const subject = createSubjects(this.#origin, name)[this.#form] ?? "";
+    const consumer = consumerIn(await this.#request(subject, body), name);
+    if (consumer === undefined) return undefined;
+    const before = consumer.sequence;
+    if (start === "end" || consumer.pending === 0) return { before };
+    const { promise, resolve } = Promise.withResolvers<Sighting | undefined>();
+    const subscription = bus.subscribe(inbox, ({ buffer, replyStart, replyEnd }) => {
+      const next = deliveryIn(decoder.decode(buffer.subarray(replyStart, replyEnd)));
+      if (next !== undefined && end()) resolve(next.number === 1 ? { before, next } : undefined);
+    });
+    const cancel = clock.wakeAt(clock.now() + CHECK_TIMEOUT + 2 * this.#roundTrip, () => end() && resolve(undefined));
+    const end = (): boolean => {
+      cancel();
+      subscription.unsubscribe();
+      return this.#waits.delete(end);
+    };
+    this.#waits.add(end);
+    return promise;
   }
 
   /** Returns `undefined` if the origin lacks the message, or does not export it. */
@@ -266,6 +307,11 @@ export class OriginApi {
     void bus.request(subject, payloadOf(body), REPLY_DELAY_MAX).then(settle);
     return promise;
   }
+}
+
+/** Returns a new subject for a consumer's deliveries. */
+export function inboxOf({ external }: StreamSource, nuid: Nuid): string {
+  return `${external?.deliver ?? "_INBOX"}.${nuid.next()}`;
 }
 
 function replaced(problem: string): ApiError {

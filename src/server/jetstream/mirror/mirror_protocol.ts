@@ -77,7 +77,7 @@ export function createSubjects(origin: StreamSource, name: string): string[] {
   return filters.length === 1 ? [plain, `${plain}.${name}.${filters[0]}`] : [plain];
 }
 
-export function createRequest(request: ConsumerRequest): object {
+export function createRequest(request: ConsumerRequest): { readonly stream_name: string; readonly config: Reply } {
   const { origin, inbox, name, sourcing, metadata, roundTrip } = request;
   const filters = originFilters(origin);
   const config = {
@@ -89,7 +89,7 @@ export function createRequest(request: ConsumerRequest): object {
     max_deliver: 1,
     idle_heartbeat: HEARTBEAT * MILLISECOND,
     flow_control: true,
-    inactive_threshold: Math.max(INACTIVE_THRESHOLD, 4 * Math.ceil(roundTrip)) * MILLISECOND,
+    inactive_threshold: Math.max(INACTIVE_THRESHOLD, 8 * Math.ceil(roundTrip)) * MILLISECOND,
     direct: true,
     ...(sourcing ? { sourcing } : {}),
     metadata,

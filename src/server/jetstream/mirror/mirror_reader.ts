@@ -13,8 +13,9 @@ import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts"
 import { refusalOfExternalApi } from "../../../protocol/jetstream/streams/sources.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
-import { type Micros, microsFromNanos } from "../../../streaming/mod.ts";
-import { type ConsumerIdentity, failure, OriginApi } from "./mirror_origin.ts";
+import { microsFromNanos } from "../../../streaming/mod.ts";
+import type { MessageSink, OriginMessage } from "./message_sink.ts";
+import { type ConsumerIdentity, failure, inboxOf, OriginApi } from "./mirror_origin.ts";
 import {
   ackHeaders,
   deliveryIn,
@@ -45,41 +46,6 @@ const WITHHELD = failure(
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const NONE = new Uint8Array(0);
-
-export interface OriginMessage extends DeliveryInfo {
-  readonly subject: Uint8Array;
-  /** The headers end, and the data begins, at the offset `data`. */
-  readonly payload: Uint8Array;
-  readonly data: number;
-}
-
-/** Where the reader puts messages. */
-export interface MessageSink {
-  /** The last origin sequence that is durably stored; 0 if there is none. */
-  readonly position: Sequence;
-  /** When the origin stored that message; 0 if that is not known. */
-  readonly originTime: Micros;
-  /** After a crash, messages up to the position can be newer than `originTime`. */
-  readonly isOriginTimeExact: boolean;
-  /** If the origin's clock was set back, `originTime` can be that of an earlier message. */
-  readonly isTimeOfPosition: boolean;
-  /** The creation time of the stream that the position refers to; 0 if that is not known. */
-  readonly originCreated: Micros;
-  readonly isMirror: boolean;
-  /** Whether {@link restart} has set the position to 0. */
-  readonly wasRestarted: boolean;
-  /** Tries to set the position of a source to 0, durably. No message may be waiting. */
-  restart(): Promise<void>;
-  /** Records the origin's creation time durably. Returns false if that has failed. */
-  identify(created: Micros): Promise<boolean>;
-  /** The origin has removed this many messages after the position before they were copied. */
-  missed(count: number): void;
-  /** The consumer of an earlier stream of this name was deleted on the origin. */
-  replaced(consumer: string): void;
-  push(message: OriginMessage): void;
-  /** Calls back once all messages pushed so far are stored. */
-  whenStored(callback: () => void): void;
-}
 
 export interface ReaderDependencies {
   readonly bus: MessageBus;
@@ -174,8 +140,7 @@ export class MirrorReader {
     if (this.#staleConsumer !== undefined) await this.#api.deleteConsumer(this.#staleConsumer);
     this.#staleConsumer = undefined;
     if (epoch !== this.#epoch) return;
-    const inbox = this.#origin.consumer?.deliver_subject ??
-      `${this.#origin.external?.deliver ?? "_INBOX"}.${nuid.next()}`;
+    const inbox = this.#origin.consumer?.deliver_subject ?? inboxOf(this.#origin, nuid);
     const { originTime: time, originCreated: created, wasRestarted } = this.#sink;
     const progress = { position, time, created, wasRestarted, atPosition: this.#timeAt(position) };
     const consumer = await this.#api.createConsumer(progress, inbox);
@@ -186,6 +151,7 @@ export class MirrorReader {
     if (consumer.mayReorder) this.#staleConsumer = consumer.name;
     const { history } = consumer;
     this.isUnidentified = history === undefined;
+    if (consumer.isUnverified === true) this.#sink.unverified();
     if (history !== undefined) {
       // The removed messages need not have matched a filter.
       const isWhole = this.#origin.consumer === undefined && originFilters(this.#origin).every((each) => each === ">");

@@ -33,9 +33,10 @@ import {
   type Stream,
 } from "../../../streaming/mod.ts";
 import type { StreamWrite, StreamWrites } from "../../publish/mod.ts";
+import type { MessageSink, OriginMessage } from "./message_sink.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
-import { type MessageSink, MirrorReader, type OriginMessage, type ReadOrigin } from "./mirror_reader.ts";
+import { MirrorReader, type ReadOrigin } from "./mirror_reader.ts";
 import { resumedOrigin } from "./source_positions.ts";
 import { allSupport, Feature, supports } from "../../../protocol/features.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
@@ -45,7 +46,7 @@ const MESSAGES_PER_COMMIT = 1_000;
 /** Backoff while the stream is full or the journal is busy. */
 const RETRY_FIRST: Millis = 50;
 const RETRY_LAST: Millis = 2_000;
-/** How long missed messages are reported. */
+/** How long missed messages, and an unverified position, are reported. */
 const MISSED_LIFETIME: Millis = 3_600_000;
 /** nats-server's error codes for a mirror and a source that cannot read their origin. */
 const MIRROR_FAILED = 10029;
@@ -82,6 +83,8 @@ export class MirrorWriter implements MessageSink {
   #refusal: ApiError | undefined;
   /** The messages that the origin removed first: `count` after `position`, and `earlier` before it. */
   #missed = { position: 0, count: 0, earlier: 0, at: -Infinity };
+  /** The last position at which the copy has continued without evidence of its origin. */
+  #unverified = { position: 0, at: -Infinity };
   #isWriting = false;
   #isStopped = false;
   /** The last request to start over. A command repeats its request until it has a reply. */
@@ -167,6 +170,7 @@ export class MirrorWriter implements MessageSink {
     }
     this.#advance();
     if (this.position > 0) return;
+    this.#unverified = { position: 0, at: -Infinity };
     log.warn(
       `Stream "${stream.config.name}": its source "${this.#origin.name}" was recreated after message ${position}, ` +
         "and is copied from its beginning",
@@ -201,11 +205,23 @@ export class MirrorWriter implements MessageSink {
     );
   }
 
+  unverified(): void {
+    const { position } = this;
+    const isKnown = this.#unverified.position === position;
+    this.#unverified = { position, at: this.#deps.clock.now() };
+    if (isKnown) return;
+    this.#deps.log.warn(
+      `Stream "${this.#stream?.config.name}": its origin "${this.#origin.name}" withholds its stream info. If it was ` +
+        `replaced, its messages up to ${position} are not copied: run "source reset"`,
+    );
+  }
+
   /** What `doctor` reports beyond {@link status}. */
-  doubts(): { readonly missed: number; readonly isUnidentified: boolean } {
+  doubts(): { readonly missed: number; readonly isUnidentified: boolean; readonly unverified: Sequence } {
     const { count, earlier, at } = this.#missed;
-    const missed = this.#deps.clock.now() - at < MISSED_LIFETIME ? earlier + count : 0;
-    return { missed, isUnidentified: this.#reader.isUnidentified };
+    const isRecent = (time: Millis) => this.#deps.clock.now() - time < MISSED_LIFETIME;
+    const unverified = isRecent(this.#unverified.at) ? this.#unverified.position : 0;
+    return { missed: isRecent(at) ? earlier + count : 0, isUnidentified: this.#reader.isUnidentified, unverified };
   }
 
   replaced(consumer: string): void {

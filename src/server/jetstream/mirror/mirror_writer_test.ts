@@ -310,7 +310,7 @@ Deno.test("a reply that waits behind other traffic is accepted, and the next con
   assert.equal(origin.created.length, 2);
   // The origin sends no heartbeat, as if it had deleted the inactive consumer.
   await clock.advance(1_300_000);
-  assert.deepEqual(origin.created.map((each) => each.inactive_threshold / 1e9), [30, 30, 2_400]);
+  assert.deepEqual(origin.created.map((each) => each.inactive_threshold / 1e9), [30, 30, 4_800]);
 });
 
 Deno.test("a lost request is repeated once the origin has answered a probe", async () => {

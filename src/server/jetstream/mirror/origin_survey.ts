@@ -1,0 +1,73 @@
+/**
+ * Checks a copy's position at an origin that withholds its stream info. Short-lived consumers show the origin's last
+ * sequence, its first message and the one at the position, and need no permission beyond that of the copy.
+ *
+ * Invariant: the position counts as verified only if continuing after it skips no message.
+ */
+import { MILLISECOND } from "../../../protocol/jetstream/mod.ts";
+import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
+import { microsFromNanos } from "../../../streaming/mod.ts";
+import { type ConsumerRequest, createRequest, type DeliveryInfo } from "./mirror_protocol.ts";
+import { type CopiedTime, isOtherMessage, isSameMessage } from "./origin_history.ts";
+
+const LIFETIME: Millis = 2_000;
+
+/** Where a surveying consumer starts. */
+export type SurveyStart = Sequence | "end";
+
+/** What one consumer has shown. */
+export interface Sighting {
+  /** The sequence before its start. */
+  readonly before: Sequence;
+  /** Absent if no message matches from there on. */
+  readonly next?: Pick<DeliveryInfo, "sequence" | "time">;
+}
+
+export interface Survey {
+  readonly last: Sequence;
+  /** The first matching message. */
+  readonly first: Sighting["next"];
+  /** When the origin stored the message at the position; `undefined` if it has none there that matches. */
+  readonly held: Nanos | undefined;
+}
+
+/** `reused`: the origin has other messages under the copied sequences, but may have some of the copied ones too. */
+export type Verdict = "verified" | "new stream" | "reused" | "unverified";
+
+/** The consumer is not direct, because a direct one would take messages from a work queue. */
+export function surveyRequest(
+  start: SurveyStart,
+  request: Omit<ConsumerRequest, "sourcing" | "position" | "wasRestarted">,
+): object {
+  const { stream_name, config } = createRequest({ ...request, sourcing: false, position: 0, wasRestarted: true });
+  const { direct: _direct, opt_start_time: _time, ...common } = config;
+  return {
+    stream_name,
+    config: {
+      ...common,
+      ...start === "end" ? { deliver_policy: "new" } : { deliver_policy: "by_start_sequence", opt_start_seq: start },
+      headers_only: true,
+      mem_storage: true,
+      num_replicas: 1,
+      inactive_threshold: Math.max(LIFETIME, 2 * Math.ceil(request.roundTrip)) * MILLISECOND,
+    },
+  };
+}
+
+/** `sight` resolves with `undefined` if the origin refuses the consumer or does not deliver. */
+export async function surveyOrigin(
+  position: Sequence,
+  sight: (start: SurveyStart) => Promise<Sighting | undefined>,
+): Promise<Survey | undefined> {
+  const [end, all, rest] = await Promise.all([sight("end"), sight(1), sight(position)]);
+  if (end === undefined || all === undefined || rest === undefined) return undefined;
+  return { last: end.before, first: all.next, held: rest.next?.sequence === position ? rest.next.time : undefined };
+}
+
+export function verdictOf({ last, first, held }: Survey, position: Sequence, copied: CopiedTime): Verdict {
+  const hasEarlier = first !== undefined && first.sequence <= position;
+  if (last >= position && (!hasEarlier || isSameMessage(held, copied))) return "verified";
+  const isTimed = copied.time > 0 && copied.kind !== "lower bound";
+  if (hasEarlier && isTimed && microsFromNanos(first.time) > copied.time) return "new stream";
+  return last < position || isOtherMessage(held, copied, false) ? "reused" : "unverified";
+}
