@@ -53,6 +53,8 @@ export interface RunningServer {
   page(path: string, query: URLSearchParams, address?: string): Awaitable<Page | undefined>;
   /** Applies the options that can change at run time. If it cannot enable JetStream, it removes that from `options`. */
   reload(options: Options): Promise<void>;
+  /** Makes `doctor` report that the configuration file is not in effect, until the next reload. */
+  reloadFailed?(): void;
   /** Gradually closes NATS clients while it keeps serving; resolves when none is left. */
   lameDuck(): Promise<void>;
   /** Shuts down gracefully. Idempotent. */

@@ -12,6 +12,7 @@ import type { Nats } from "./registry.ts";
 import type { Host, RunningServer } from "./running_server.ts";
 import { storeWarnings } from "./store_warnings.ts";
 import { type Plugins, pluginsOf, type ProcessScope, StreamingHost } from "./streaming_host.ts";
+import { watchCertificates } from "./wiring/nats/certificate_warnings.ts";
 
 export { VERSION };
 export type { Host, RunningServer };
@@ -83,6 +84,7 @@ class Serving implements RunningServer {
     }
     const nats = first.lifecycle.nats = await registry.get("bus", choice.bus).start(options, system);
     if (nats.account !== undefined) first.report("store", "warning", storeWarnings(options, this.#host));
+    this.#watchCertificates(options);
     nats.answerWith?.((path, query) => this.#streaming.monitoring.natsPage(path, query));
     if (!isForced) this.#monitor = await this.#host.monitor((path, query, address) => this.page(path, query, address));
     nats.onMetaRequest?.((request) => this.#streaming.metaRequest(request));
@@ -107,6 +109,20 @@ class Serving implements RunningServer {
     if (nats?.account !== undefined) await server?.setAccount(nats.account);
     await this.#monitor?.reload?.(options.nats);
     await this.#streaming.reload(options);
+    this.#watchCertificates(options);
+    this.#streaming.monitoring.startupProblems.report("reload", []);
+  }
+
+  reloadFailed(): void {
+    const text = "the last reload has failed, so the configuration file is not in effect: the log has the reason";
+    this.#streaming.monitoring.startupProblems.report("reload", [{ level: "warning", text }]);
+  }
+
+  #watchCertificates({ nats, streaming }: Options): void {
+    if (streaming.natsServer !== "") return;
+    const invalid = watchCertificates(nats, this.#host.system);
+    const problems = () => invalid().map((text) => ({ level: "error" as const, text }));
+    this.#streaming.monitoring.startupProblems.watch("certificates", problems);
   }
 
   /** Starts the streaming server again with JetStream. If that is not possible, removes JetStream from `options`. */

@@ -50,10 +50,12 @@ export class Reloader {
       const result = await this.#reread(this.#inUse);
       if (result.kind === "applied") return void await this.#apply(result, server);
       this.#log.nats.error(result.line);
+      server.reloadFailed?.();
       return result.line;
     } catch (error) {
       const reason = `Reload: ${messageOf(error)}`;
       this.#log.streaming.error(reason);
+      server.reloadFailed?.();
       return reason;
     }
   }

@@ -11,16 +11,24 @@ export interface StartupProblem {
 const PROBLEMS_MAX = 50;
 
 export class StartupProblems {
-  readonly #bySource = new Map<string, readonly StartupProblem[]>();
+  readonly #bySource = new Map<string, () => readonly StartupProblem[]>();
 
   /** Replaces what `source` reported before, so that a reload can withdraw a problem. */
   report(source: string, problems: readonly StartupProblem[]): void {
+    this.watch(source, () => problems);
+  }
+
+  /** As {@link report}, for problems that depend on the time. */
+  watch(source: string, problems: () => readonly StartupProblem[]): void {
     this.#bySource.set(source, problems);
   }
 
   /** Errors come first. */
   get all(): StartupProblem[] {
     const rank = ({ level }: StartupProblem) => level === "error" ? 0 : 1;
-    return [...this.#bySource.values()].flat().sort((a, b) => rank(a) - rank(b)).slice(0, PROBLEMS_MAX);
+    return [...this.#bySource.values()].flatMap((problems) => problems()).sort((a, b) => rank(a) - rank(b)).slice(
+      0,
+      PROBLEMS_MAX,
+    );
   }
 }

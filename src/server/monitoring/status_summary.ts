@@ -100,10 +100,15 @@ export function headlineOf(server: Monitored, summary: Summary): Health {
       "streams have no contact with their sources",
     ),
     ...counted(affected("source_missed"), "stream has missed messages", "streams have missed messages"),
+    ...counted(affected("source_unverified"), "stream may have missed messages", "streams may have missed messages"),
     ...counted(affected("queue_full"), "MQTT queue is full", "MQTT queues are full"),
     ...counted(affected("limit_near"), "limit is near", "limits are near"),
     ...counted(affected("node_behind"), "node is behind", "nodes are behind"),
-    ...counted(server.startupProblems?.length ?? 0, "problem was found at start-up", "problems were found at start-up"),
+    ...counted(
+      server.startupProblems?.length ?? 0,
+      "problem is in the configuration",
+      "problems are in the configuration",
+    ),
   ];
   if (warnings.length > 0) return { level: "warning", text: warnings.join("; ") };
   const delivers = tabs.consumers + tabs.subscriptions > 0 || summary.hasCopies || server.mqtt !== undefined;

@@ -156,7 +156,10 @@ Deno.test("the headline warns of stalled subscriptions and start-up problems, wh
   problems.report("store", [{ level: "error", text: "first" }]);
   const monitored = server({ streaming: driver.machine.state, startupProblems: problems.all });
   const { health, startup_problems: shown } = await ask(monitored, "");
-  assert.deepEqual(health, { level: "warning", text: "1 subscription is stalled; 2 problems were found at start-up" });
+  assert.deepEqual(health, {
+    level: "warning",
+    text: "1 subscription is stalled; 2 problems are in the configuration",
+  });
   assert.deepEqual(shown.map(({ text }: { text: string }) => text), ["first", "second"]);
   assert.equal(healthOf(monitored).level, "ok");
 });

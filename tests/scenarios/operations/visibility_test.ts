@@ -18,7 +18,9 @@ function conditionTest(name: string, options: SiteOptions, script: (site: MqttSi
       const findings = problems((await admin(node, "doctor.info")).findings);
       assert.deepEqual(findings.map((each) => each.code), code === undefined ? [] : [code], JSON.stringify(findings));
       const page = await node.page("/streaming/statusz");
-      assert.deepEqual(problems(page.findings), findings);
+      // The page has a list of its own for the problems of the configuration.
+      if (code === "configuration") assert.equal(page.startup_problems.length, 1);
+      else assert.deepEqual(problems(page.findings), findings);
       assert.equal(page.health.level, code === undefined ? "ok" : "warning");
       const { body } = (await node.server!.page("/metrics", new URLSearchParams()))!;
       assert.equal(/^nss_problem.*code="(\w+)"/m.exec(body)?.[1], code);
@@ -117,6 +119,14 @@ for (const limit of ["max_queued_messages: 3", "max_queued_bytes: 3500"]) {
     await expect(node);
   });
 }
+
+conditionTest("a reload that has failed", {}, async (site, expect) => {
+  const node = site.nodes[0]!;
+  node.server!.reloadFailed!();
+  assert.match(await expect(node, "configuration", "StreamingProblem"), /last reload has failed/);
+  await node.reload({});
+  await expect(node);
+});
 
 conditionTest("a source that has missed messages", { config: HUB }, async (site, expect) => {
   const [hub, edge] = [site.nodes[0]!, await startEdge(site)];

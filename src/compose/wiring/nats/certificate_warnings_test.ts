@@ -5,7 +5,7 @@ import type { NatsOptions, StreamingOptions } from "../../../config/mod.ts";
 import { nanosFromMillis } from "../../../protocol/units.ts";
 import type { System } from "../../registry.ts";
 import { systemFiles, systemNetwork } from "../../../system/mod.ts";
-import { certificateWarnings, ownCertificateWarnings } from "./certificate_warnings.ts";
+import { certificateWarnings, ownCertificateWarnings, watchCertificates } from "./certificate_warnings.ts";
 
 /** Valid in 2020. */
 const path = certificatePath("expired.pem");
@@ -28,6 +28,15 @@ Deno.test("a certificate is warned of before its first day, from two weeks befor
   assert.deepEqual(warnings("2020-12-17"), []);
   assert.deepEqual(warnings("2020-12-19"), [`CN=odd in "${path}" expires on 2021-01-01: from then on ${rest}`]);
   assert.deepEqual(warnings("2021-01-02"), [`CN=odd in "${path}" has expired on 2021-01-01: ${rest}`]);
+});
+
+Deno.test("a certificate that expires while the server runs is reported from then on", () => {
+  const nats = { tls: { certFile: path, caFile: path }, cluster: {}, webSocket: {}, leafNodes: {} };
+  const system = at("2020-12-31");
+  const invalid = watchCertificates(nats as unknown as NatsOptions, system);
+  assert.deepEqual(invalid(), []);
+  system.clock.wall = at("2021-01-02").clock.wall;
+  assert.deepEqual(invalid(), [`CN=odd in "${path}" has expired on 2021-01-01: clients that check it do not connect`]);
 });
 
 Deno.test("the client certificate and the CA for an external NATS server are checked too", () => {
