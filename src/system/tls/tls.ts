@@ -11,6 +11,7 @@ import { networkFailure, withTimeLimit } from "../network/network_failures.ts";
 import { verifiedChain } from "./certificate_chain.ts";
 import { peerOf, SHORTEST_RSA_KEY, versionOf } from "./certificates.ts";
 import { hasTrustedKey, isKeyProved, refusalOfServer } from "./peer_checks.ts";
+import { acceptHandshake } from "./server_pool.ts";
 import { TlsConnection } from "./tls_connection.ts";
 import { VerifiedClients } from "./verified_clients.ts";
 
@@ -28,12 +29,10 @@ const LINGER_TIME: Millis = 100;
 export async function secureAsServer(connection: Connection, options: TlsOptions): Promise<Connection> {
   const verify = options.verify === true;
   const { secured, socket } = await secure(connection, options, (stream, ready, failed) => {
-    // Only a server object verifies client certificates. This one gets a single stream and never listens. It must not
-    // reject by itself, because it would disconnect without a reason for the client or the log.
-    const server = tls.createServer({ ...certificates(options), requestCert: verify, rejectUnauthorized: false });
-    server.once("secureConnection", ready);
-    server.once("tlsClientError", (cause) => failed(verify ? explained(cause) : cause));
-    server.emit("connection", stream);
+    // Only a server object verifies client certificates. It must not reject by itself, because it would disconnect
+    // without a reason for the client or the log.
+    const settings = { ...certificates(options), requestCert: verify };
+    acceptHandshake(stream, settings, ready, (cause) => failed(verify ? explained(cause) : cause));
   });
   const fault = verify ? refusalOfClient(socket, options) : undefined;
   if (fault === undefined) return secured;
