@@ -132,6 +132,8 @@ siteTest(
     await site.sleep(2_000);
     for (const [i, payload] of ["1", "x".repeat(1_000_000), "3", "4"].entries()) {
       publisher.send({ cmd: "publish", topic: "s", payload, qos: 1, messageId: 1 + i });
+      // In one commit with the large message, the first would be refused too.
+      if (i === 0) await site.sleep(100);
     }
     await site.sleep(1_000);
     assert.deepEqual(publisher.inbox.map(({ cmd }) => cmd), ["puback"]);

@@ -48,6 +48,10 @@ export class InputMeter implements FrameHolder {
     return this.#phase === "login";
   }
 
+  get isReserving(): boolean {
+    return this.#phase === "frames";
+  }
+
   /** Whether the connection waits for memory. */
   get isWaiting(): boolean {
     return this.#granted !== undefined;
@@ -102,7 +106,7 @@ export class InputMeter implements FrameHolder {
   }
 
   #reserve(own: number, below: number): Promise<void> | undefined {
-    if (this.#phase !== "frames") return undefined;
+    if (!this.isReserving) return undefined;
     const grows = own > this.#own || below > this.#below;
     this.#own = own;
     this.#below = below;

@@ -39,6 +39,8 @@ export class ReadBuffer {
   filled = 0;
   readonly #sizes: BufferSizes;
   #smallReads = 0;
+  /** Size of the largest buffer that a message has filled here. */
+  #largest = 0;
   /** The buffer to return to after a large frame. */
   #outgrown: Uint8Array | undefined;
 
@@ -64,15 +66,16 @@ export class ReadBuffer {
 
   /**
    * Discards the first `used` bytes and resizes the buffer. `count` is the size of the last read, and `wanted` that of
-   * the incomplete frame. The buffer grows with the bytes that arrive, unless `isAdmitted` lets a large frame have its
-   * announced size at once.
+   * the incomplete frame. The buffer grows with the bytes that arrive, and takes a large announced size at once only if
+   * that `isReserved` or the peer has sent a message that large before.
    */
-  consume(used: number, count: number, wanted: number, isAdmitted: boolean): void {
+  consume(used: number, count: number, wanted: number, isReserved: boolean): void {
     const wasFull = this.isFull;
     if (used > 0 && used < this.filled) this.bytes.copyWithin(0, used, this.filled);
     this.filled -= used;
     this.#smallReads = count < SMALL ? this.#smallReads + 1 : 0;
-    const size = isAdmitted && wanted > Math.max(LARGE, this.bytes.length) ? wanted : this.#fitting(wasFull, wanted);
+    const isAtOnce = wanted > Math.max(LARGE, this.bytes.length) && (isReserved || wanted <= this.#largest);
+    const size = isAtOnce ? wanted : this.#fitting(wasFull, wanted);
     if (size === this.bytes.length) return;
     const fitting = this.#outgrown?.length === size ? this.#outgrown : allocate(size);
     if (size <= LARGE) this.#outgrown = undefined;
@@ -88,6 +91,8 @@ export class ReadBuffer {
     if (filled === size) return wanted > size ? Math.min(2 * size, wanted) : 2 * size;
     if (wasFull && size < LARGE) return 2 * size;
     if (filled === 0 && this.#smallReads > SMALL_READS) return Math.min(size, smallest);
-    return filled > 0 || size <= kept ? size : Math.max(smallest, this.#outgrown?.length ?? 0);
+    if (filled > 0 || size <= kept) return size;
+    this.#largest = size;
+    return Math.max(smallest, this.#outgrown?.length ?? 0);
   }
 }

@@ -189,7 +189,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         if (granted !== undefined) await granted.then(() => yieldToInput(clock));
         if (this.#closed) return;
         const { length } = buffer.bytes;
-        buffer.consume(used, count, this.frameLength, !meter.isBeforeLogin);
+        buffer.consume(used, count, this.frameLength, meter.isReserving);
         if (buffer.bytes.length < length) this.release();
         if (meter.isBeforeLogin) meter.holdForLogin(buffer.bytes.length);
         if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
