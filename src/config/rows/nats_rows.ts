@@ -1,6 +1,8 @@
 /** Rows of the embedded NATS server: top-level keys and their flags. */
 import type { OptionRow } from "./option_row.ts";
 import { natsLimitRows } from "./nats_limit_rows.ts";
+import { natsOtherRows } from "./nats_other_rows.ts";
+import { natsSecurityRows } from "./nats_security_rows.ts";
 
 const MAIN = { group: "nats", section: "Embedded NATS Server Options" } as const;
 const LOGGING = { group: "nats", section: "Logging Options" } as const;
@@ -340,6 +342,8 @@ export const natsRows: readonly OptionRow[] = [
   ...monitoringRows,
   ...loggingRows,
   ...natsLimitRows,
+  ...natsSecurityRows,
+  ...natsOtherRows,
   ...tlsFlagRows,
   ...routingFlagRows,
 ];

@@ -1,0 +1,151 @@
+/** Rows of the embedded NATS server: the remaining top-level keys. */
+import type { OptionRow } from "./option_row.ts";
+
+const KEY = { group: "nats" } as const;
+const IDLE = { ...KEY, kind: "special", idle: true } as const;
+
+export const natsOtherRows: readonly OptionRow[] = [
+  {
+    ...KEY,
+    field: "nats.noHeaderSupport",
+    default: false,
+    reload: { refusedAs: "NoHeaderSupport" },
+    kind: "bool",
+    keys: ["no_header_support"],
+    help: "Disable message headers",
+  },
+  {
+    ...KEY,
+    field: "nats.disableSublistCache",
+    default: false,
+    reload: { refusedAs: "NoSublistCache" },
+    kind: "bool",
+    keys: ["disable_sublist_cache", "no_sublist_cache"],
+    help: "the subscription cache is bounded",
+    idle: true,
+  },
+  { ...IDLE, keys: ["no_fast_producer_stall"], help: "a publisher is always slowed down, and nothing is dropped" },
+  { ...IDLE, keys: ["prof_block_rate"], help: "there is no profiling port" },
+  {
+    ...KEY,
+    kind: "special",
+    keys: ["feature_flags"],
+    type: "map",
+    defaultText: "none",
+    help: "`js_ack_fc_v2` and `js_api_reply_v2` are refused with a warning, and subjects keep their default format. " +
+      "`js_raft_delete_range` and `js_snapshot_sources` have no effect",
+  },
+  {
+    ...KEY,
+    field: "nats.serverTags",
+    default: [],
+    reload: { appliedAs: "tags" },
+    kind: "special",
+    keys: ["server_tags"],
+    help: "Server tags",
+    type: "string or list",
+    more: "Converted to lower case.",
+    defaultText: "none",
+  },
+  {
+    ...KEY,
+    field: "nats.serverMetadata",
+    reload: { appliedAs: "metadata" },
+    kind: "special",
+    keys: ["server_metadata"],
+    help: "Strings by name, shown in `/varz` and in system messages",
+    type: "map",
+    defaultText: "none",
+  },
+  {
+    ...KEY,
+    field: "nats.maxClosedClients",
+    default: 10_000,
+    reload: "applied",
+    isLimit: true,
+    kind: "int",
+    keys: ["max_closed_clients"],
+    help: "Number of closed connections that `/connz` remembers",
+  },
+  {
+    ...KEY,
+    kind: "special",
+    keys: ["default_js_domain"],
+    help: "By account, the JetStream domain that gets the requests that name none",
+    type: "map",
+    more: "The account must not have JetStream on this server. An empty domain lets the requests cross leaf " +
+      "connections unchanged, if both ends set it.",
+    defaultText: "none",
+  },
+  {
+    ...KEY,
+    field: "nats.mappings",
+    default: [],
+    kind: "special",
+    keys: ["mappings", "maps"],
+    help: "Subject mappings: for each source, a destination subject or a list of maps with `destination` and `weight`",
+    type: "map",
+    more: "Weights are percentages; `cluster` restricts a destination to one cluster. In a destination, `$1` or " +
+      "`{{wildcard(1)}}` is the first wildcard's token; `partition`, `random`, `account-hash` and nats-server's " +
+      "other functions are supported. Top-level mappings apply to the global account.",
+    defaultText: "none",
+  },
+  {
+    ...KEY,
+    kind: "special",
+    keys: ["cluster"],
+    help: "Routes to other NATS servers; see below",
+    type: "map",
+    defaultText: "off",
+  },
+  {
+    ...KEY,
+    section: "JetStream Options",
+    field: "nats.storeDir",
+    default: "",
+    kind: "string",
+    flags: ["sd", "store_dir"],
+    keys: ["store_dir", "storedir"],
+    help: "Data directory: selects a FILE store in its subdirectory `streaming`, unless `store` is set",
+    more: "Only with JetStream. The key `sd` of the streaming block means `stan_debug`, not this.",
+  },
+  {
+    section: "JetStream Options",
+    field: "nats.jetstream",
+    default: false,
+    kind: "bool",
+    flags: ["js", "jetstream"],
+    help: "Enable JetStream: streams, key-value buckets and object stores",
+    more: "See [JetStream](jetstream.md).",
+  },
+  {
+    section: "JetStream Options",
+    field: "nats.jetstreamImport",
+    default: "auto",
+    kind: "string",
+    flags: ["js_import"],
+    help: "Import a nats-server's streams from `store_dir`: `auto` (on the first start), `on`, `partial` or `off`",
+    more: "See [Coming from nats-server](coming-from-nats-server.md).",
+    check: (value: string) =>
+      ["auto", "on", "partial", "off"].includes(value)
+        ? undefined
+        : `js_import must be auto, on, partial or off, not ${JSON.stringify(value)}`,
+  },
+  {
+    section: "JetStream Options",
+    field: "nats.jetstreamImportSkip",
+    default: [],
+    kind: "strings",
+    flags: ["js_import_skip"],
+    help: "Streams that the import leaves out, as `STREAM` or `ACCOUNT/STREAM`",
+    defaultText: "none",
+  },
+  {
+    ...KEY,
+    kind: "special",
+    keys: ["jetstream"],
+    help: "Enable JetStream: `enabled`, `disabled`, a boolean, or a map; see below",
+    type: "bool or map",
+    defaultText: "disabled",
+  },
+];
