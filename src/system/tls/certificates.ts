@@ -5,6 +5,7 @@ import type { KeyObject, X509Certificate } from "node:crypto";
 import type { CertificateFacts, PeerCertificate } from "../../ports/network.ts";
 import { nanosFromMillis } from "../../protocol/units.ts";
 import { attributesOnLines, distinguishedName, type SubjectAttribute, subjectNames } from "./certificate_names.ts";
+import { certificateParts, childrenOf } from "./der.ts";
 import { nodeCrypto } from "../node_modules.ts";
 import { isCurrentRuntime } from "../runtime_version.ts";
 
@@ -56,16 +57,8 @@ export function certificatesIn(pem: string): readonly CertificateFacts[] {
 
 /** Returns the X.509 version: 3, or 1 for a certificate without extensions from an old tool. */
 export function versionOf(raw: Uint8Array): number {
-  // A sequence in a sequence; its first element has the tag 0xa0 and holds the version, unless that is 1.
-  const inner = contentStart(raw, 0);
-  const first = contentStart(raw, inner);
-  return raw[first] === 0xa0 ? raw[contentStart(raw, first) + 2]! + 1 : 1;
-}
-
-/** Where the content of the element at `at` begins. */
-function contentStart(der: Uint8Array, at: number): number {
-  const length = der[at + 1]!;
-  return at + 2 + (length < 0x80 ? 0 : length & 0x7f);
+  const [number] = childrenOf(certificateParts(raw).version);
+  return (number?.content[0] ?? 0) + 1;
 }
 
 /** Returns why a PEM certificate and key cannot be used for TLS, with Go's text where it has one. */

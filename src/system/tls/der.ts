@@ -1,4 +1,4 @@
-/** Splits and writes the elements of ASN.1's DER. The runtime has no parser, and three callers need a few fields each. */
+/** Splits and writes the elements of ASN.1's DER. The runtime has no parser, and the callers need a few fields each. */
 
 export interface Element {
   readonly tag: number;
@@ -14,6 +14,8 @@ export interface CertificateParts {
   /** What the issuer has signed. */
   readonly signed: Element | undefined;
   readonly signature: Element | undefined;
+  /** Absent in version 1. */
+  readonly version: Element | undefined;
   readonly subject: Element | undefined;
   readonly publicKey: Element | undefined;
 }
@@ -21,9 +23,10 @@ export interface CertificateParts {
 export function certificateParts(der: Uint8Array): CertificateParts {
   const [signed, , signature] = childrenOf(elementsIn(der)[0]);
   const fields = childrenOf(signed);
+  const version = fields[0]?.tag === VERSION_TAG ? fields[0] : undefined;
   // The serial number, the signature algorithm, the issuer and the validity precede the subject.
-  const [subject, publicKey] = fields.slice(fields[0]?.tag === VERSION_TAG ? 5 : 4);
-  return { signed, signature, subject, publicKey };
+  const [subject, publicKey] = fields.slice(version === undefined ? 4 : 5);
+  return { signed, signature, version, subject, publicKey };
 }
 
 export function childrenOf(parent: Element | undefined): Element[] {
