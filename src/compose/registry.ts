@@ -39,8 +39,8 @@ export interface System {
     readonly cores: number;
     readonly cpu: number;
   };
-  /** Collects garbage at once if memory is short. */
-  readonly reclaimMemory?: () => void;
+  /** Collects garbage at once if memory is short. `ifGrown`: only if it has grown since the last time. */
+  readonly reclaimMemory?: (ifGrown?: boolean) => void;
   /** Returns the host name, or the empty string if it is unavailable. */
   readonly hostName?: () => string;
   /** Reads an environment variable. Absent: no variables are set. */

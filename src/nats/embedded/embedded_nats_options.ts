@@ -308,7 +308,7 @@ export interface EmbeddedNatsOptions extends Readonly<NatsLimits> {
   /** Returns the process's resident bytes, the number of cores, and its CPU use in percent of one core. */
   readonly usage?: () => { readonly memory: number; readonly cores: number; readonly cpu: number };
   /** Collects garbage at once if memory is short. */
-  readonly reclaimMemory?: () => void;
+  readonly reclaimMemory?: (ifGrown?: boolean) => void;
   /** Shown by monitoring, and matched by filters in system requests. */
   readonly serverTags?: readonly string[];
   /** Shown by monitoring and in system messages. */

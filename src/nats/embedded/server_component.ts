@@ -92,7 +92,7 @@ export abstract class ServerComponent {
       // A complete frame is copied at least once on its way.
       bytes: () => Math.floor(this.accountMemory / 2),
       reclaimAfter: logins / 4,
-      reclaim: options.reclaimMemory,
+      reclaim: () => options.reclaimMemory?.(true),
     }, clock);
     this.accountMemory = accountMemory(usage);
     this.handshakes = other?.handshakes ?? { count: 0, limit: Math.floor(this.accountMemory / HANDSHAKE_BYTES) };

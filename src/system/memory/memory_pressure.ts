@@ -38,13 +38,16 @@ export function keepWithin(limit: number): () => void {
 /** The least memory in use since {@link reclaimMemory} last collected. */
 let leastUsed = 0;
 
-/** For input that turns into garbage faster than {@link keepWithin} checks. Input that reuses its buffers costs nothing. */
-export function reclaimMemory(): void {
+/**
+ * For input that turns into garbage faster than {@link keepWithin} checks. `ifGrown` is for ordinary traffic, which may
+ * reuse its buffers.
+ */
+export function reclaimMemory(ifGrown = false): void {
   const limit = memoryLimit();
   if (!isSmall(limit)) return;
   const used = ownMemory();
   leastUsed = Math.min(leastUsed, used);
-  if (limit - used >= 1.5 * HEADROOM || used - leastUsed < (limit - used) / 8) return;
+  if (limit - used >= 1.5 * HEADROOM || (ifGrown && used - leastUsed < (limit - used) / 8)) return;
   leastUsed = used;
   void returnMemory("regular");
 }

@@ -25,7 +25,7 @@ export interface FrameHolder extends InputHolder {
 export interface FrameLimit {
   bytes(): number;
   /** A released frame stays in memory until it is collected, so this is called after every `reclaimAfter` bytes. */
-  readonly reclaim: (() => void) | undefined;
+  reclaim(): void;
   readonly reclaimAfter: number;
 }
 
@@ -112,7 +112,7 @@ export class FrameMemory {
     this.#grantedSinceReclaim += growth;
     if (this.#grantedSinceReclaim < this.#limit.reclaimAfter) return;
     this.#grantedSinceReclaim = 0;
-    this.#limit.reclaim?.();
+    this.#limit.reclaim();
   }
 
   #count({ account, granted, request }: Reservation, change: 1 | -1): void {

@@ -183,6 +183,8 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         if (this.#spoke) this.wasActive(begun);
         this.#spoke = false;
         this.#changes = 0;
+        // The frame keeps its reservation meanwhile, which holds back the large messages of other connections too.
+        if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
         if (meter.isBeforeLogin && !this.isUnauthenticated) meter.endLogin(this.#buffers.isReserved);
         const granted = meter.isBeforeLogin ? undefined : meter.reserve(buffer.neededAfter(used, this.frameLength));
         // Released buffers can be collected only once the event loop has had a turn.
@@ -193,7 +195,6 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         if (buffer.bytes.length < length) this.release();
         if (meter.isBeforeLogin) meter.holdForLogin(buffer.bytes.length);
         if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
-        if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
         if (budget.spend(count, begun)) await budget.pause();
       }
     } catch (error) {

@@ -33,7 +33,7 @@ import {
   isRecreated,
   isSameMessage,
 } from "./origin_history.ts";
-import { type Sighting, surveyOrigin, surveyRequest, type SurveyStart, verdictOf } from "./origin_survey.ts";
+import { type Sighting, surveyOrigin, surveyRequest, type SurveyStart } from "./origin_survey.ts";
 import { Predecessors } from "./predecessors.ts";
 
 /** The time that an origin has to handle a request, without the time on the link. */
@@ -158,9 +158,8 @@ export class OriginApi {
   }
 
   async #checkBySurvey(consumer: OriginConsumer, progress: CopyProgress): Promise<CheckedConsumer | ApiError> {
-    const { position, atPosition } = progress;
-    const survey = await surveyOrigin(position, (start) => this.#sight(start));
-    const verdict = survey === undefined ? "unverified" : verdictOf(survey, position, atPosition);
+    const { position, atPosition: copied } = progress;
+    const verdict = await surveyOrigin({ position, copied, isDurable: consumer.isDurable }, (at) => this.#sight(at));
     if (verdict === "reused" || (verdict !== "new stream" && consumer.wasCreatedBeyond)) {
       return replaced(`the origin's message ${position} is not the one that is stored here`);
     }

@@ -54,14 +54,26 @@ export function surveyRequest(
   };
 }
 
-/** `sight` resolves with `undefined` if the origin refuses the consumer or does not deliver. */
+/**
+ * `sight` resolves with `undefined` if the origin refuses the consumer or does not deliver. `isDurable`: the origin retains
+ * messages by interest, and has lost the copy's consumer.
+ *
+ * Before 2.15, nats-server can purge an interest stream when one consumer is deleted while another starts beyond its end.
+ * So no consumer here starts beyond the end, and only the first one is created beside a durable one that does.
+ */
 export async function surveyOrigin(
-  position: Sequence,
+  { position, copied, isDurable }: { position: Sequence; copied: CopiedTime; isDurable: boolean },
   sight: (start: SurveyStart) => Promise<Sighting | undefined>,
-): Promise<Survey | undefined> {
-  const [end, all, rest] = await Promise.all([sight("end"), sight(1), sight(position)]);
-  if (end === undefined || all === undefined || rest === undefined) return undefined;
-  return { last: end.before, first: all.next, held: rest.next?.sequence === position ? rest.next.time : undefined };
+): Promise<Verdict> {
+  const last = (await sight("end"))?.before;
+  if (last === undefined) return "unverified";
+  // Such a stream drops the messages that the consumer skips, so they cannot wait for an operator.
+  if (last < position && isDurable) return "new stream";
+  const none: Sighting = { before: last };
+  const [all, rest] = await Promise.all([sight(1), last < position ? none : sight(position)]);
+  if (all === undefined || rest === undefined) return "unverified";
+  const held = rest.next?.sequence === position ? rest.next.time : undefined;
+  return verdictOf({ last, first: all.next, held }, position, copied);
 }
 
 export function verdictOf({ last, first, held }: Survey, position: Sequence, copied: CopiedTime): Verdict {
