@@ -13,7 +13,7 @@ import type { EntryApplier } from "./entry_applier.ts";
 import type { RaftNode } from "./raft_node.ts";
 import type { StateDigests } from "./state_digests.ts";
 import { URGENT_INTERVAL, UrgentSnapshots } from "./urgent_snapshots.ts";
-import { isShortage } from "../../ports/files.ts";
+import { FileFailed, isShortage } from "../../ports/files.ts";
 import { SLICE_TIME, yieldAfter } from "../../ports/time_slices.ts";
 
 export interface SnapshotterDependencies {
@@ -54,6 +54,8 @@ export class Snapshotter {
   #isUsable = false;
   #replacing: Promise<void> = Promise.resolve();
   #isVerifying = false;
+  /** Whether a fetched snapshot waits for the restore of this node's own one to end. */
+  #isSuperseded = false;
   /** The time at which a failed snapshot is retried, however little has been applied since. */
   #retryAt: Millis = Infinity;
   #retryAfter: Millis = 0;
@@ -118,7 +120,12 @@ export class Snapshotter {
     if (snapshot === undefined) return true;
     node.update((raft) => raft.setElectable(false));
     this.wantedIndex = snapshot.mark.index;
-    if (!await this.#untilDone(() => replica.restore(snapshot.state, this.ownSource))) return false;
+    const restore = () => {
+      // A restore that lacks space fails before any fetch that could be interrupted.
+      if (this.#isSuperseded) throw new Abandoned();
+      return replica.restore(snapshot.state, this.ownSource);
+    };
+    if (!await this.#untilDone(restore)) return false;
     this.#recordDigest(snapshot.mark);
     return !directory.member.isStoreUnverified || await this.#untilDone(() => this.#markVerified());
   }
@@ -255,7 +262,8 @@ export class Snapshotter {
       const snapshot = await transfer.fetch(mark, from, this.#pause);
       if (snapshot === undefined || this.#deps.stopped()) return this.#giveUp();
       // The messages that this node's own snapshot lacks are no longer needed.
-      if (!this.#isUsable) backfill.interrupt();
+      this.#isSuperseded = !this.#isUsable;
+      if (this.#isSuperseded) backfill.interrupt();
       await this.#exclusively(() => this.#replaceBy(snapshot));
     } catch (error) {
       if (!this.#deps.stopped()) this.#deps.failed(error);
@@ -263,7 +271,8 @@ export class Snapshotter {
   }
 
   async #replaceBy(announced: Snapshot): Promise<void> {
-    const { node, applier, log, transfer, directory } = this.#deps;
+    const { node, applier, log, directory } = this.#deps;
+    this.#isSuperseded = false;
     await applier.hold();
     if (!node.update((raft) => raft.mayInstall(announced.mark))) return this.#resume();
     // An interruption leaves a store with parts of both states.
@@ -271,9 +280,7 @@ export class Snapshotter {
     const snapshot = await this.#restoreNewest(announced);
     if (snapshot === undefined) return this.#giveUp();
     const { mark } = snapshot;
-    transfer.finish();
     // A stopped node must not write its log. The next start resumes from the snapshot.
-    if (!await this.#whenWritable(() => directory.snapshots.write(snapshot, this.#deps.pinned, this.#pause))) return;
     if (!await this.#whenWritable(() => directory.updateMember({ isStoreUnverified: false }))) return;
     this.#lastIndex = mark.index;
     this.#urgent.written(snapshot.state.length);
@@ -287,8 +294,8 @@ export class Snapshotter {
   }
 
   /**
-   * Restores the snapshot, or a newer one if its messages do not fit on the disk: they may have been removed since. Returns the
-   * one that it has restored, or `undefined` if it was interrupted.
+   * Restores and stores the snapshot, or a newer one if it does not fit on the disk: its data may have been removed since.
+   * Returns the one that it has stored, or `undefined` if it was interrupted.
    */
   async #restoreNewest(snapshot: Snapshot): Promise<Snapshot | undefined> {
     const { node, transfer, backfill, replica } = this.#deps;
@@ -308,14 +315,28 @@ export class Snapshotter {
       try {
         await replica.restore(snapshot.state, backfill);
         await replica.settle();
+        if (!this.#deps.stopped()) await this.#store(snapshot);
       } catch (error) {
-        isFull ||= error instanceof StoreFailed && error.code === "full";
+        isFull ||= (error instanceof StoreFailed || error instanceof FileFailed) && error.code === "full";
         if (isFull) node.setDisk("store", "full");
         throw error;
       }
     });
     if (isFull) node.setDisk("store", "ok");
     return isDone ? snapshot : undefined;
+  }
+
+  /** Only a lack of space or of file descriptors is worth a retry. */
+  async #store(snapshot: Snapshot): Promise<void> {
+    const { directory, transfer, pinned, failed } = this.#deps;
+    transfer.finish();
+    try {
+      await directory.snapshots.write(snapshot, pinned, this.#pause);
+    } catch (error) {
+      if (isShortage(error)) transfer.discard();
+      else failed(error);
+      throw error;
+    }
   }
 
   #recordDigest({ index }: SnapshotMark): void {

@@ -2,7 +2,7 @@
 import type { Log } from "../../ports/log.ts";
 import type { SnapshotMark } from "../core/mod.ts";
 import type { BulkClient } from "./bulk_client.ts";
-import { PartialSnapshot } from "./partial_snapshot.ts";
+import { PartialSnapshot, removePartials } from "./partial_snapshot.ts";
 import { decodeSnapshotInSteps, type Pause, type Snapshot } from "./snapshot_format.ts";
 import type { Snapshots } from "./snapshots.ts";
 
@@ -55,6 +55,12 @@ export class SnapshotTransfer {
   finish(): void {
     this.#partial?.close();
     this.#partial = undefined;
+  }
+
+  /** Frees the space of the finished transfer's file, which only a restart would need. Throws FileFailed. */
+  discard(): void {
+    const { files, directory } = this.#deps.snapshots;
+    removePartials(files, directory);
   }
 
   #partialOf(index: number, term: number): PartialSnapshot {

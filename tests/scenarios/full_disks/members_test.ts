@@ -80,3 +80,42 @@ diskTest(
     await user.expectResumed("S");
   },
 );
+
+/** Makes the leader compact its log. */
+async function churn(user: DiskUser): Promise<void> {
+  await user.createStream("CHURN", { max_msgs: 1 });
+  for (let i = 0; i < 60; i++) await user.soon("a publish", () => user.publish("CHURN.a"));
+}
+
+diskTest("a node installs a snapshot that fits on its disk only once", [4 * DISK, 4 * DISK, DISK], async (user) => {
+  const small = user.site.nodes[2]!;
+  small.kill();
+  await user.soon("an election", () => user.site.leader !== undefined);
+  await user.createStream("S");
+  for (let i = 0; i < 40; i++) {
+    const config = { durable_name: `c${i}`, metadata: { padding: "x".repeat(30_000) } };
+    await user.api(`CONSUMER.CREATE.S.c${i}`, { stream_name: "S", config });
+  }
+  for (let i = 0; i < 26; i++) await user.publish("S.a");
+  await churn(user);
+  small.start();
+  await user.soon("the snapshot", () => small.log.count(/installed snapshot/) > 0);
+});
+
+diskTest("a node whose own snapshot no longer fits installs a newer one", [DISK, DISK, DISK], async (user) => {
+  const { site } = user;
+  await user.createStream("S");
+  await user.fillStream("S");
+  await site.sleep(6_000);
+  const node = site.nodes.findLast((each) => each !== site.leader)!;
+  node.kill();
+  const { files } = node;
+  const directory = `/data/streaming/${files.list("/data/streaming").find(({ name }) => name.endsWith(".S"))!.name}`;
+  for (const { name } of files.list(directory)) if (name.startsWith("msgs.")) files.remove(`${directory}/${name}`);
+  files.capacity = DISK / 2;
+  node.start();
+  await user.soon("the refill", () => node.log.count(/no space left for its messages/) > 0);
+  await user.api("STREAM.DELETE.S");
+  await churn(user);
+  await user.soon("the snapshot", () => node.log.count(/installed snapshot/) > 0);
+});
