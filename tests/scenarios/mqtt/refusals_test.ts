@@ -159,3 +159,14 @@ siteTest("a version 4 client repeats a message that has filled the store before 
   await site.sleep(500);
   assert.equal(await (await follower!.connect("pub", PERSISTENT, 4)).publish("a", LARGE, 1, { dup: true }), 0);
 });
+
+siteTest("PUBCOMP reports no success for a message that PUBREC has refused", {}, async (site) => {
+  await (await site.leader!.nats()).api("STREAM.CREATE.S", { name: "S", subjects: ["s"], max_msg_size: 200 });
+  const client = await site.connect("pub");
+  for (const [payload, reasons] of [[LARGE, [0x83, 0x92]], ["x", [0, 0]]] as const) {
+    client.send({ cmd: "publish", topic: "s", payload, qos: 2, messageId: 1 });
+    const received = await client.next("pubrec");
+    client.send({ cmd: "pubrel", messageId: 1 });
+    assert.deepEqual([received.reasonCode, (await client.next("pubcomp")).reasonCode], reasons);
+  }
+});

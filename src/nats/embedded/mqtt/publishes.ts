@@ -22,6 +22,8 @@ export class Publishes {
   #lastName: Name | undefined;
   /** The packet identifiers that count against the receive maximum, which only MQTT 5 has. */
   #unacknowledged: Set<number> | undefined;
+  /** The identifiers whose PUBREC was a refusal. Some clients release them anyway, and report the result of PUBCOMP. */
+  #refused: Set<number> | undefined;
 
   constructor(shared: Established) {
     this.#shared = shared;
@@ -55,7 +57,8 @@ export class Publishes {
     const { client, requests, terms: { version } } = this.#shared;
     requests.request({ kind: "release", id }, ({ reasons: [reason = Reason.success] }) => {
       this.#unacknowledged?.delete(id);
-      client.write(encodeAck(version, PacketType.pubcomp, id, reason));
+      const wasRefused = this.#refused?.delete(id) === true;
+      client.write(encodeAck(version, PacketType.pubcomp, id, wasRefused ? Reason.unknownPacketId : reason));
     });
   }
 
@@ -78,6 +81,8 @@ export class Publishes {
   #acknowledge(qos: number, id: number, reason: number): void {
     const { client, terms: { version } } = this.#shared;
     if (qos === 1 || isFailure(reason)) this.#unacknowledged?.delete(id);
+    if (qos === 2 && isFailure(reason)) (this.#refused ??= new Set()).add(id);
+    else this.#refused?.delete(id);
     client.write(encodeAck(version, qos === 1 ? PacketType.puback : PacketType.pubrec, id, reason));
   }
 
