@@ -61,7 +61,7 @@ export interface ClientHost extends SessionHost {
     readonly systemAccount?: string;
     readonly proxyProtocol?: boolean;
     readonly traceHeaders?: boolean;
-    readonly reclaimMemory?: () => void;
+    readonly reclaimMemory?: (ifGrown?: boolean) => void;
   };
   /** A rate-limited log for permission violations. */
   readonly violations: LimitedLog;

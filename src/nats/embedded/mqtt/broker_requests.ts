@@ -72,7 +72,7 @@ export class BrokerRequests implements Attachment {
     const numbered = Object.assign(request, { number, connection: this.#owner.id });
     const size = this.#castBytes + weightOf(request);
     this.#castBytes = 0;
-    this.#bytes += size;
+    this.#count(size);
     const pending: Pending = { request: numbered, done, size, wasSent: false, reply: undefined };
     this.#pending.set(number, pending);
     this.#isClosing = request.kind === "close";
@@ -100,7 +100,9 @@ export class BrokerRequests implements Attachment {
 
   /** Returns a promise if the connection must not be read now. */
   whenReady(): Promise<void> | undefined {
-    return this.#bytes < WINDOW_BYTES ? undefined : new Promise((resolve) => this.#onSpace = resolve);
+    const { pendingBytes, pendingLimit } = this.#uplink;
+    const isReady = this.#bytes === 0 || (this.#bytes < WINDOW_BYTES && pendingBytes <= pendingLimit);
+    return isReady ? undefined : new Promise((resolve) => this.#onSpace = resolve);
   }
 
   /** Only the first call counts. `done` runs when the broker has recorded the close, or never will. */
@@ -148,6 +150,11 @@ export class BrokerRequests implements Attachment {
     return this.#pending.get(this.#firstNumber)?.request.kind === "connect";
   }
 
+  #count(bytes: number): void {
+    this.#bytes += bytes;
+    this.#uplink.pendingBytes += bytes;
+  }
+
   #maySend(number: number, { kind }: NumberedRequest): boolean {
     return kind !== "publish" || number < this.#refusedAt;
   }
@@ -161,7 +168,7 @@ export class BrokerRequests implements Attachment {
     if (pending.request.kind === "close") return this.#end();
     for (let first; (first = this.#pending.get(this.#firstNumber)) && first.reply !== undefined;) {
       this.#pending.delete(this.#firstNumber++);
-      this.#bytes -= first.size;
+      this.#count(-first.size);
       first.done(first.reply);
     }
     if (this.#bytes > WINDOW_BYTES / 2) return;
@@ -172,6 +179,7 @@ export class BrokerRequests implements Attachment {
   #end(): void {
     this.#isClosing = true;
     this.#pending.clear();
+    this.#count(-this.#bytes);
     if (this.#uplink.attachments.delete(this.#owner.id)) {
       this.#uplink.send({ kind: "forget", connection: this.#owner.id });
     }

@@ -69,6 +69,7 @@ export class MqttPort implements MqttHost, ClientPort {
     this.#channel = server.options.cluster &&
       new NodeChannel({ account: deps.account(MQTT_ACCOUNT), clock, delivery, limits, serverId, group });
     this.uplink = new Uplink(this.#channel, { node, process: serverId });
+    this.uplink.pendingLimit = server.accountMemory / 4;
     this.#rate = new ConnectionRate(clock, server.log);
     const { listener, tlsListener } = deps;
     this.acceptor = new ClientAcceptor(listener, server, (each) => this.#handshake(each, tlsListener === undefined));

@@ -40,6 +40,10 @@ interface Current {
 export class Uplink {
   /** By connection id. A closed connection stays until the broker knows how it has ended. */
   readonly attachments = new Map<number, Attachment>();
+  /** The size of the requests without a reply, of all connections. */
+  pendingBytes = 0;
+  /** Above this {@link pendingBytes}, a connection is not read while it has such a request. */
+  pendingLimit = Infinity;
   readonly #channel: NodeChannel | undefined;
   readonly #identity: { readonly node: string; readonly process: string };
   #local: LocalBroker | undefined;
