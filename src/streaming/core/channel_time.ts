@@ -73,7 +73,7 @@ export function correctTime(context: Context, { channel: name, time }: CorrectTi
     const ahead = (channel.lastTimestamp - time) / 1_000_000_000n;
     context.log(
       "warn",
-      `${channelTitle(name)}: a clock was ${ahead} s ahead when its newest message came; it is right again`,
+      `${channelTitle(name)}: its newest message is ${ahead} s ahead of the clock; later messages get the clock's time`,
     );
     channel.lastTimestamp = time;
   }

@@ -37,7 +37,7 @@ Deno.test("after a correction messages have their own times again, which is logg
   driver.commit({ kind: "correct time", channel: "foo", time: NOW + YEAR });
   assert.equal(channel.lastTimestamp, NOW, "there was nothing to correct");
   assert.deepEqual(driver.logs.filter((line) => line.includes("clock")), [
-    'Channel "foo": a clock was 315360000 s ahead when its newest message came; it is right again',
+    'Channel "foo": its newest message is 315360000 s ahead of the clock; later messages get the clock\'s time',
   ]);
   assert.equal(driver.commit({ kind: "correct time", channel: "bar", time: NOW }).kind, "refused");
 });
