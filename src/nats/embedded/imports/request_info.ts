@@ -7,6 +7,8 @@ import { readdressed } from "../messages/readdressed.ts";
 const NAME = "Nats-Request-Info";
 /** Client libraries differ in what ends a line, and in whether case and white space around a name count. */
 const LINE_END = /[\r\n]+/;
+/** Some whole lines. A list of all lines can take twenty times their size. */
+const PIECE = /[^]{1,8192}[^\r\n]*/g;
 const CLAIM = new RegExp(`(?:^|[\r\n])[^\\S\r\n]*${NAME}[^\\S\r\n]*:`, "i");
 
 /** Returns the message without the header, which is the message itself if it has none. */
@@ -34,9 +36,13 @@ function headerText({ payload, payloadStart, headerSize }: Message): ByteText {
   return textOf(payload, payloadStart, payloadStart + headerSize);
 }
 
-/** Empty lines are dropped, because they would end the block early. */
+/** An element may hold several lines. Empty lines are dropped, because they would end the block early. */
 function otherLines(block: ByteText): ByteText[] {
-  const lines = splitBytes(block, LINE_END).filter((line) => line !== "" && !CLAIM.test(line));
+  const lines: ByteText[] = [];
+  for (const [piece] of block.matchAll(PIECE)) {
+    const kept = splitBytes(piece as ByteText, LINE_END).filter((line) => line !== "" && !CLAIM.test(line));
+    if (kept.length > 0) lines.push(joinBytes(kept, byteText`\r\n`));
+  }
   return lines[0]?.startsWith("NATS/") === true ? lines : [byteText`NATS/1.0`, ...lines];
 }
 

@@ -4,7 +4,8 @@
 type Headers = Readonly<Record<string, readonly string[]>>;
 
 const B3 = ["X-B3-Sampled", "X-B3-Traceid", "X-B3-Parentspanid", "X-B3-Spanid"] as const;
-const OF_TRACING = /^(uber|x-b3-|b3:|trace)/i;
+/** A tracing header's line, with the line break before it. */
+const OF_TRACING = /\r\n((?:uber|x-b3-|b3:|trace)[^]*?)(?=\r\n|$)/gi;
 /** Further tracing headers are ignored. A measurement keeps them until the response arrives. */
 const HEADERS_MAX = 1_000;
 
@@ -31,9 +32,9 @@ export function traceIn(block: string): Headers | undefined {
 function headersIn(block: string): Map<string, string[]> {
   const headers = new Map<string, string[]>();
   let count = 0;
-  for (const line of block.split("\r\n").slice(1)) {
+  for (const [, line = ""] of block.matchAll(OF_TRACING)) {
     const colon = line.indexOf(":");
-    if (colon <= 0 || !OF_TRACING.test(line)) continue;
+    if (colon <= 0) continue;
     if (++count > HEADERS_MAX) break;
     const name = line.slice(0, colon).toLowerCase().replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
     const values = headers.get(name) ?? [];
