@@ -92,7 +92,7 @@ export abstract class ServerComponent {
       // A complete frame is copied at least once on its way.
       bytes: () => Math.floor(this.accountMemory / 2),
       reclaimAfter: logins / 4,
-      reclaim: () => options.reclaimMemory?.(true),
+      reclaim: () => this.reclaimIfGrown(),
     }, clock);
     this.accountMemory = accountMemory(usage);
     this.handshakes = other?.handshakes ?? { count: 0, limit: Math.floor(this.accountMemory / HANDSHAKE_BYTES) };
@@ -102,6 +102,10 @@ export abstract class ServerComponent {
       ...{ options, cluster: initialCluster(options.cluster), lameDuckMode: false },
       ...{ lastConnectionId: 0, nuid: new Nuid(random) },
     };
+  }
+
+  reclaimIfGrown(): void {
+    this.options.reclaimMemory?.(true);
   }
 
   get options(): EmbeddedNatsOptions {

@@ -61,7 +61,7 @@ export interface ClientHost extends SessionHost {
     readonly systemAccount?: string;
     readonly proxyProtocol?: boolean;
     readonly traceHeaders?: boolean;
-    readonly reclaimMemory?: (ifGrown?: boolean) => void;
+    readonly reclaimMemory?: () => void;
   };
   /** A rate-limited log for permission violations. */
   readonly violations: LimitedLog;

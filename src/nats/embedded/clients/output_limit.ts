@@ -18,8 +18,9 @@ export function closeSlowest(server: ClientHost): void {
   const limit = limitOf(server);
   const lagging = [...server.sessions.values()].filter(({ outbox }) => outbox.pending > 0);
   let total = lagging.reduce((sum, { outbox }) => sum + outbox.pending, 0);
-  // Large buffers that have been written are garbage.
-  if (total <= limit) return server.options.reclaimMemory?.(true);
+  // If little is pending, the new buffers have been written and are garbage.
+  if (total * CHECK_DIVISOR <= 2 * limit) server.reclaimIfGrown();
+  if (total <= limit) return;
   server.violations.error(() => `more than ${limit} bytes wait for clients: closing the slowest`);
   for (const client of lagging.sort((a, b) => b.outbox.pending - a.outbox.pending)) {
     if (total <= limit) break;

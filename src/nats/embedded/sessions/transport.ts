@@ -40,6 +40,8 @@ export interface SessionHost extends InputLimits {
   readonly handshakes: { count: number; readonly limit: number };
   /** The bytes that the subscriptions of one account may take. */
   readonly accountMemory: number;
+  /** Collects garbage if memory is short and has grown. */
+  reclaimIfGrown(): void;
   /** Returns a random delay of at most `upTo`, for the first ping. */
   spread(upTo: Millis): Millis;
 }
@@ -75,6 +77,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   #spoke = false;
   /** The changes of interest in the current read. */
   #changes = 0;
+  #allChanges = 0;
   readonly #meter: InputMeter;
 
   constructor(id: number, connection: Connection, server: Host, buffers: BufferSizes) {
@@ -237,6 +240,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   /** Records a change of interest. A peer may send hundreds of thousands, so other connections get turns between. */
   protected acted(): void {
     this.#spoke = true;
+    if (++this.#allChanges % CHANGES_PER_TURN === 0) this.server.reclaimIfGrown();
     if (++this.#changes % CHANGES_PER_TURN === 0) this.waitFor(yieldToInput(this.server.clock));
   }
 
