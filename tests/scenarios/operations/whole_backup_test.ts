@@ -10,10 +10,10 @@ import { serverCommand } from "../../support/processes/server_process.ts";
 
 const TITLE = "NATS Streaming backup 2\n";
 
-/** Copying the first stream fills the pipe, so the others are read only after `change`. */
+/** Copying this stream fills the pipe, so the others are read only after `change`. No other stream is shorter. */
 async function addBallast(client: ApiClient): Promise<void> {
   await client.create("ballast", { subjects: ["ballast.*"] });
-  await client.publish(4, () => "ballast.a", () => new Uint8Array(200_000));
+  await client.request("ballast.a", "x".repeat(800_000));
 }
 
 /** Calls `change` during each attempt, and stores the output in the file `backup`. */
@@ -87,6 +87,20 @@ scenario("a backup that misses values in every attempt names their channels and 
     assert.deepEqual(named.sort(), ["again", "deleted", "latest"], errors);
   });
   assert.deepEqual(await restored(fixture, ["ring"]), ["3"]);
+});
+
+scenario("a repeated attempt copies short channels first", async (fixture) => {
+  const { url } = await fixture.server(["-js", "-sd", "a"]);
+  await ApiClient.use(url, async (client) => {
+    await addBallast(client);
+    await client.request("ballast.a", "x");
+    await client.create("latest", { subjects: ["latest"], max_msgs: 1 });
+    await client.request("latest", "old");
+    const done = await backUp(fixture, url, async (attempt) => attempt === 1 && await client.request("latest", "new"));
+    assert.deepEqual([done.code, done.attempts], [0, 2], done.errors);
+  });
+  const [, first = "", second = ""] = Deno.readTextFileSync(`${fixture.folder}/backup`).split(TITLE);
+  assert.deepEqual([first, second].map((text) => /ballast|latest/.exec(text)?.[0]), ["ballast", "latest"]);
 });
 
 scenario("messages that expire or are overwritten during a backup need no second attempt", async (fixture) => {

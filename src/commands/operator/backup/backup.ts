@@ -103,8 +103,9 @@ async function attempt(call: Invocation, target: Target, number: number): Promis
   let isAnswered = true;
   try {
     checkChoice(channels, all.flatMap((item) => item.kind === "subscription" ? [] : [item.name]));
+    const items = all.filter((item) => item.kind !== "unread");
     const copying = new Copying(call, (bytes) => target.write(bytes), {
-      items: all.filter((item) => item.kind !== "unread"),
+      items: number === 1 ? items : shortestFirst(items),
       snapshot,
       // A longer copy is more likely to miss messages again.
       isThrottled: number === 1 && call.option("fast") === undefined,
@@ -125,6 +126,16 @@ async function attempt(call: Invocation, target: Target, number: number): Promis
   } finally {
     if (snapshot !== undefined && isAnswered) await release(call, snapshot);
   }
+}
+
+/** New messages replace those of a short channel soonest. Each channel keeps the subscriptions that follow it. */
+function shortestFirst(items: readonly Item[]): Item[] {
+  const channels: { readonly length: number; readonly items: Item[] }[] = [];
+  for (const item of items) {
+    if (item.kind === "channel") channels.push({ length: item.last_seq - item.first_seq, items: [] });
+    channels.at(-1)?.items.push(item);
+  }
+  return channels.sort((a, b) => a.length - b.length).flatMap((channel) => channel.items);
 }
 
 function lostText(count: number): string {
