@@ -36,6 +36,7 @@ export class Inflation {
         if (payloads.destroyed) return finished?.(0);
         decompress(data, isLast, (error, inflated) => {
           finished?.(inflated?.length ?? MAX_WATCHED_MESSAGE);
+          if (error === null && data.length > USUAL_LOGIN) forgetCallback(inflater);
           this.bytes += inflated?.length ?? 0;
           onGrowth();
           if (inflated === undefined || inflated.length < LARGE_OUTPUT) done(error, inflated);
@@ -54,6 +55,12 @@ export class Inflation {
     this.#inflater._threshold = isWatched ? Infinity : DEFLATE_OPTIONS.threshold;
     this.#inflater._maxPayload = Math.min(this.#maxMessage, isWatched ? MAX_WATCHED_MESSAGE : Infinity);
   }
+}
+
+/** The package keeps its last callback, which keeps the last frame in memory while the connection is idle. */
+function forgetCallback({ _inflate: stream }: Inflater): void {
+  const key = stream && Object.getOwnPropertySymbols(stream).find(({ description }) => description === "callback");
+  if (stream && key) stream[key] = () => {};
 }
 
 /** A turn ends on time even if its inflation never finishes. */

@@ -36,6 +36,7 @@ export interface FrameReceiver {
 }
 
 export interface Inflater {
+  readonly _inflate: Record<symbol, unknown> | null;
   _maxPayload: number;
   /** A smaller message is sent uncompressed. */
   _threshold: number;

@@ -24,6 +24,8 @@ import {
 
 /** A larger write is encrypted in parts. */
 const WRITE_SIZE = 16 * RECORD_SIZE;
+/** The session keeps a buffer of its largest input for as long as it lives. */
+const READ_SIZE = 4 * RECORD_SIZE;
 const HANDSHAKE_READ_SIZE = 4_096;
 const NOTHING = new Uint8Array(0);
 
@@ -89,7 +91,7 @@ export class TlsConnection implements Connection {
 
   async read(into: Uint8Array): Promise<number> {
     // The session copies the ciphertext before it decrypts, so the reader's buffer serves for both.
-    for (let buffer = into;;) {
+    for (let buffer = into.length > READ_SIZE ? into.subarray(0, READ_SIZE) : into;;) {
       if (this.#unread.length > 0) return this.#takeUnread(into);
       if (this.#closed !== undefined) return 0;
       if (this.#socket?.errored) throw networkFailure("cannot read", this.#socket.errored);

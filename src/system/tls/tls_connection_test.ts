@@ -123,3 +123,9 @@ for (const isDirect of [true, false]) {
     await assert.rejects(sides.server.write(new Uint8Array(1)), { code: "ECLOSED" });
   });
 }
+
+Deno.test("a session takes at most 64 KiB at once, because it keeps a buffer of that size", { ignore }, async () => {
+  await using sides = await pair(true);
+  await sides.client.write(new Uint8Array(200_000));
+  assert.ok(await sides.server.read(new Uint8Array(200_000)) <= 65_536);
+});

@@ -177,6 +177,14 @@ export const NATS_SHAPES: Record<string, Shape> = {
       await wire.ask("MSG end", ...frames, frameHead(0x82, END.length), END);
     }
   },
+  "WebSocket: idle clients after large compressed messages": async (target) => {
+    const text = `PUB a ${MAX_PAYLOAD}\r\n${"x".repeat(MAX_PAYLOAD)}\r\n`;
+    const block = deflateRawSync(text, { level: 0, finishFlush: 2 }).subarray(0, -4);
+    for (let i = 0; i < 80; i++) {
+      const wire = await loggedIn(await webSocket(target, DEFLATE));
+      await wire.ask("\x8a", frameHead(0xc2, block.length), block, PING_FRAME);
+    }
+  },
   "WebSocket: tiny fragments": async (target) => {
     const wire = await loggedIn(await webSocket(target));
     await wire.ask("MSG end", frameHead(2, 0), "\0\x81\0\0\0\0\n".repeat(1_000_000), frameHead(0x80, END.length), END);
