@@ -121,7 +121,7 @@ class Serving implements RunningServer {
   #watchCertificates({ nats, streaming }: Options): void {
     if (streaming.natsServer !== "") return;
     const invalid = watchCertificates(nats, this.#host.system);
-    const problems = () => invalid().map((text) => ({ level: "error" as const, text }));
+    const problems = () => invalid().map((text) => ({ level: "warning" as const, text }));
     this.#streaming.monitoring.startupProblems.watch("certificates", problems);
   }
 

@@ -72,12 +72,13 @@ function sourceDoubts(stream: Stream, source: Source): Cause[] {
   }
   const allow = "Export or allow STREAM.INFO of the origin.";
   if (unverified > 0) {
+    const restart = stream.config.mirror === undefined ? 'run "source reset"' : "create the mirror again";
     causes.push({
       code: "source_unverified",
       level: "warning",
       cause: `${copyText(stream, source)} has continued after message ${unverified}, and cannot tell whether the ` +
         "origin was replaced.",
-      remedy: `If it was, run "source reset". ${allow} This warning ends after an hour.`,
+      remedy: `If it was, ${restart}. ${allow} This warning ends after an hour.`,
     });
   } else if (isUnidentified) {
     const cause = `${copyText(stream, source)} cannot always tell whether the origin was replaced.`;

@@ -210,9 +210,10 @@ export class MirrorWriter implements MessageSink {
     const isKnown = this.#unverified.position === position;
     this.#unverified = { position, at: this.#deps.clock.now() };
     if (isKnown) return;
+    const remedy = this.isMirror ? "recreate the mirror" : 'run "source reset"';
     this.#deps.log.warn(
       `Stream "${this.#stream?.config.name}": its origin "${this.#origin.name}" withholds its stream info. If it was ` +
-        `replaced, its messages up to ${position} are not copied: run "source reset"`,
+        `replaced, its messages up to ${position} are not copied: ${remedy}`,
     );
   }
 
