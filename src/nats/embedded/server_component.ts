@@ -91,7 +91,6 @@ export abstract class ServerComponent {
     this.frameMemory = other?.frameMemory ?? new FrameMemory({
       // A complete frame is copied at least once on its way.
       bytes: () => Math.floor(this.accountMemory / 2),
-      reclaimAfter: logins / 4,
       reclaim: () => this.reclaimIfGrown(),
     }, clock);
     this.accountMemory = accountMemory(usage);

@@ -15,6 +15,8 @@ const CHECK_INTERVAL: Millis = 500;
 const STALLED_CHECKS = 4;
 /** Fewer bytes within those checks are a stall. A line of 20 kbit/s carries more. */
 const PROGRESS = 4 * 1024;
+/** In bytes of large frames. */
+const RECLAIM_INTERVAL = 1024 * 1024;
 
 export interface FrameHolder extends InputHolder {
   readonly accountName: string;
@@ -24,9 +26,8 @@ export interface FrameHolder extends InputHolder {
 
 export interface FrameLimit {
   bytes(): number;
-  /** A released frame stays in memory until it is collected, so this is called after every `reclaimAfter` bytes. */
+  /** Large frames turn into garbage quickly, so this is called while they arrive. */
   reclaim(): void;
-  readonly reclaimAfter: number;
 }
 
 interface Reservation {
@@ -47,7 +48,7 @@ export class FrameMemory {
   /** By account: the holders that have memory and do not wait. */
   readonly #receiving = new Map<string, number>();
   #total = 0;
-  #grantedSinceReclaim = 0;
+  #receivedSinceReclaim = 0;
   #cancelCheck: Cancel | undefined;
 
   constructor(limit: FrameLimit, clock: Clock) {
@@ -77,6 +78,13 @@ export class FrameMemory {
     return reservation.request?.promise;
   }
 
+  /** Counts the bytes of a large frame that have been read. */
+  received(bytes: number): void {
+    if ((this.#receivedSinceReclaim += bytes) < RECLAIM_INTERVAL) return;
+    this.#receivedSinceReclaim = 0;
+    this.#limit.reclaim();
+  }
+
   #enqueue(reservation: Reservation, bytes: number): void {
     this.#count(reservation, -1);
     reservation.request = { ...Promise.withResolvers<void>(), bytes };
@@ -100,19 +108,13 @@ export class FrameMemory {
   }
 
   #grant(reservation: Reservation, bytes: number): void {
-    const growth = bytes - reservation.granted;
+    this.#total += bytes - reservation.granted;
     this.#count(reservation, -1);
     reservation.request?.resolve();
     reservation.request = undefined;
     reservation.granted = bytes;
     reservation.idleChecks = 0;
     this.#count(reservation, 1);
-    this.#total += growth;
-    if (growth <= 0) return;
-    this.#grantedSinceReclaim += growth;
-    if (this.#grantedSinceReclaim < this.#limit.reclaimAfter) return;
-    this.#grantedSinceReclaim = 0;
-    this.#limit.reclaim();
   }
 
   #count({ account, granted, request }: Reservation, change: 1 | -1): void {

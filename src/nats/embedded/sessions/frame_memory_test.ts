@@ -25,7 +25,7 @@ class Holder {
 
 function memoryOf(limit: number): [FrameMemory, VirtualClock] {
   const clock = new VirtualClock();
-  return [new FrameMemory({ bytes: () => limit, reclaim() {}, reclaimAfter: 1 }, clock), clock];
+  return [new FrameMemory({ bytes: () => limit, reclaim() {} }, clock), clock];
 }
 
 Deno.test("frames wait in order, and a small one does not overtake", async () => {

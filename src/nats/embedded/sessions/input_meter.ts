@@ -65,6 +65,7 @@ export class InputMeter implements FrameHolder {
   received(count: number): void {
     this.isReading = false;
     this.#received += count;
+    if (this.isReserving && this.#own > 0) this.#limits.frameMemory.received(count);
   }
 
   beginLogin(): void {
