@@ -152,7 +152,7 @@ export interface WebSocketOptions {
   /** Whether compression is accepted if the client offers it. */
   allowsCompression(request: WebSocketRequest): boolean;
   /** The size limit of a message after decompression, in bytes. */
-  maxMessageOf(request: WebSocketRequest): number;
+  maxMessageOf(request: WebSocketRequest, isDeflated: boolean): number;
   /** Called with the size of the incomplete request. */
   onInput?(bytes: number): void;
   /** How long the handshake may take, milliseconds. */

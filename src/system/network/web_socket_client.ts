@@ -1,7 +1,7 @@
 /** The client side of WebSocket, on a connection that is already dialed, tunneled and encrypted as needed. */
 import { Buffer } from "node:buffer";
 import { createHash, randomBytes } from "node:crypto";
-import type { Duplex, Writable } from "node:stream";
+import type { Duplex } from "node:stream";
 import { exchangeHttpHeads } from "../../ports/http_request.ts";
 import {
   type Address,
@@ -16,12 +16,14 @@ import { byteStream } from "./byte_stream.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import {
   DEFLATE_OPTIONS,
+  type FrameReceiver,
   type FrameSender,
   loadWebSocketLibrary,
   NORMAL_CLOSURE,
   type PerMessageDeflate,
   type WebSocketLibrary,
 } from "./web_socket_library.ts";
+import { passOnParts } from "./web_socket_parts.ts";
 
 /** RFC 6455, section 1.3. */
 const ACCEPT_SUFFIX = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -84,9 +86,9 @@ class WebSocketClientConnection implements Connection {
   /** Serializes the writes of data and control frames. */
   readonly #output: Duplex;
   readonly #sender: FrameSender;
-  readonly #receiver: Writable;
+  readonly #receiver: FrameReceiver;
   readonly #buffer = new Uint8Array(READ_SIZE);
-  /** Complete messages that were not read yet. */
+  /** Messages and their parts that were not read yet. */
   readonly #messages: Uint8Array[] = [];
   #isPongPending = false;
   #hasEnded = false;
@@ -125,6 +127,7 @@ class WebSocketClientConnection implements Connection {
         "cannot read",
         (done) => this.#receiver.write(Buffer.from(this.#buffer.subarray(0, count)), done),
       );
+      passOnParts(this.#receiver);
     }
     const message = this.#messages[0]!;
     const count = Math.min(message.length, into.length);

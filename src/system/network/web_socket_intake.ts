@@ -1,13 +1,13 @@
 /**
- * Pauses the input of a WebSocket connection until there is memory for its large message. The package buffers each
- * message whole, so the reader cannot do that.
+ * Pauses the input of a WebSocket connection until there is memory for its large compressed message. The package
+ * buffers such a message whole, so the reader cannot do that.
  *
  * Invariant: a connection has at most one large message, which is either incomplete or not read yet.
  */
 import type { ReserveInput } from "../../ports/network.ts";
 import type { FrameReceiver, WebSocketEnd } from "./web_socket_library.ts";
+import { LARGE_MESSAGE, passOnParts } from "./web_socket_parts.ts";
 
-const LARGE_MESSAGE = 64 * 1024;
 /** Reservations are multiples of this, so that a fragmented message seldom needs a second one. */
 const GRANULE = 1024 * 1024;
 /** The most that one byte of deflate's output can stand for. */
@@ -34,7 +34,11 @@ export class Intake {
     socket.on("message", () => this.#hasEnded = true);
     const write = receiver._write.bind(receiver);
     receiver._write = (chunk, encoding, done) =>
-      write(chunk, encoding, (error) => error ? done(error) : this.#admit(this.#incomplete, done));
+      write(chunk, encoding, (error) => {
+        if (error) return done(error);
+        const hasPassedOn = this.#reserve !== undefined && passOnParts(receiver);
+        this.#admit(this.#incomplete, done, hasPassedOn);
+      });
   }
 
   get holdsLargeMessage(): boolean {
@@ -43,6 +47,7 @@ export class Intake {
 
   limit(reserve: ReserveInput): void {
     this.#reserve = reserve;
+    passOnParts(this.#receiver);
     if (this.holdsLargeMessage) this.#first = this.#reserveFor(this.#incomplete)?.then(() => this.#first = undefined);
   }
 
@@ -60,15 +65,16 @@ export class Intake {
     resume();
   }
 
-  /** The announced or inflated size of the message that is being received. */
+  /** The announced and the inflated size of the compressed message that is being received. */
   get #incomplete(): number {
     const { _totalPayloadLength: announced, _messageLength: inflated, _compressed: isCompressed } = this.#receiver;
-    return isCompressed ? announced + inflated : announced;
+    return isCompressed ? announced + inflated : 0;
   }
 
-  #admit(bytes: number, proceed: () => void): void {
+  /** `hasPassedOn`: the reader may be waiting for memory, so no further parts may pile up. */
+  #admit(bytes: number, proceed: () => void, hasPassedOn = false): void {
     const isLarge = bytes > LARGE_MESSAGE;
-    if (this.#reserve === undefined || (!isLarge && this.#reserved === 0)) return proceed();
+    if (this.#reserve === undefined || (!isLarge && this.#reserved === 0 && !hasPassedOn)) return proceed();
     if (isLarge && bytes <= this.#reserved && !this.#hasEnded && this.#first === undefined) return proceed();
     this.#resume = () => {
       // The next message waits behind those of other connections.

@@ -16,23 +16,31 @@ export interface WebSocketEnd {
   readonly extensions: string;
   /** Not public in the package, which has no other way to limit or observe inflation. A test depends on it. */
   readonly _extensions: { readonly "permessage-deflate"?: Inflater };
-  /** Not public either. It holds the incomplete message. */
   readonly _receiver: FrameReceiver;
   close(code: number): void;
   once(event: "close", listener: () => void): void;
   on(event: "message", listener: (data: unknown, isBinary: boolean) => void): void;
 }
 
-export interface FrameReceiver {
+/** Its fields are not public in the package. Tests depend on them. */
+export interface FrameReceiver extends Writable {
   _buffers: Uint8Array[];
   _bufferedBytes: number;
-  _fragments: Uint8Array[];
   readonly _maxPayload: number;
-  /** Of the incomplete message: whether it is compressed, the sizes that its frames announce, and that of its fragments. */
+  /** Of the current frame. */
+  readonly _state: number;
+  _opcode: number;
+  _payloadLength: number;
+  readonly _mask: Uint8Array | undefined;
+  /** Of the incomplete message: its opcode if it is fragmented, and the sum of the sizes that its frames announce. */
+  _fragmented: number;
+  _totalPayloadLength: number;
   readonly _compressed: boolean;
-  readonly _totalPayloadLength: number;
-  readonly _messageLength: number;
-  _write(chunk: Uint8Array, encoding: string, done: (error?: Error | null) => void): void;
+  /** Its complete fragments, and their size. */
+  _fragments: Uint8Array[];
+  _messageLength: number;
+  consume(size: number): Uint8Array;
+  flushConsumedBuffers(): void;
 }
 
 export interface Inflater {
@@ -73,7 +81,7 @@ export interface FrameSender {
 export interface WebSocketLibrary {
   readonly WebSocketServer: new (options: object) => WebSocketServer;
   readonly PerMessageDeflate: new (options: object) => PerMessageDeflate;
-  readonly Receiver: new (options: object) => Writable;
+  readonly Receiver: new (options: object) => FrameReceiver;
   readonly Sender: new (stream: Duplex, extensions: object) => FrameSender;
   readonly extension: { format(extensions: object): string; parse(field: string): Record<string, unknown> };
   createWebSocketStream(socket: WebSocketEnd): Duplex;

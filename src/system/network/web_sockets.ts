@@ -111,11 +111,13 @@ function upgrade(
   const request = { path: url.split("?")[0]!, host, origin, cookies, isEncrypted, ...protocols && { protocols } };
   const refusal = options.refusalOf(request);
   if (refusal !== undefined) return refuse(handshake, 403, refusal);
+  const allowsCompression = options.allowsCompression(request);
+  const isDeflated = allowsCompression && /permessage-deflate/i.test(headers["sec-websocket-extensions"] ?? "");
   const server = new library.WebSocketServer({
     noServer: true,
     clientTracking: false,
-    maxPayload: options.maxMessageOf(request),
-    perMessageDeflate: options.allowsCompression(request) && DEFLATE_OPTIONS,
+    maxPayload: options.maxMessageOf(request, isDeflated),
+    perMessageDeflate: allowsCompression && DEFLATE_OPTIONS,
     handleProtocols: () => (options.protocolOf === undefined ? protocols?.[0] : options.protocolOf(request)) ?? false,
   });
   server.on("headers", (lines) => lines.push(...options.headers ?? []));

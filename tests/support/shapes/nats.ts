@@ -214,6 +214,14 @@ export const NATS_SHAPES: Record<string, Shape> = {
     }
     await assertOthersPublish(target);
   },
+  "leaf nodes: the largest WebSocket frames": async (target) => {
+    const wire = await target.dial("webSocket").ask("\r\n\r\n", `${UPGRADE.replace("/", "/leafnode")}\r\n`);
+    const login = `${leafConnect("leaf")}PING\r\n`;
+    await wire.ask("PONG", frameHead(0x82, login.length), login);
+    const message = Buffer.from(`LMSG a 1000000\r\n${"x".repeat(1_000_000)}\r\n`);
+    await wire.ask("PONG", frameHead(0x82, 64 * message.length + 6), ...times(64, () => message), "PING\r\n");
+    assert.ok(!wire.isClosed, "the leaf node is closed");
+  },
   "leaf nodes: deep interest and many queue names": async (target, random) => {
     const wire = await leaf(target);
     const length = random.pick([4_000, 100_000, MAX_PAYLOAD - 16]);

@@ -108,7 +108,11 @@ export class WebSocketPort {
       allowsCompression: () => compression || (isLeaf && options.leafNodes?.port?.compression?.mode !== "off"),
       timeout: handshakeTimeout,
       headers: rules.headers,
-      maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + overhead,
+      maxMessageOf: (_request, isDeflated) => {
+        // A compressed message is held whole, and once more while it is joined.
+        const ofLeaf = Math.min(MAX_WEB_SOCKET_MESSAGE, isDeflated ? this.#server.accountMemory : Infinity);
+        return Math.max(limits.maxPayload + overhead, isLeaf ? ofLeaf : 0);
+      },
       protocolOf: ({ protocols = [] }) => protocolAmong(protocols, isMqtt),
       isBinaryOnly: () => isMqtt,
       refusalOf: (request) => {
