@@ -67,14 +67,15 @@ export class ReadBuffer {
   /**
    * Discards the first `used` bytes and resizes the buffer. `count` is the size of the last read, and `wanted` that of
    * the incomplete frame. The buffer grows with the bytes that arrive, and takes a large announced size at once only if
-   * that `isReserved` or the peer has sent a message that large before.
+   * that `isReserved` and begun, or the peer has sent a message that large before.
    */
   consume(used: number, count: number, wanted: number, isReserved: boolean): void {
     const wasFull = this.isFull;
     if (used > 0 && used < this.filled) this.bytes.copyWithin(0, used, this.filled);
     this.filled -= used;
     this.#smallReads = count < SMALL ? this.#smallReads + 1 : 0;
-    const isAtOnce = wanted > Math.max(LARGE, this.bytes.length) && (isReserved || wanted <= this.#largest);
+    const isCredible = wanted <= this.#largest || (isReserved && this.filled >= LARGE / 4);
+    const isAtOnce = isCredible && wanted > Math.max(LARGE, this.bytes.length);
     const size = isAtOnce ? wanted : this.#fitting(wasFull, wanted);
     if (size === this.bytes.length) return;
     const fitting = this.#outgrown?.length === size ? this.#outgrown : allocate(size);
