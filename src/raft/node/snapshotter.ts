@@ -318,7 +318,9 @@ export class Snapshotter {
         if (!this.#deps.stopped()) await this.#store(snapshot);
       } catch (error) {
         isFull ||= (error instanceof StoreFailed || error instanceof FileFailed) && error.code === "full";
-        if (isFull) node.setDisk("store", "full");
+        if (!isFull) throw error;
+        node.setDisk("store", "full");
+        transfer.discard();
         throw error;
       }
     });
@@ -333,8 +335,7 @@ export class Snapshotter {
     try {
       await directory.snapshots.write(snapshot, pinned, this.#pause);
     } catch (error) {
-      if (isShortage(error)) transfer.discard();
-      else failed(error);
+      if (!isShortage(error)) failed(error);
       throw error;
     }
   }

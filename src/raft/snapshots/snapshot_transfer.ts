@@ -57,8 +57,9 @@ export class SnapshotTransfer {
     this.#partial = undefined;
   }
 
-  /** Frees the space of the finished transfer's file, which only a restart would need. Throws FileFailed. */
+  /** As {@link finish}, and frees the space of the file, which only a restart would need. Throws FileFailed. */
   discard(): void {
+    this.finish();
     const { files, directory } = this.#deps.snapshots;
     removePartials(files, directory);
   }

@@ -22,6 +22,16 @@ export interface StoredChannelStatus {
   certain(channel: string): Sequence | undefined;
   /** The channels whose messages after `certain` are unverified. A channel is removed once it has been checked. */
   readonly unverified: Set<string>;
+  /** Outlasts a failed attempt. */
+  readonly overdraft: Overdraft;
+}
+
+/**
+ * The bytes that a restore has written into the space for a compaction. A leader admits small writes there, so a node with
+ * an equal disk must be able to take them too: a quorum may need it for the purge.
+ */
+export interface Overdraft {
+  bytes: number;
 }
 
 /**
@@ -60,7 +70,7 @@ export async function restoreMessages(
       channel.streams.some(({ metadata }) => wantsCompression(JSON.parse(metadata), true)),
     );
     await checkBeginning(channel, source, recorder);
-    await fill(channel, source, recorder, pause);
+    await fill(channel, source, recorder, status.overdraft, pause);
     recorder.evictBefore(channel.name, beginning(channel));
   }
 }
@@ -130,13 +140,14 @@ async function fill(
   channel: ChannelSnapshot,
   source: MessageSource,
   recorder: Recorder,
+  overdraft: Overdraft,
   pause: () => Promise<void>,
 ): Promise<void> {
   const { messages } = recorder.channels.get(channel.name)!;
   if (messages.last >= channel.last) return;
   const from = Math.max(messages.last + 1, beginning(channel), 1);
   if (from > messages.last + 1) await messages.empty(from);
-  const sink = sinkInto(messages, recorder);
+  const sink = sinkInto(messages, recorder, overdraft);
   await sink.room?.();
   let next = from;
   for (const range of removedRanges(channel, from, SKIPPED_MIN)) {
@@ -158,11 +169,21 @@ async function fill(
 }
 
 /** `resumesAt`: the message that follows a gap of removed ones, rather than lost ones. */
-function sinkInto(messages: MessageLog, { reserve }: Recorder): MessageSink & { resumesAt: Sequence } {
+function sinkInto(
+  messages: MessageLog,
+  { reserve }: Recorder,
+  overdraft: Overdraft,
+): MessageSink & { resumesAt: Sequence } {
   let unwritten = 0;
+  /** The limit on the overdraft; `undefined` while the disk is not exhausted. */
+  let allowance: number | undefined;
   return {
     resumesAt: 0,
     take(sequence, buffer, start, end) {
+      if (allowance !== undefined) {
+        if (overdraft.bytes + end - start > allowance) throw new StoreFailed("full", "no space left for its messages");
+        overdraft.bytes += end - start;
+      }
       if (sequence > messages.last + 1 && sequence !== this.resumesAt) messages.skipTo(sequence);
       const { timestamp, fieldsStart, fieldsEnd } = splitStored(buffer, start, end);
       messages.append(sequence, timestamp, buffer, fieldsStart, fieldsEnd);
@@ -170,9 +191,9 @@ function sinkInto(messages: MessageLog, { reserve }: Recorder): MessageSink & { 
     },
     expired: (before) => messages.empty(before),
     room() {
-      // The space for a compaction stays free, so that a later snapshot can make room.
+      // Most of the space for a compaction stays free, so that a later snapshot can make room.
       const room = reserve?.room?.();
-      if (room !== undefined && isExhausted(room)) throw new StoreFailed("full", "no space left for its messages");
+      allowance = room !== undefined && isExhausted(room) ? room.margin / 4 : undefined;
       if (unwritten < UNWRITTEN_BYTES) return;
       unwritten = 0;
       return messages.flush();

@@ -70,6 +70,8 @@ function stored(sequence: number): Uint8Array {
 /** A recorder of channels that keep texts. */
 class Channels {
   readonly deleted: string[] = [];
+  readonly overdraft = { bytes: 0 };
+  reserve: { room(): { bytes: number; margin: number } } | undefined;
   /** The last committed sequence of each channel that this node knows. */
   readonly certain = new Map<string, number>([["gone", 2]]);
   readonly channels = new Map<string, { messages: Log }>();
@@ -108,6 +110,7 @@ class Channels {
       outdated: (name: string) => outdated.includes(name),
       certain: (name: string) => this.certain.get(name),
       unverified,
+      overdraft: this.overdraft,
     };
     return restoreMessages(
       snapshots.map((each) => ({ streams: [], ...each })) as ChannelSnapshot[],
@@ -314,4 +317,20 @@ Deno.test("an unknown channel is left alone, because the log may still create it
   await channels.restore(source, [foo(1)], [], new Set(["foreign"]));
   assert.deepEqual(channels.deleted, ["foreign"]);
   assert.equal(channels.channels.get("later")!.messages.last, 2);
+});
+
+Deno.test("an exhausted disk takes a quarter of a margin of messages, however often the restore is repeated", async () => {
+  const channels = new Channels();
+  channels.reserve = { room: () => ({ bytes: -1_000, margin: 400 }) };
+  const source = {
+    agrees: () => Promise.resolve(true),
+    async fetch(_channel: string, _incarnation: number, from: number, to: number, sink: MessageSink) {
+      for (let sequence = from; sequence <= to; sequence++, await sink.room?.()) {
+        sink.take(sequence, stored(sequence), 0, stored(sequence).length);
+      }
+    },
+  } satisfies MessageSource;
+  await channels.restore(source, [foo(3)]);
+  for (let i = 0; i < 3; i++) await assert.rejects(channels.restore(source, [foo(50)]), /no space left/);
+  assert.equal(channels.channels.get("foo")!.messages.last, Math.floor(100 / stored(1).length));
 });
