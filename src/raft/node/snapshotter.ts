@@ -40,6 +40,9 @@ export interface SnapshotterDependencies {
 const RETRY_INTERVAL: Millis = 1000;
 /** A failed snapshot is retried after one second, with the interval doubling up to this limit. */
 const MAX_RETRY_INTERVAL: Millis = 60_000;
+/** How long an installation waits to compact the log first. */
+const IDLE_TIMEOUT: Millis = 10_000;
+const IDLE_CHECK_INTERVAL: Millis = 20;
 
 export class Snapshotter {
   readonly #deps: SnapshotterDependencies;
@@ -254,10 +257,10 @@ export class Snapshotter {
 
   /** Fetches and installs the snapshot that the leader has announced. */
   async install(from: NodeId, mark: SnapshotMark): Promise<void> {
-    const { log, transfer, backfill, node, applier: { idleAt = 0 } } = this.#deps;
+    const { log, transfer, backfill, node } = this.#deps;
     try {
       // The log cannot be compacted during the installation, whose messages may need its space.
-      if (!node.lowSpace.isAmple && idleAt > this.#lastIndex) await this.take(idleAt, false);
+      if (!node.lowSpace.isAmple) await this.#compactLog();
       log.notice(`fetching snapshot ${mark.index} from node ${JSON.stringify(from)}`);
       const snapshot = await transfer.fetch(mark, from, this.#pause);
       if (snapshot === undefined || this.#deps.stopped()) return this.#giveUp();
@@ -268,6 +271,17 @@ export class Snapshotter {
     } catch (error) {
       if (!this.#deps.stopped()) this.#deps.failed(error);
     }
+  }
+
+  /** First waits for a snapshot that is being taken, and for the entries that are being applied. */
+  async #compactLog(): Promise<void> {
+    const { applier, clock, stopped } = this.#deps;
+    const isBusy = () => this.#isTaking || (applier.idleAt === undefined && !applier.isHeld);
+    for (const end = clock.now() + IDLE_TIMEOUT; isBusy() && !stopped() && clock.now() < end;) {
+      await sleep(clock, IDLE_CHECK_INTERVAL);
+    }
+    const { idleAt = 0 } = applier;
+    if (idleAt > this.#lastIndex) await this.take(idleAt, false);
   }
 
   async #replaceBy(announced: Snapshot): Promise<void> {
