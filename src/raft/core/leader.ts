@@ -236,6 +236,7 @@ export class Leader implements Role {
       case "heartbeat reply":
         this.#heard(peer, message.disk);
         peer.room = message.room;
+        peer.hasReportedRoom = true;
         return this.#heartbeatReplied(peer, message);
       case "snapshot reply":
         this.#heard(peer, peer.reportedDisk);

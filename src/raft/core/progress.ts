@@ -62,6 +62,8 @@ export class Progress {
   repliedSentAt = NEVER;
   reportedDisk: DiskState = "ok";
   room: RoomReport | undefined;
+  /** Whether the member has replied to a heartbeat of this leader. Until then its {@link room} is unknown. */
+  hasReportedRoom = false;
   /** The member gets no entries, because it has no space for them. */
   isSpared = false;
   /** The member's reported applied index, or -1 before its first report. */

@@ -158,8 +158,10 @@ export class LowSpace {
     this.#certain = certain === Infinity ? 0 : certain;
   }
 
+  /** A new leader cannot count on a member whose room it does not know yet. */
   #peers(): MemberDisk[] {
-    return this.#deps.raft.livePeers.map(({ id, voter, state, reportedDisk: disk, room }) => {
+    const known = this.#deps.raft.livePeers.filter(({ hasReportedRoom }) => hasReportedRoom);
+    return known.map(({ id, voter, state, reportedDisk: disk, room }) => {
       // A snapshot replaces the entries that the member lacks.
       return { id, voter, state, disk, room: state === "snapshot" ? room : this.#roomLeft(room) };
     });
