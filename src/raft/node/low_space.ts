@@ -155,7 +155,7 @@ export class LowSpace {
       certain = Math.min(certain, disk === "low" || disk === "full" ? 0 : room?.bytes ?? Infinity);
     }
     // A member that has not reported yet may do so at any moment.
-    this.#certain = certain === Infinity ? 0 : certain;
+    this.#certain = certain === Infinity || peers.length < raft.livePeers.length ? 0 : certain;
   }
 
   /** A new leader cannot count on a member whose room it does not know yet. */
