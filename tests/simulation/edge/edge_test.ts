@@ -2,5 +2,7 @@ import { assertSound } from "../simulation.ts";
 import { edgeSimulation } from "./edge_simulation.ts";
 
 Deno.test("a site with small disks, wrong clocks and backups needs no help and loses nothing", async () => {
-  for (const seed of [3, 10, 1203, 2393]) assertSound(edgeSimulation, await edgeSimulation.run(seed, { trace: false }));
+  for (const seed of [3, 10, 1203, 2393, 2948]) {
+    assertSound(edgeSimulation, await edgeSimulation.run(seed, { trace: false }));
+  }
 });

@@ -7,8 +7,9 @@
  *   there are either the old slices, or the new one and old ones that it overlaps, which recovery removes.
  * - Reading and writing go in steps, between which the server does other work.
  */
+import { sleep } from "../../../ports/clock.ts";
 import type { CompactionRequest } from "../../../ports/store.ts";
-import type { Sequence } from "../../../protocol/units.ts";
+import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { entryTime } from "../../memory/mod.ts";
 import type { FileContext } from "../context.ts";
 import {
@@ -35,6 +36,7 @@ const DEAD_SHARE = 0.25;
 /** A slice with fewer live bytes is merged with its neighbours. */
 const SMALL_SLICE = 4 * 1024 * 1024;
 const MERGED_MAX = 64 * 1024 * 1024;
+const SYNC_CHECK_INTERVAL: Millis = 1;
 
 /** The message log that is being compacted. */
 export interface CompactedLog {
@@ -125,7 +127,9 @@ export class Compaction {
       await merged.data.sync();
       await merged.index.sync();
       // A file must not be closed while it is being synced.
-      while (slices.some(({ data, index }) => data.pins + index.pins > 0)) await this.#request.pause();
+      while (slices.some(({ data, index }) => data.pins + index.pins > 0)) {
+        await sleep(this.#context.ports.clock, SYNC_CHECK_INTERVAL);
+      }
       if (isCurrent()) this.#log.replace(slices, merged);
     } finally {
       if (!merged.created) {
