@@ -140,3 +140,45 @@ for (const [version, path] of Object.entries(versions)) {
     await hub.until("C", "messages", 10);
   });
 }
+
+async function leavesJobs(fixture: Scenario, path: string, denied: string): Promise<void> {
+  const leafPort = freePort();
+  const hub = await new Peer(fixture, "hub", `host: 127.0.0.1, port: ${leafPort}`).start();
+  const remotes = `reconnect: 1, remotes: [{ url: "nats://127.0.0.1:${leafPort}", deny_imports: ["${denied}"] }]`;
+  const site = await new Peer(fixture, "site", remotes, path).start();
+  const origin = await jetstreamManager(site.connection);
+  const create = async (jobs: number) => {
+    await site.add({ name: "O", subjects: ["o"], retention: "interest" });
+    await origin.consumers.add("O", { durable_name: "w", ack_policy: "explicit" });
+    for (let i = 0; i < jobs; i++) await jetstream(site.connection).publish("o", "x");
+  };
+  await create(20);
+  await hub.add({ name: "M", mirror: { name: "O", domain: "site" } });
+  await hub.add({ name: "S", sources: [{ name: "O", domain: "site" }] });
+  for (const name of ["M", "S"]) await hub.until(name, "messages", 20);
+  await hub.kill(true);
+  await origin.streams.delete("O");
+  await create(5);
+
+  await hub.start();
+  const { streams } = await jetstreamManager(hub.connection);
+  const hasStopped = async () => /recreated/.test(JSON.stringify((await streams.info("M")).mirror)) || undefined;
+  await eventually(hasStopped, "the mirror's error");
+  await hub.until("S", "messages", 25);
+  // At a restart, nats-server also loses a worker's messages that any copy has acknowledged.
+  await streams.delete("S");
+  const hasNoSource = async () =>
+    (await origin.consumers.list("O").next()).every(({ name }) => !name.startsWith("JS_SRC")) || undefined;
+  await eventually(hasNoSource, "the deletion of the source's consumer");
+  await hub.kill(true);
+  await site.kill();
+  await site.start();
+  const { state } = await (await jetstreamManager(site.connection)).streams.info("O");
+  assert.deepEqual([state.messages, state.last_seq], [5, 5]);
+}
+
+for (const [version, path] of Object.entries(versions)) {
+  const name = `copies leave the jobs of a replaced interest stream on nats-server (${version})`;
+  scenario(name, (fixture) => leavesJobs(fixture, path, "nothing"));
+  scenario(`${name} that denies its info`, (fixture) => leavesJobs(fixture, path, "$JS.site.API.STREAM.>"));
+}

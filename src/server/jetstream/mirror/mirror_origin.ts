@@ -15,8 +15,10 @@ import {
   createRequest,
   createSubjects,
   deliveryIn,
+  endInInfo,
   errorIn,
   historyInInfo,
+  isMissingStream,
   isNameConflict,
   objectIn,
   type OriginConsumer,
@@ -35,6 +37,7 @@ import {
 } from "./origin_history.ts";
 import { type Sighting, surveyOrigin, surveyRequest, type SurveyStart } from "./origin_survey.ts";
 import { Predecessors } from "./predecessors.ts";
+import { mustStartEarly } from "./purging_origins.ts";
 
 /** The time that an origin has to handle a request, without the time on the link. */
 const TIMEOUT: Millis = 5_000;
@@ -125,7 +128,7 @@ export class OriginApi {
       : {};
     const history = historyInInfo(info) ?? made.history;
     const consumer = { ...made, history };
-    const skips = consumer.start > position && position > 0;
+    const skips = (consumer.start > position || consumer.startsEarly) && position > 0;
     if (history === undefined && skips && own === undefined) return this.#checkBySurvey(consumer, progress);
     if (isRecreated(history, position, time)) return { ...consumer, isOfNewStream: true };
     if (
@@ -137,7 +140,7 @@ export class OriginApi {
     }
     // Deliveries up to `position` would be acknowledged as duplicates, which they are not if the origin was restored.
     // A consumer that begins after `position` would skip them.
-    const end = info.state === undefined ? undefined : countIn(objectIn(info.state).last_seq);
+    const end = endInInfo(info)?.last;
     const last = (isBehind ? end : undefined) ?? (skips ? consumer.originLast ?? end : undefined) ?? position;
     if (last < position) {
       // An interest stream drops the messages that the consumer skips, so they cannot wait for an operator.
@@ -200,7 +203,8 @@ export class OriginApi {
 
   async #createAfter({ position, wasRestarted }: CopyProgress, inbox: string): Promise<OriginConsumer | ApiError> {
     const request = { ...this.#identity, origin: this.#origin, position, wasRestarted, inbox, sourcing: true };
-    const named = await this.#create(request);
+    const startsEarly = await this.#mustStartEarly(request);
+    const named = typeof startsEarly === "boolean" ? await this.#create({ ...request, startsEarly }) : startsEarly;
     if ("err_code" in named) this.predecessors.refused(named);
     else if (named.isDurable) this.predecessors.connected();
     if (!("err_code" in named)) {
@@ -208,6 +212,20 @@ export class OriginApi {
     }
     if (rejectsSourcing(named)) return this.#create({ ...request, name: undefined, sourcing: false });
     return isNameConflict(named) ? this.#create({ ...request, name: undefined }) : named;
+  }
+
+  /** Returns an error if the origin is unreachable or lacks the stream, because it may have a new one a moment later. */
+  async #mustStartEarly(request: WantedConsumer): Promise<boolean | ApiError> {
+    const { position } = request;
+    // An origin without `external` is on this server.
+    if (position === 0 || this.#origin.external === undefined) return false;
+    const info = await this.#request(apiSubject(this.#origin, "STREAM.INFO"), undefined, CHECK_TIMEOUT);
+    const end = endInInfo(info);
+    if (end !== undefined) return mustStartEarly(end, position);
+    const inbox = inboxOf(this.#origin, this.#deps.nuid);
+    const atEnd = await this.#create({ ...request, name: undefined, inbox }, (each) => surveyRequest("end", each));
+    if ("err_code" in atEnd) return atEnd.err_code === 0 || isMissingStream(atEnd) ? atEnd : false;
+    return mustStartEarly({ last: atEnd.sequence, version: atEnd.version }, position);
   }
 
   /** Returns whether the origin has decided: the consumer is gone, or it cannot be deleted. */
@@ -262,13 +280,16 @@ export class OriginApi {
     return "err_code" in consumer || consumer.isDurable ? consumer : NOT_FLOW_CONTROLLED;
   }
 
-  async #create(wanted: WantedConsumer): Promise<OriginConsumer | ApiError> {
+  async #create(
+    wanted: WantedConsumer,
+    bodyOf: (request: ConsumerRequest) => object = createRequest,
+  ): Promise<OriginConsumer | ApiError> {
     // The subject with the filter needs a name.
     const name = wanted.name ?? this.#deps.nuid.next();
     const forms = createSubjects(this.#origin, name);
     for (let left = forms.length;; this.#form = (this.#form + 1) % forms.length) {
       const subject = forms[this.#form] ?? "";
-      const body = createRequest({ ...wanted, ...(this.#form > 0 && { name }), roundTrip: this.#roundTrip });
+      const body = bodyOf({ ...wanted, ...(this.#form > 0 && { name }), roundTrip: this.#roundTrip });
       const sentAt = this.#deps.clock.now();
       const received = await this.#exchange(subject, body, TIMEOUT);
       this.#roundTrip = received.kind === "reply" ? this.#deps.clock.now() - sentAt : 0;

@@ -58,8 +58,7 @@ export function surveyRequest(
  * `sight` resolves with `undefined` if the origin refuses the consumer or does not deliver. `isDurable`: the origin retains
  * messages by interest, and has lost the copy's consumer.
  *
- * Before 2.15, nats-server can purge an interest stream when one consumer is deleted while another starts beyond its end.
- * So no consumer here starts beyond the end, and only the first one is created beside a durable one that does.
+ * No consumer here starts beyond the end: see `purging_origins.ts`.
  */
 export async function surveyOrigin(
   { position, copied, isDurable }: { position: Sequence; copied: CopiedTime; isDurable: boolean },
