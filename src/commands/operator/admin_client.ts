@@ -2,7 +2,7 @@
 import type { Options } from "../../config/mod.ts";
 import { sleep } from "../../ports/clock.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
-import { connectBeside, placeBeside } from "../../compose/plugins/external_nats.ts";
+import { besideOptions, connectBeside, placeBeside } from "../../compose/plugins/external_nats.ts";
 import { type AdminCommand, adminSubject, type ChannelServer, type ReplyHead } from "../../protocol/administration.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import { Nuid } from "../../protocol/nuid.ts";
@@ -58,11 +58,20 @@ function codeOf({ cause }: StartFailed): unknown {
   return (cause as { code?: unknown }).code;
 }
 
+/** A server refuses an expired client certificate with the same error as a wrong password. */
+function certificateRemedy(options: Options, system: System): string | undefined {
+  const [shown] = system.network.certificates(besideOptions(options, system).tls?.certificate ?? "");
+  return shown !== undefined && shown.validUntil < system.clock.wall()
+    ? `the certificate ${shown.subject} has expired: renew it, or give another with -tls_client_cert and -tls_client_key`
+    : undefined;
+}
+
 /** Returns the error of a command that could not connect to NATS. */
 export function notConnected(error: StartFailed, options: Options, system: System): CommandFailed {
   // An error without a cause comes from the options.
   if (error.cause === undefined) return new CommandFailed(error.message);
-  const remedy = REMEDIES.get(codeOf(error));
+  const isRefused = codeOf(error) === "AUTHORIZATION";
+  const remedy = (isRefused ? certificateRemedy(options, system) : undefined) ?? REMEDIES.get(codeOf(error));
   if (remedy !== undefined) return new CommandFailed(`${error.message}: ${remedy}`, false, NO_REPLY);
   const place = placeBeside(options, system);
   return new CommandFailed(`${error.message} at ${place}; say where with -nats_server`, false, NO_REPLY);

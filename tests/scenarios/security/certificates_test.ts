@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { certificatePath } from "../../support/certificates.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
+import { notConnected } from "../../../src/commands/operator/admin_client.ts";
+import { StartFailed } from "../../../src/protocol/errors.ts";
 import { effectiveOptions } from "../../../src/config/mod.ts";
 import { parseCommandLine } from "../../../src/config/with_files.ts";
 import { embeddedNats } from "../../../src/compose/plugins/embedded_nats.ts";
@@ -63,4 +65,15 @@ Deno.test("an expired client, server or CA certificate is reported at start-up",
     `WRN ${expired}: servers that check it do not connect`,
     `WRN ${expired}: servers with a certificate of it are refused`,
   ]);
+});
+
+Deno.test("a command that is refused names its expired certificate, and otherwise asks for credentials", () => {
+  const system = { clock: systemClock(), files: systemFiles(), network: systemNetwork() };
+  const remedy = (certificate: string, key: string) => {
+    const { options } = parsed(`tls { ${pair(certificate, key)}, verify: true }`);
+    const refusal = new StartFailed("nats: Authorization Violation", 1, { cause: { code: "AUTHORIZATION" } });
+    return notConnected(refusal, options, system).message;
+  };
+  assert.match(remedy("expired.pem", "odd.key"), /the certificate CN=odd has expired: renew it/);
+  assert.match(remedy("server.pem", "server.key"), /give credentials/);
 });
