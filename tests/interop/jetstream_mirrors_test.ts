@@ -141,16 +141,16 @@ for (const [version, path] of Object.entries(versions)) {
   });
 }
 
-async function leavesJobs(fixture: Scenario, path: string, denied: string): Promise<void> {
+async function leavesJobs(fixture: Scenario, path: string, denied: string, jobs: number): Promise<void> {
   const leafPort = freePort();
   const hub = await new Peer(fixture, "hub", `host: 127.0.0.1, port: ${leafPort}`).start();
   const remotes = `reconnect: 1, remotes: [{ url: "nats://127.0.0.1:${leafPort}", deny_imports: ["${denied}"] }]`;
   const site = await new Peer(fixture, "site", remotes, path).start();
   const origin = await jetstreamManager(site.connection);
-  const create = async (jobs: number) => {
+  const create = async (count: number) => {
     await site.add({ name: "O", subjects: ["o"], retention: "interest" });
     await origin.consumers.add("O", { durable_name: "w", ack_policy: "explicit" });
-    for (let i = 0; i < jobs; i++) await jetstream(site.connection).publish("o", "x");
+    for (let i = 0; i < count; i++) await jetstream(site.connection).publish("o", "x");
   };
   await create(20);
   await hub.add({ name: "M", mirror: { name: "O", domain: "site" } });
@@ -158,13 +158,14 @@ async function leavesJobs(fixture: Scenario, path: string, denied: string): Prom
   for (const name of ["M", "S"]) await hub.until(name, "messages", 20);
   await hub.kill(true);
   await origin.streams.delete("O");
-  await create(5);
+  await create(jobs);
 
   await hub.start();
   const { streams } = await jetstreamManager(hub.connection);
-  const hasStopped = async () => /recreated/.test(JSON.stringify((await streams.info("M")).mirror)) || undefined;
+  const hasStopped = async () =>
+    /recreated|restored/.test(JSON.stringify((await streams.info("M")).mirror)) || undefined;
   await eventually(hasStopped, "the mirror's error");
-  await hub.until("S", "messages", 25);
+  await hub.until("S", "messages", 20 + jobs);
   // At a restart, nats-server also loses a worker's messages that any copy has acknowledged.
   await streams.delete("S");
   const hasNoSource = async () =>
@@ -174,11 +175,13 @@ async function leavesJobs(fixture: Scenario, path: string, denied: string): Prom
   await site.kill();
   await site.start();
   const { state } = await (await jetstreamManager(site.connection)).streams.info("O");
-  assert.deepEqual([state.messages, state.last_seq], [5, 5]);
+  assert.deepEqual([state.messages, state.last_seq], [jobs, jobs]);
 }
 
 for (const [version, path] of Object.entries(versions)) {
-  const name = `copies leave the jobs of a replaced interest stream on nats-server (${version})`;
-  scenario(name, (fixture) => leavesJobs(fixture, path, "nothing"));
-  scenario(`${name} that denies its info`, (fixture) => leavesJobs(fixture, path, "$JS.site.API.STREAM.>"));
+  for (const jobs of [5, 30]) {
+    const name = `copies leave the ${jobs} jobs of a replaced interest stream on nats-server (${version})`;
+    scenario(name, (fixture) => leavesJobs(fixture, path, "nothing", jobs));
+    scenario(`${name} that denies its info`, (fixture) => leavesJobs(fixture, path, "$JS.site.API.STREAM.>", jobs));
+  }
 }

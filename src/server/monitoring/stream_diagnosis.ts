@@ -19,10 +19,10 @@ const SOURCE_SILENCE_MAX = 7 * SECOND;
 const REACH_ORIGIN = 'Start the server of the origin, and run "doctor" there: it says why its leaf remote is down. ' +
   "If that server is gone for good, remove the source.";
 const CORRECT_ERROR = "Correct what the error names. The copy is retried every 10 s.";
+const REPLACED = /origin stream was (recreated|restored)/;
 /** By the text of the error, which may be a nats-server's. */
 const SOURCE_REMEDIES: readonly (readonly [RegExp, string])[] = [
   [/^(timeout|no responders)/, REACH_ORIGIN],
-  [/recreated or restored/, 'If the origin was replaced, run "source reset". A mirror must be created again.'],
   [/^stream not found/, "Create or restore the origin stream, or remove the source."],
   [
     /workqueue stream/,
@@ -58,6 +58,14 @@ function copyText({ config }: Stream, { name, external }: Source): string {
   return `Its ${config.mirror === undefined ? "source" : "mirror of"} ${JSON.stringify(name)}${place}`;
 }
 
+/** The step that copies a replaced origin. A mirror's messages may exist nowhere else. */
+function restartText({ config }: Stream, { name, external }: Source): string {
+  if (config.mirror !== undefined) return "keep this mirror for its messages, and create one with another name";
+  const domain = /^\$JS\.([^.]+)\.API$/.exec(external?.api ?? "")?.[1];
+  const option = domain === undefined ? "" : ` --domain ${JSON.stringify(domain)}`;
+  return `run "source reset" with the arguments ${JSON.stringify(config.name)} ${JSON.stringify(name)}${option}`;
+}
+
 /** What may be wrong with a copy that is running. */
 function sourceDoubts(stream: Stream, source: Source): Cause[] {
   const { missed = 0, isUnidentified = false, unverified = 0 } = source;
@@ -67,18 +75,19 @@ function sourceDoubts(stream: Stream, source: Source): Cause[] {
       code: "source_missed",
       level: "warning",
       cause: `${copyText(stream, source)} lacks ${counted(missed, "message", "messages")} that the origin has removed.`,
-      remedy: "Raise the origin's limits, or give it discard: new. This warning ends after an hour.",
+      remedy:
+        "If this stream was restored, only its former store has them. Otherwise raise the origin's limits, or give it " +
+        "discard: new. This warning ends after an hour.",
     });
   }
   const allow = "Export or allow STREAM.INFO of the origin.";
   if (unverified > 0) {
-    const restart = stream.config.mirror === undefined ? 'run "source reset"' : "create the mirror again";
     causes.push({
       code: "source_unverified",
       level: "warning",
       cause: `${copyText(stream, source)} has continued after message ${unverified}, and cannot tell whether the ` +
         "origin was replaced.",
-      remedy: `If it was, ${restart}. ${allow} This warning ends after an hour.`,
+      remedy: `If it was, ${restartText(stream, source)}. ${allow} This warning ends after an hour.`,
     });
   } else if (isUnidentified) {
     const cause = `${copyText(stream, source)} cannot always tell whether the origin was replaced.`;
@@ -92,11 +101,14 @@ function sourceCause(stream: Stream, source: Source, isLeader: boolean): Cause |
   const copy = copyText(stream, source);
   const behind = counted(lag, "message", "messages");
   if (error !== undefined) {
+    const otherwise = REPLACED.test(error.description)
+      ? `If the origin was replaced or restored, ${restartText(stream, source)}.`
+      : CORRECT_ERROR;
     return {
       code: "source_failing",
       level: "warning",
       cause: `${copy} is not copying: ${error.description}.${lag > 0 ? ` It was ${behind} behind.` : ""}`,
-      remedy: SOURCE_REMEDIES.find(([pattern]) => pattern.test(error.description))?.[1] ?? CORRECT_ERROR,
+      remedy: SOURCE_REMEDIES.find(([pattern]) => pattern.test(error.description))?.[1] ?? otherwise,
     };
   }
   // A sealed stream has stopped copying.

@@ -78,7 +78,10 @@ siteTest("an origin that returns with fewer messages needs one command", { confi
   await replaceDisk(edge, empty);
   await order(edge, "de");
   await site.sleep(RECONNECT);
-  assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /"source reset"/);
+  assert.match(
+    (await admin(hub, "doctor.info")).findings[0].remedy,
+    /"source reset" with the arguments "ALL" "OUTBOX" --domain "shop"/,
+  );
   const request = { stream: "ALL", source: "OUTBOX", id: "once" };
   assert.match((await admin(hub, "source.reset", { ...request, domain: "other" })).error, /has no source "OUTBOX" at/);
   assert.equal((await admin(hub, "source.reset", request)).error, undefined);
@@ -214,6 +217,69 @@ siteTest("an edge host that returns with an older disk loses no new message", { 
   await replaceDisk(edge, older);
   await order(edge, "ij");
   await site.sleep(RECONNECT);
-  assert.equal(await payloadsOf(hub, "ALL"), "abcdefghij");
+  // Nothing proves that d and e on the older disk are the copied ones.
+  assert.equal(await payloadsOf(hub, "ALL"), "abcdefghdeij");
   assert.equal(await payloadsOf(edge, "OUTBOX"), "");
+});
+
+/** The hub has copied a to f, and is down. The edge host has the disk that it had after c, and a clock that is behind. */
+async function reverted(site: MqttSite, retention: string, copy: object) {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  await recreateOutbox(edge, { retention });
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", copy);
+  await site.sleep(RECONNECT);
+  await order(edge, "abc");
+  await site.sleep(RECONNECT);
+  const older = edge.files.afterKill();
+  await order(edge, "def");
+  await site.sleep(RECONNECT);
+  hub.kill();
+  edge.setClockError(-3_600_000_000_000n);
+  await replaceDisk(edge, older);
+  return { hub, edge };
+}
+
+for (const [retention, early] of [["workqueue", "g"], ["workqueue", "ghij"], ["interest", "g"], ["interest", "ghij"]]) {
+  for (const clock of ["behind", "corrected"]) {
+    const name = `a source copies "${early}" from a reverted ${retention} origin whose clock is ${clock}`;
+    siteTest(name, { config: HUB }, async (site) => {
+      const { hub, edge } = await reverted(site, retention, ALL);
+      await order(edge, early);
+      if (clock === "corrected") edge.setClockError(0n);
+      await replaceDisk(hub, hub.files.afterKill());
+      await site.sleep(RECONNECT);
+      await order(edge, "xyz");
+      await site.sleep(RECONNECT);
+      assert.equal(await payloadsOf(hub, "ALL"), `abcdef${early}xyz`);
+      assert.equal(await payloadsOf(edge, "OUTBOX"), "");
+    });
+  }
+
+  siteTest(`a mirror leaves "${early}" in a reverted ${retention} origin`, { config: HUB }, async (site) => {
+    const { hub, edge } = await reverted(site, retention, { name: "ALL", mirror: ALL.sources[0] });
+    await order(edge, early);
+    await replaceDisk(hub, hub.files.afterKill());
+    await site.sleep(RECONNECT);
+    await order(edge, "xyz");
+    await site.sleep(RECONNECT);
+    assert.deepEqual([await payloadsOf(hub, "ALL"), await payloadsOf(edge, "OUTBOX")], ["abcdef", `${early}xyz`]);
+    assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /keep this mirror/);
+  });
+}
+
+siteTest("a reset keeps what an interest origin retains only for the source", { config: HUB }, async (site) => {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  await recreateOutbox(edge, { retention: "interest" });
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+  await site.sleep(RECONNECT);
+  await order(edge, "ab");
+  await site.sleep(RECONNECT);
+  const names = async () => (await ask(edge, "$JS.API.CONSUMER.NAMES.OUTBOX", "")).consumers;
+  const [name] = await names();
+  await ask(edge, `$JS.API.CONSUMER.PAUSE.OUTBOX.${name}`, { pause_until: "2200-01-01T00:00:00Z" });
+  await order(edge, "cd");
+  assert.equal((await admin(hub, "source.reset", { stream: "ALL", source: "OUTBOX", id: "once" })).error, undefined);
+  await site.sleep(12_000);
+  assert.deepEqual([await payloadsOf(hub, "ALL"), await payloadsOf(edge, "OUTBOX")], ["abcd", ""]);
+  assert.deepEqual(await names(), [name]);
 });

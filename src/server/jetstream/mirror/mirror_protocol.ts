@@ -3,11 +3,13 @@ import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import { CREATED_BEYOND } from "./mirror_consumers.ts";
 import { historyOf, type OriginHistory } from "./origin_history.ts";
-import { EARLY_START_TIME, type OriginEnd } from "./purging_origins.ts";
 
 export const HEARTBEAT: Millis = 5_000;
 /** The origin deletes an ephemeral consumer that has had no subscriber for this long. */
 const INACTIVE_THRESHOLD: Millis = 30_000;
+
+/** The remedy for a mirror of a replaced origin. Its messages may exist nowhere else. */
+export const NEW_MIRROR = "keep this mirror for its messages, and create another";
 
 const INVALID_JSON = 10025;
 const CONSUMER_NAME_IN_USE = 10013;
@@ -20,8 +22,6 @@ export interface ConsumerRequest {
   readonly position: Sequence;
   /** The origin was recreated, so the configured start sequence does not apply. */
   readonly wasRestarted: boolean;
-  /** See `purging_origins.ts`. */
-  readonly startsEarly?: boolean;
   readonly inbox: string;
   /** With a name and `sourcing`, an interest stream or work queue creates a durable consumer that waits for acks. */
   readonly name: string | undefined;
@@ -53,10 +53,9 @@ export interface OriginConsumer {
   readonly previousTime: Nanos | undefined;
   /** The origin had not reached the sequence before `start` when it created the consumer. */
   readonly wasCreatedBeyond: boolean;
-  /** The origin had not reached the copy's position when it created the consumer, which starts at its beginning. */
-  readonly startsEarly: boolean;
-  /** The version that the origin reports. */
-  readonly version: unknown;
+  /** The origin's times of the consumer's creation and of the reply; 0 if the reply lacks them. */
+  readonly created: Nanos;
+  readonly now: Nanos;
 }
 
 /** The numbers in the reply subject of a delivery. */
@@ -107,8 +106,7 @@ export function createRequest(request: ConsumerRequest): { readonly stream_name:
   return { stream_name: origin.name, config };
 }
 
-function startOf({ origin, position, wasRestarted, startsEarly }: ConsumerRequest): object {
-  if (startsEarly === true) return { deliver_policy: "by_start_time", opt_start_time: EARLY_START_TIME };
+function startOf({ origin, position, wasRestarted }: ConsumerRequest): object {
   const { opt_start_seq: first, opt_start_time: time } = origin;
   const sequence = position > 0 ? position + 1 : wasRestarted ? undefined : first;
   if (sequence !== undefined) return { deliver_policy: "by_start_sequence", opt_start_seq: sequence };
@@ -157,20 +155,14 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
     originLast: last === undefined ? undefined : countIn(last),
     previousTime: timeIn(previousTime) || undefined,
     wasCreatedBeyond: CREATED_BEYOND in objectIn(config.metadata),
-    startsEarly: config.opt_start_time === EARLY_START_TIME,
-    version: versionIn(config),
+    created: timeIn(reply.created),
+    now: timeIn(reply.ts),
   };
 }
 
-function versionIn(config: Reply): unknown {
-  return objectIn(config.metadata)["_nats.ver"];
-}
-
 /** Returns `undefined` unless the reply is stream info. */
-export function endInInfo({ config, state }: Reply): OriginEnd | undefined {
-  if (state === undefined) return undefined;
-  const settings = objectIn(config);
-  return { last: countIn(objectIn(state).last_seq), version: versionIn(settings), retention: settings.retention };
+export function lastInInfo({ state }: Reply): Sequence | undefined {
+  return state === undefined ? undefined : countIn(objectIn(state).last_seq);
 }
 
 function historyIn({ since, first_seq: first, created, begin_seq: begin }: Reply): OriginHistory | undefined {
@@ -199,8 +191,14 @@ export function timeIn(value: unknown): Nanos {
   return (typeof value === "string" ? parseApiTime(value) : undefined) ?? 0n;
 }
 
-export function isMissingStream({ err_code }: ApiError): boolean {
-  return err_code === STREAM_NOT_FOUND;
+/** A failure without an API error of the origin has the error code 0. */
+export function failure(description: string): ApiError {
+  return { code: 503, err_code: 0, description };
+}
+
+/** The origin is unreachable or lacks the stream. */
+export function isAbsent({ err_code }: ApiError): boolean {
+  return err_code === 0 || err_code === STREAM_NOT_FOUND;
 }
 
 /** nats-server 2.12 rejects a request with a field that it does not know. */

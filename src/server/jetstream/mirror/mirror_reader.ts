@@ -15,17 +15,20 @@ import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { microsFromNanos } from "../../../streaming/mod.ts";
 import type { MessageSink, OriginMessage } from "./message_sink.ts";
-import { type ConsumerIdentity, failure, inboxOf, OriginApi } from "./mirror_origin.ts";
+import { OriginApi } from "./mirror_origin.ts";
 import {
   ackHeaders,
   deliveryIn,
   type DeliveryInfo,
+  failure,
   HEARTBEAT,
+  NEW_MIRROR,
   type OriginConsumer,
   originFilters,
   type Status,
   statusIn,
 } from "./mirror_protocol.ts";
+import { type ConsumerIdentity, inboxOf } from "./origin_client.ts";
 import { type CopiedTime, missedCount } from "./origin_history.ts";
 import type { RequestThrottle } from "./request_throttle.ts";
 
@@ -137,7 +140,7 @@ export class MirrorReader {
     const epoch = this.#epoch;
     const { bus, clock, nuid } = this.#deps;
     const position = this.#lastPosition = this.#sink.position;
-    if (this.#staleConsumer !== undefined) await this.#api.deleteConsumer(this.#staleConsumer);
+    if (this.#staleConsumer !== undefined) await this.#api.client.deleteConsumer(this.#staleConsumer);
     this.#staleConsumer = undefined;
     if (epoch !== this.#epoch) return;
     const inbox = this.#origin.consumer?.deliver_subject ?? inboxOf(this.#origin, nuid);
@@ -146,7 +149,8 @@ export class MirrorReader {
     const consumer = await this.#api.createConsumer(progress, inbox);
     if (epoch !== this.#epoch) return;
     if ("err_code" in consumer) return this.reconnect(consumer);
-    if (consumer.isOfNewStream) return this.#followNewStream(consumer, epoch);
+    if (consumer.isOfNewStream === true) return this.#followNewStream(consumer, epoch);
+    if (consumer.isRestored === true) return this.#followRestoredStream(`to before message ${position}`, 0);
     // On that release a consumer excludes all others from a work queue until it is deleted.
     if (consumer.mayReorder) this.#staleConsumer = consumer.name;
     const { history } = consumer;
@@ -188,9 +192,8 @@ export class MirrorReader {
   /** The origin was recreated. A source copies it from its beginning, but a mirror has used those sequences. */
   async #followNewStream(consumer: OriginConsumer, epoch: number): Promise<void> {
     const problem = `the origin stream was recreated after message ${this.#sink.position}`;
-    if (this.#sink.isMirror) return this.reconnect(failure(`${problem}: recreate the mirror`));
-    // The new consumer starts at the old position, and a durable one would keep that start.
-    const isKept = consumer.isDurable && this.#origin.consumer === undefined && !await this.#api.deleteConsumer();
+    if (this.#sink.isMirror) return this.reconnect(failure(`${problem}: ${NEW_MIRROR}`));
+    const isKept = consumer.isDurable && this.#origin.consumer === undefined && !await this.#api.discardConsumer();
     if (epoch !== this.#epoch) return;
     if (isKept) {
       return this.reconnect(failure(`${problem}: let this stream delete its consumer ${consumer.name} there`));
@@ -198,12 +201,12 @@ export class MirrorReader {
     await this.#restartAt(0, problem, epoch);
   }
 
-  /** The origin was restored, and has given `sequence` to a new message. A durable consumer still waits for its ack. */
-  #followRestoredStream(sequence: Sequence): void {
-    const problem = `the origin stream was restored, and has reused sequence ${sequence}`;
-    if (this.#sink.isMirror) return this.reconnect(failure(`${problem}: recreate the mirror`));
+  /** The origin was restored, and may have new messages from `firstNew` on. A durable consumer waits for their acks. */
+  #followRestoredStream(how: string, firstNew: Sequence): void {
+    const problem = `the origin stream was restored ${how}`;
+    if (this.#sink.isMirror) return this.reconnect(failure(`${problem}: ${NEW_MIRROR}`));
     this.stop();
-    void this.#restartAt(sequence, problem, this.#epoch);
+    void this.#restartAt(firstNew, problem, this.#epoch);
   }
 
   async #restartAt(firstNew: Sequence, problem: string, epoch: number): Promise<void> {
@@ -218,8 +221,7 @@ export class MirrorReader {
     this.stop();
     this.#retryAfter = RETRY_FIRST;
     const epoch = this.#epoch;
-    // A durable consumer would keep its start sequence.
-    const isReached = this.#origin.consumer !== undefined || await this.#api.deleteConsumer();
+    const isReached = this.#origin.consumer !== undefined || await this.#api.discardConsumer();
     if (epoch !== this.#epoch) return "the stream has changed meanwhile: try again";
     const problem = isReached ? "the position was not reset: try again" : "the origin does not reply: connect it first";
     if (isReached) await this.#restartAt(0, problem, epoch);
@@ -251,7 +253,7 @@ export class MirrorReader {
   stop(): void {
     this.#epoch++;
     this.#timer?.();
-    this.#api.abandon();
+    this.#api.client.abandon();
     if (this.#session !== undefined) endStall(this.#session);
     this.#subscription?.unsubscribe();
     this.#subscription = this.#session = undefined;
@@ -287,7 +289,7 @@ export class MirrorReader {
     const { clock } = this.#deps;
     const deadline = clock.now() + REMOVAL_TIMEOUT;
     const attempt = async () => {
-      const isDecided = await this.#api.deleteConsumer();
+      const isDecided = await this.#api.client.deleteConsumer();
       if (epoch !== this.#epoch) return;
       if (isDecided || clock.now() > deadline) return done();
       this.#timer = clock.wakeAt(clock.now() + RETRY_LAST, () => void attempt());
@@ -306,7 +308,7 @@ export class MirrorReader {
       if (clock.now() < deadline()) return this.#watch(session);
       session.isSilent = true;
       this.error = SILENT;
-      this.#timer = this.#api.whenDrained(() => this.reconnect(SILENT));
+      this.#timer = this.#api.client.whenDrained(() => this.reconnect(SILENT));
     });
   }
 
@@ -352,7 +354,7 @@ export class MirrorReader {
     }
     const originTime = message.sequence <= position && this.#sink.isOriginTimeExact ? this.#sink.originTime : 0;
     if (originTime > 0 && microsFromNanos(message.time) > originTime) {
-      return this.#followRestoredStream(message.sequence);
+      return this.#followRestoredStream(`and has reused sequence ${message.sequence}`, message.sequence);
     }
     const expected = Math.max(last.sequence, position || consumer.sequence) + 1;
     if (!consumer.mayReorder || message.sequence <= expected) return this.#accept(session, message);
@@ -443,7 +445,7 @@ export class MirrorReader {
       // The probe follows the reply, so a heartbeat that arrives after its answer was sent in spite of the reply.
       const stall: NonNullable<Session["stall"]> = {
         isDrained: false,
-        cancel: this.#api.whenDrained(() => stall.isDrained = true),
+        cancel: this.#api.client.whenDrained(() => stall.isDrained = true),
       };
       session.stall = stall;
     });

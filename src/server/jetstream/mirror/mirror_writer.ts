@@ -35,8 +35,10 @@ import {
 import type { StreamWrite, StreamWrites } from "../../publish/mod.ts";
 import type { MessageSink, OriginMessage } from "./message_sink.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
-import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
+import { NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
+import { NEW_MIRROR } from "./mirror_protocol.ts";
 import { MirrorReader, type ReadOrigin } from "./mirror_reader.ts";
+import type { ConsumerIdentity } from "./origin_client.ts";
 import { resumedOrigin } from "./source_positions.ts";
 import { allSupport, Feature, supports } from "../../../protocol/features.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
@@ -210,7 +212,7 @@ export class MirrorWriter implements MessageSink {
     const isKnown = this.#unverified.position === position;
     this.#unverified = { position, at: this.#deps.clock.now() };
     if (isKnown) return;
-    const remedy = this.isMirror ? "recreate the mirror" : 'run "source reset"';
+    const remedy = this.isMirror ? NEW_MIRROR : 'run "source reset"';
     this.#deps.log.warn(
       `Stream "${this.#stream?.config.name}": its origin "${this.#origin.name}" withholds its stream info. If it was ` +
         `replaced, its messages up to ${position} are not copied: ${remedy}`,

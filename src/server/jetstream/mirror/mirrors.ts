@@ -4,7 +4,7 @@ import { sourceKey, type StreamConfig, type StreamSource } from "../../../protoc
 import { StepBudget, type Steps } from "../../../protocol/steps.ts";
 import type { Machine, Stream, StreamChannel } from "../../../streaming/mod.ts";
 import { hasCycle, originsOf } from "./mirror_cycles.ts";
-import type { ConsumerIdentity } from "./mirror_origin.ts";
+import type { ConsumerIdentity } from "./origin_client.ts";
 import { consumerIdentities, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
 import { RequestThrottle } from "./request_throttle.ts";
 import { doInSlices } from "../../../ports/time_slices.ts";

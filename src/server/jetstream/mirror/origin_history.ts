@@ -94,3 +94,8 @@ export function isOtherMessage(held: Nanos | undefined, { time, kind }: CopiedTi
   const later = microsFromNanos(held) - time;
   return later > TIME_TOLERANCE || (-later > TIME_TOLERANCE && (kind === "exact" || hasLostConsumer));
 }
+
+/** Whether the origin's clock has not reached the copied time, so that a new message would look like a copied one. */
+export function isBeforeCopied(now: Nanos, { time }: CopiedTime): boolean {
+  return now > 0n && microsFromNanos(now) < time;
+}

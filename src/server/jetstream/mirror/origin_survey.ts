@@ -34,31 +34,32 @@ export interface Survey {
 /** `reused`: the origin has other messages under the copied sequences, but may have some of the copied ones too. */
 export type Verdict = "verified" | "new stream" | "reused" | "unverified";
 
+export type TemporaryRequest = Omit<ConsumerRequest, "sourcing" | "position" | "wasRestarted">;
+
+export function surveyRequest(start: SurveyStart, request: TemporaryRequest): object {
+  return temporaryRequest(request, {
+    ...start === "end" ? { deliver_policy: "new" } : { deliver_policy: "by_start_sequence", opt_start_seq: start },
+    inactive_threshold: Math.max(LIFETIME, 2 * Math.ceil(request.roundTrip)) * MILLISECOND,
+  });
+}
+
+/** Nobody subscribes to this consumer, so an interest stream retains its messages until the consumer expires. */
+export function holdRequest(request: TemporaryRequest): object {
+  return temporaryRequest(request, { deliver_policy: "all" });
+}
+
 /** The consumer is not direct, because a direct one would take messages from a work queue. */
-export function surveyRequest(
-  start: SurveyStart,
-  request: Omit<ConsumerRequest, "sourcing" | "position" | "wasRestarted">,
-): object {
+function temporaryRequest(request: TemporaryRequest, settings: object): object {
   const { stream_name, config } = createRequest({ ...request, sourcing: false, position: 0, wasRestarted: true });
   const { direct: _direct, opt_start_time: _time, ...common } = config;
-  return {
-    stream_name,
-    config: {
-      ...common,
-      ...start === "end" ? { deliver_policy: "new" } : { deliver_policy: "by_start_sequence", opt_start_seq: start },
-      headers_only: true,
-      mem_storage: true,
-      num_replicas: 1,
-      inactive_threshold: Math.max(LIFETIME, 2 * Math.ceil(request.roundTrip)) * MILLISECOND,
-    },
-  };
+  return { stream_name, config: { ...common, headers_only: true, mem_storage: true, ...settings } };
 }
 
 /**
  * `sight` resolves with `undefined` if the origin refuses the consumer or does not deliver. `isDurable`: the origin retains
- * messages by interest, and has lost the copy's consumer.
+ * messages by interest.
  *
- * No consumer here starts beyond the end: see `purging_origins.ts`.
+ * No consumer here starts beyond the end, because nats-server can then purge an interest stream.
  */
 export async function surveyOrigin(
   { position, copied, isDurable }: { position: Sequence; copied: CopiedTime; isDurable: boolean },

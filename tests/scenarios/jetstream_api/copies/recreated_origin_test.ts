@@ -52,7 +52,7 @@ virtualTest("a mirror reports a recreated origin, unless that continues its sequ
   await fill(servers, {}, ["c", "d", "e"]);
   await clock.advance(RECONNECT);
   const { mirror } = await client.api("STREAM.INFO.M");
-  assert.match(mirror.error.description, /recreated after message 2: recreate the mirror/);
+  assert.match(mirror.error.description, /recreated after message 2: keep this mirror for its messages/);
   await fill(servers, { first_seq: 3 }, ["f"]);
   await clock.advance(RECONNECT);
   assert.equal(await payloadsOf(servers, "M"), "abf");

@@ -1,0 +1,201 @@
+/** Sends requests to the JetStream API of an origin, which may be local, remote, or a nats-server. */
+import type { Cancel } from "../../../ports/clock.ts";
+import type { BusReply } from "../../../ports/message_bus.ts";
+import { parseClientJson } from "../../../protocol/json/client_json.ts";
+import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
+import type { Nuid } from "../../../protocol/nuid.ts";
+import type { Millis } from "../../../protocol/units.ts";
+import { type ProbeDependencies, REPLY_DELAY_MAX, sendProbes } from "./mirror_probes.ts";
+import {
+  apiSubject,
+  consumerIn,
+  type ConsumerRequest,
+  createRequest,
+  createSubjects,
+  deliveryIn,
+  errorIn,
+  failure,
+  objectIn,
+  type OriginConsumer,
+  type Reply,
+} from "./mirror_protocol.ts";
+import { holdRequest, type Sighting, surveyRequest, type SurveyStart, type TemporaryRequest } from "./origin_survey.ts";
+
+/** The time that an origin has to handle a request, without the time on the link. */
+const TIMEOUT: Millis = 5_000;
+/** For a request whose failure does not stop the copy. */
+export const CHECK_TIMEOUT: Millis = 2_000;
+export const NO_CONSUMER = failure("the origin's reply names no consumer");
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+/** It names no stream, so it creates no consumer. */
+const CREATE_PROBE = encoder.encode("{}");
+/** Its sequence is not a number, so it resets no consumer. */
+const RESET_PROBE = encoder.encode('{"seq":"probe"}');
+
+export interface ConsumerIdentity {
+  /** Stable across restarts and leader changes, and unique to the mirror or source. */
+  readonly name: string;
+  readonly metadata: ConsumerRequest["metadata"];
+}
+
+export interface ClientDependencies extends ProbeDependencies {
+  readonly nuid: Nuid;
+  /** A request has had no reply for its timeout. It stays open, because the link may be slow. */
+  overdue(error: ApiError): void;
+}
+
+export type WantedConsumer = Omit<ConsumerRequest, "roundTrip">;
+
+export class OriginClient {
+  readonly #deps: ClientDependencies;
+  readonly #origin: StreamSource;
+  readonly #identity: ConsumerIdentity;
+  /** Each ends the wait for one reply. */
+  readonly #waits = new Set<Cancel>();
+  /** Which of the {@link createSubjects} is tried first. */
+  #form = 0;
+  #roundTrip: Millis = 0;
+
+  constructor(deps: ClientDependencies, origin: StreamSource, identity: ConsumerIdentity) {
+    this.#deps = deps;
+    this.#origin = origin;
+    this.#identity = identity;
+  }
+
+  /** Waits for as long as the link may be slow: see `mirror_probes.ts`. */
+  async request(subject: string, body?: object, timeout = TIMEOUT): Promise<Reply> {
+    return parsed(subject, await this.#exchange(subject, body, timeout));
+  }
+
+  /** Fails after a fixed time, whatever the state of the link. */
+  async attempt(subject: string, body?: object): Promise<Reply> {
+    return parsed(subject, await this.#deps.bus.request(subject, payloadOf(body), TIMEOUT));
+  }
+
+  async create(
+    wanted: WantedConsumer,
+    bodyOf: (request: ConsumerRequest) => object = createRequest,
+  ): Promise<OriginConsumer | ApiError> {
+    // The subject with the filter needs a name.
+    const name = wanted.name ?? this.#deps.nuid.next();
+    const forms = createSubjects(this.#origin, name);
+    for (let left = forms.length;; this.#form = (this.#form + 1) % forms.length) {
+      const subject = forms[this.#form] ?? "";
+      const body = bodyOf({ ...wanted, ...(this.#form > 0 && { name }), roundTrip: this.#roundTrip });
+      const sentAt = this.#deps.clock.now();
+      const received = await this.#exchange(subject, body, TIMEOUT);
+      this.#roundTrip = received.kind === "reply" ? this.#deps.clock.now() - sentAt : 0;
+      if (received.kind === "no responders" && --left > 0) continue;
+      if (received.kind === "no responders") this.#form = 0;
+      const reply = parsed(received.kind === "no responders" ? forms.join(" or ") : subject, received);
+      return errorIn(reply) ?? consumerIn(reply, this.#identity.name) ?? NO_CONSUMER;
+    }
+  }
+
+  /** Creates a consumer that makes an interest stream retain all its messages. It expires by itself. */
+  async hold(): Promise<OriginConsumer | ApiError> {
+    const { subject, request } = this.#temporary();
+    const reply = await this.attempt(subject, holdRequest(request));
+    return errorIn(reply) ?? consumerIn(reply, this.#identity.name) ?? NO_CONSUMER;
+  }
+
+  /** Creates a consumer that expires by itself, and reads its first delivery. */
+  async sight(start: SurveyStart): Promise<Sighting | undefined> {
+    const { bus, clock } = this.#deps;
+    const { subject, request } = this.#temporary();
+    const consumer = consumerIn(await this.request(subject, surveyRequest(start, request)), this.#identity.name);
+    if (consumer === undefined) return undefined;
+    const before = consumer.sequence;
+    if (start === "end" || consumer.pending === 0) return { before };
+    const { promise, resolve } = Promise.withResolvers<Sighting | undefined>();
+    const subscription = bus.subscribe(request.inbox, ({ buffer, replyStart, replyEnd }) => {
+      const next = deliveryIn(decoder.decode(buffer.subarray(replyStart, replyEnd)));
+      if (next !== undefined && end()) resolve(next.number === 1 ? { before, next } : undefined);
+    });
+    const cancel = clock.wakeAt(clock.now() + CHECK_TIMEOUT + 2 * this.#roundTrip, () => end() && resolve(undefined));
+    const end = (): boolean => {
+      cancel();
+      subscription.unsubscribe();
+      return this.#waits.delete(end);
+    };
+    this.#waits.add(end);
+    return promise;
+  }
+
+  /** Returns whether the origin has decided: the consumer is gone, or it cannot be deleted. */
+  async deleteConsumer(name = this.#identity.name): Promise<boolean> {
+    return errorIn(await this.attempt(`${apiSubject(this.#origin, "CONSUMER.DELETE")}.${name}`))?.code !== 503;
+  }
+
+  /** Calls back once all that the origin has sent so far has arrived or is lost: see `mirror_probes.ts`. */
+  whenDrained(callback: (roundTrip: Millis) => void): Cancel {
+    const { consumer } = this.#origin;
+    const forms = consumer === undefined
+      ? createSubjects(this.#origin, this.#identity.name)
+      : [`${apiSubject(this.#origin, "CONSUMER.RESET")}.${consumer.name}`];
+    const first = this.#form;
+    const subjects = [...forms.slice(first), ...forms.slice(0, first)];
+    const payload = consumer === undefined ? CREATE_PROBE : RESET_PROBE;
+    return sendProbes(this.#deps, { subjects, payload }, (index, roundTrip) => {
+      // A permission drops a request without a reply.
+      this.#form = (first + index) % forms.length;
+      callback(roundTrip);
+    });
+  }
+
+  /** Stops waiting for replies. The calls in progress never return. */
+  abandon(): void {
+    for (const cancel of this.#waits) cancel();
+  }
+
+  #temporary(): { readonly subject: string; readonly request: TemporaryRequest } {
+    const { nuid } = this.#deps;
+    const [origin, name] = [this.#origin, nuid.next()];
+    const common = { ...this.#identity, origin, inbox: inboxOf(origin, nuid), roundTrip: this.#roundTrip };
+    const request = { ...common, name: this.#form > 0 ? name : undefined };
+    return { subject: createSubjects(origin, name)[this.#form] ?? "", request };
+  }
+
+  /** A request times out only after the origin has answered a later probe. */
+  #exchange(subject: string, body: object | undefined, timeout: Millis): Promise<BusReply> {
+    const { bus, clock, overdue } = this.#deps;
+    const { promise, resolve } = Promise.withResolvers<BusReply>();
+    const end = () => {
+      cancel();
+      return this.#waits.delete(end);
+    };
+    const settle = (reply: BusReply) => {
+      if (!end()) return;
+      resolve(reply);
+    };
+    let cancel = clock.wakeAt(clock.now() + timeout, () => {
+      overdue(failure(`timeout: ${subject}`));
+      cancel = this.whenDrained((roundTrip) => {
+        // The request may have reached the origin only just before the probe.
+        cancel = clock.wakeAt(clock.now() + Math.min(roundTrip, timeout), () => settle({ kind: "timeout" }));
+      });
+    });
+    this.#waits.add(end);
+    void bus.request(subject, payloadOf(body), REPLY_DELAY_MAX).then(settle);
+    return promise;
+  }
+}
+
+/** Returns a new subject for a consumer's deliveries. */
+export function inboxOf({ external }: StreamSource, nuid: Nuid): string {
+  return `${external?.deliver ?? "_INBOX"}.${nuid.next()}`;
+}
+
+function payloadOf(body?: object): Uint8Array {
+  return encoder.encode(body === undefined ? "" : JSON.stringify(body));
+}
+
+function parsed(subject: string, reply: BusReply): Reply {
+  if (reply.kind !== "reply") return { error: failure(`${reply.kind}: ${subject}`) };
+  try {
+    return objectIn(parseClientJson(decoder.decode(reply.payload), reply.payload.length));
+  } catch {
+    return { error: failure(`the reply to ${subject} is not JSON`) };
+  }
+}
