@@ -11,7 +11,7 @@ import {
 } from "../compose/mod.ts";
 import { checkFiles, checkStart, type Options, type RunRequest } from "../config/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import { isCurrentRuntime, needsCurrentRuntime, systemFiles } from "../system/mod.ts";
+import { isCurrentRuntime, needsCurrentRuntime, refusalForHttps, systemFiles } from "../system/mod.ts";
 import { systemWith } from "./host.ts";
 import { settingsForCurrentRuntime } from "./runtime_needs.ts";
 
@@ -29,6 +29,7 @@ export async function configurationProblems(
     ...warnings,
     ...portProblems(options),
     ...unreadableCredentials(options, read),
+    ...httpsProblems(options, read),
     ...isCurrentRuntime ? [] : settingsForCurrentRuntime(options).map((name) => needsCurrentRuntime(name).message),
     ...await refusalsOf(options, read),
   ];
@@ -58,6 +59,11 @@ function excessReplicas({ nats: { declaredStreams = [] }, streaming: { cluster }
   return declaredStreams.filter(({ config }) => Number(config.num_replicas) > nodes).map(({ label, config }) =>
     `${label}: num_replicas is ${config.num_replicas}, but it is not created while the cluster has only ${nodes} nodes`
   );
+}
+
+function httpsProblems({ nats: { httpsPort, tls } }: Options, read: (path: string) => string): string[] {
+  const refusal = httpsPort === 0 || !tls?.certFile ? undefined : refusalForHttps(read(tls.certFile));
+  return refusal === undefined ? [] : [`${refusal}: make a new one`];
 }
 
 function unreadableCredentials({ nats }: Options, read: (path: string) => string): string[] {

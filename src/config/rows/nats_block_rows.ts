@@ -263,7 +263,12 @@ const tlsRows: readonly OptionRow[] = [
       "Outgoing connections and the monitoring port use the first.",
     defaultText: "none",
   },
-  { ...TLS, keys: ["min_version"], help: 'Oldest accepted version: `"1.2"` or `"1.3"`', defaultText: '"1.2"' },
+  {
+    ...TLS,
+    keys: ["min_version"],
+    help: 'Oldest accepted version, except for HTTPS: `"1.2"` or `"1.3"`',
+    defaultText: '"1.2"',
+  },
   {
     ...TLS,
     keys: ["allow_insecure_cipher_suites"],
@@ -284,7 +289,7 @@ const tlsRows: readonly OptionRow[] = [
   {
     ...TLS,
     keys: ["cipher_suites"],
-    help: "Cipher suites for TLS 1.2; see `-help_tls`",
+    help: "Cipher suites for TLS 1.2, except for HTTPS. A client that prefers another is closed; see `-help_tls`",
     type: "list",
     defaultText: "all",
   },

@@ -5,6 +5,7 @@ import { type ConnectionLimits, serveWithinLimits } from "./http_connections.ts"
 import { isFailureOfOnePeer, networkFailure } from "./network_failures.ts";
 import { listenWithNoDelay } from "./no_delay.ts";
 import type { Millis } from "../../protocol/units.ts";
+import { VERSION_1_FOR_HTTPS } from "../tls/certificates.ts";
 
 export interface HttpRequest {
   /** The path as it was sent, still escaped, without the query. */
@@ -68,7 +69,7 @@ export async function serveHttp(options: HttpOptions, handler: HttpHandler): Pro
   } catch (cause) {
     await close();
     if (cause instanceof Error && cause.message.includes("UnsupportedCertVersion")) {
-      throw new NetworkFailed("", "the certificate is of X.509 version 1, and HTTPS needs version 3", { cause });
+      throw new NetworkFailed("", VERSION_1_FOR_HTTPS, { cause });
     }
     throw networkFailure(`cannot listen on ${options.host}:${options.port}`, cause);
   }

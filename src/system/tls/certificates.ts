@@ -61,6 +61,14 @@ export function versionOf(raw: Uint8Array): number {
   return (number?.content[0] ?? 0) + 1;
 }
 
+export const VERSION_1_FOR_HTTPS = "the certificate is of X.509 version 1, and HTTPS needs version 3";
+
+/** Returns why the runtime's web server would refuse a PEM certificate that the other ports can use. */
+export function refusalForHttps(certificate: string): string | undefined {
+  const shown = attempt(() => new (nodeCrypto().X509Certificate)(certificate));
+  return shown !== undefined && versionOf(shown.raw) === 1 ? VERSION_1_FOR_HTTPS : undefined;
+}
+
 /** Returns why a PEM certificate and key cannot be used for TLS, with Go's text where it has one. */
 export function refusalOfKeyPair(certificate: string, key: string): string | undefined {
   let refusal: string;

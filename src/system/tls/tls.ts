@@ -113,9 +113,17 @@ export async function secureAsClient(connection: Connection, options: TlsOptions
       const code = String(socket.authorizationError);
       failed(refusalOfIdentity(socket.getPeerCertificate()) ?? Object.assign(new Error(code), { code }));
     });
-    socket.on("error", failed);
+    socket.on("error", (cause) => failed(explainedToClient(cause)));
   });
   return secured;
+}
+
+/** The runtime reports most faults of a server's certificate as an unknown authority. */
+function explainedToClient(cause: Error): Error {
+  const { code } = cause as { code?: unknown };
+  if (code !== "UNABLE_TO_VERIFY_LEAF_SIGNATURE") return cause;
+  const reasons = "its authority is unknown, it is not valid by this host's clock, or it is not made for servers";
+  return new NetworkFailed(code, `${ACTION}: ${cause.message}: ${reasons}`, { cause });
 }
 
 function hasKey(socket: tls.TLSSocket, digests: readonly string[]): boolean {

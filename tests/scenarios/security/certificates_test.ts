@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { certificatePath } from "../../support/certificates.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
 import { notConnected } from "../../../src/commands/operator/admin_client.ts";
+import { configurationProblems } from "../../../src/process/check.ts";
 import { StartFailed } from "../../../src/protocol/errors.ts";
 import { effectiveOptions } from "../../../src/config/mod.ts";
 import { parseCommandLine } from "../../../src/config/with_files.ts";
@@ -76,4 +77,11 @@ Deno.test("a command that is refused names its expired certificate, and otherwis
   };
   assert.match(remedy("expired.pem", "odd.key"), /the certificate CN=odd has expired: renew it/);
   assert.match(remedy("server.pem", "server.key"), /give credentials/);
+});
+
+Deno.test("-check refuses a certificate of version 1 for HTTPS only", async () => {
+  const problems = (more: string) =>
+    configurationProblems(parsed(`tls { ${pair("version1.pem", "odd.key")} }\n${more}`), Deno.readTextFileSync);
+  assert.deepEqual(await problems(""), []);
+  assert.match((await problems("https: 8222")).join(), /HTTPS needs version 3: make a new one/);
 });
