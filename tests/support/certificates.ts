@@ -32,6 +32,10 @@ export const expiredIdentity = { certificate: text("expired.pem"), key: text("od
 /** `CN=short`, with an RSA key of 1,024 bits. */
 export const shortIdentity = identity("short");
 
+/** A root CA that has expired in 2021, and a certificate of it for `localhost` that has not. */
+export const expiredAuthority = text("expired_authority.pem");
+export const orphanedIdentity = { certificate: text("of_expired_authority.pem"), key: text("odd.key") };
+
 /** The CA of `host_a.pem`, which is valid only for `a.test`, and of `host_b.pem` for `b.test`. */
 export const hostsAuthority = text("hosts_authority.pem");
 

@@ -22,7 +22,10 @@ const REMEDIES = new Map<unknown, string>([
   ["BAD_URL", "write it as nats://host:4222"],
   ["AUTHORIZATION", "give credentials with -user and -pass, or with -c a file whose streaming block has them"],
   ["BAD_CREDENTIALS", "check the credential files in the server's options"],
-  ["CERTIFICATE", "give its CA with -tls_client_cacert, and use the host name in its certificate"],
+  [
+    "CERTIFICATE",
+    "give its CA with -tls_client_cacert, and use the host name in its certificate, which must not have expired",
+  ],
   ["SECURE_NOT_AVAILABLE", "leave out -secure"],
 ]);
 const UNKNOWN_COMMAND = "there is no admin command";

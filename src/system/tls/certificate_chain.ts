@@ -21,7 +21,7 @@ let lastRoots = { authorities: "", roots: [] as readonly X509Certificate[] };
 export function verifiedChain(peer: Presented, authorities: string): readonly string[] | undefined {
   const [own, ...presented] = certificatesOf(peer);
   if (own === undefined) return undefined;
-  const roots = rootsIn(authorities);
+  const roots = rootsIn(authorities).filter(isValidNow);
   const unused = new Set([...roots, ...presented.filter(mayIssue)]);
   const paths = [{ last: own, chain: [own] }];
   for (const { last, chain } of paths) {
@@ -33,6 +33,11 @@ export function verifiedChain(peer: Presented, authorities: string): readonly st
     }
   }
   return undefined;
+}
+
+/** The runtime trusts an authority whatever its dates. */
+export function hasInvalidAuthority(authorities: string): boolean {
+  return !rootsIn(authorities).every(isValidNow);
 }
 
 function rootsIn(authorities: string): readonly X509Certificate[] {
@@ -54,8 +59,12 @@ function certificatesOf(peer: Presented): X509Certificate[] {
   return found;
 }
 
-function mayIssue({ ca, validFromDate, validToDate }: X509Certificate): boolean {
-  return ca && validFromDate.getTime() <= Date.now() && Date.now() <= validToDate.getTime();
+function mayIssue(certificate: X509Certificate): boolean {
+  return certificate.ca && isValidNow(certificate);
+}
+
+function isValidNow({ validFromDate, validToDate }: X509Certificate): boolean {
+  return validFromDate.getTime() <= Date.now() && Date.now() <= validToDate.getTime();
 }
 
 /** The runtime throws for a key of a type that it does not support. */

@@ -17,7 +17,7 @@ export function refusalOfServer(peer: Presented, authorities: string | undefined
   const version = versionOf(peer.raw);
   if (version !== 3) return refusal(`the server's certificate is of X.509 version ${version}: make one of version 3`);
   if (verifiedChain(peer, authorities ?? runtimeAuthorities()) !== undefined) return undefined;
-  return refusal("no trusted authority has signed the server's certificate");
+  return refusal("no trusted authority has signed the server's certificate, or that authority has expired");
 }
 
 /** Whether the peer has proved that it has one of the keys with these digests. */

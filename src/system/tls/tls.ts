@@ -8,7 +8,7 @@ import tls from "node:tls";
 import { type Connection, NetworkFailed, type TlsInfo, type TlsOptions } from "../../ports/network.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { networkFailure, withTimeLimit } from "../network/network_failures.ts";
-import { verifiedChain } from "./certificate_chain.ts";
+import { hasInvalidAuthority, verifiedChain } from "./certificate_chain.ts";
 import { peerOf, SHORTEST_RSA_KEY, versionOf } from "./certificates.ts";
 import { hasTrustedKey, isKeyProved, refusalOfServer } from "./peer_checks.ts";
 import { acceptHandshake } from "./server_pool.ts";
@@ -58,6 +58,9 @@ function refusalOfClient(socket: tls.TLSSocket, { authorities = "", trustedKeys 
     return `${named} has expired on ${certificate.validTo}`;
   }
   if (socket.authorized) {
+    if (hasInvalidAuthority(authorities) && verifiedChain(socket.getPeerCertificate(true), authorities) === undefined) {
+      return `the authority of ${named} has expired or is not yet valid`;
+    }
     const { fingerprint256 } = certificate;
     if (!socket.isSessionReused()) provedClients.add(authorities, fingerprint256);
     else if (!provedClients.has(authorities, fingerprint256)) return `${named} was not proved to this port`;

@@ -3,10 +3,12 @@ import { TEST_TIMEOUT } from "../../../tests/support/deadline.ts";
 import {
   authority,
   clientIdentity,
+  expiredAuthority,
   expiredIdentity,
   forgedIdentities,
   type Identity,
   oddAuthority,
+  orphanedIdentity,
   rareAuthorities,
   rareIdentity,
   serverIdentity,
@@ -120,6 +122,7 @@ const refused: readonly [name: string, identity: Identity | Record<string, never
   ["no certificate", {}, /the client has shown no certificate$/],
   ["a stranger's certificate", untrustedIdentity, /no authority in the CA file vouches for .*"CN=stranger"/],
   ["an expired certificate", expiredIdentity, /certificate "CN=odd" has expired on Jan +1 /],
+  ["a certificate of an expired authority", orphanedIdentity, /the authority of .*"CN=odd" has expired/],
   ["a certificate of version 1", version1Identity, /certificate "CN=odd" is of X\.509 version 1/],
 ];
 for (const [name, identity, reason] of refused) {
@@ -131,7 +134,7 @@ for (const [name, identity, reason] of refused) {
         {
           server: {
             ...serverIdentity,
-            authorities: authority + oddAuthority,
+            authorities: authority + oddAuthority + expiredAuthority,
             verify: true,
             refusal: new TextEncoder().encode("no"),
           },
@@ -332,3 +335,37 @@ async function heldBack(from: Connection, to: Connection): Promise<void> {
   }
   await writing;
 }
+
+Deno.test("the client refuses a server of an expired authority", () =>
+  handshake(
+    { server: orphanedIdentity, client: { authorities: expiredAuthority, serverName: "localhost" } },
+    (sides) => {
+      assert.ok(sides.client instanceof NetworkFailed);
+      return Promise.resolve();
+    },
+  ));
+
+Deno.test({
+  name: "an expired authority in the file does not affect the certificates of the others",
+  ignore,
+  fn: () => {
+    const authorities = expiredAuthority + authority;
+    return handshake(
+      {
+        server: { ...serverIdentity, authorities, verify: true },
+        client: { ...trusting, ...clientIdentity, authorities },
+      },
+      (sides) => transfer(connected(sides.client), connected(sides.server), 10),
+    );
+  },
+});
+
+Deno.test({
+  name: "the client says that a refused certificate may have expired",
+  ignore,
+  fn: () =>
+    handshake({ server: expiredIdentity, client: { ...trusting, authorities: oddAuthority } }, (sides) => {
+      assert.match(String(sides.client), /not valid by this host's clock/);
+      return Promise.resolve();
+    }),
+});
