@@ -1,7 +1,18 @@
 /** A hub or an edge host loses its disk. */
 import assert from "node:assert/strict";
 import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
-import { admin, ALL, ask, createOutbox, HUB, order, payloadsOf, replaceDisk, startEdge } from "./edge_site.ts";
+import {
+  admin,
+  ALL,
+  ask,
+  createOutbox,
+  edgeConfig,
+  HUB,
+  order,
+  payloadsOf,
+  replaceDisk,
+  startEdge,
+} from "./edge_site.ts";
 
 const RECONNECT = 40_000;
 
@@ -239,7 +250,9 @@ async function reverted(site: MqttSite, retention: string, copy: object) {
   return { hub, edge };
 }
 
-for (const [retention, early] of [["workqueue", "g"], ["workqueue", "ghij"], ["interest", "g"], ["interest", "ghij"]]) {
+const REVERTS = [["workqueue", "g"], ["workqueue", "ghij"], ["interest", "g"], ["interest", "ghij"]] as const;
+
+for (const [retention, early] of REVERTS) {
   for (const clock of ["behind", "corrected"]) {
     const name = `a source copies "${early}" from a reverted ${retention} origin whose clock is ${clock}`;
     siteTest(name, { config: HUB }, async (site) => {
@@ -283,3 +296,44 @@ siteTest("a reset keeps what an interest origin retains only for the source", { 
   assert.deepEqual([await payloadsOf(hub, "ALL"), await payloadsOf(edge, "OUTBOX")], ["abcd", ""]);
   assert.deepEqual(await names(), [name]);
 });
+
+siteTest(
+  "a source copies nothing twice from a reverted origin that keeps older messages",
+  { config: HUB },
+  async (site) => {
+    const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+    await recreateOutbox(edge, { retention: "interest" });
+    const config = { durable_name: "local", ack_policy: "explicit" };
+    await ask(edge, "$JS.API.CONSUMER.CREATE.OUTBOX.local", { stream_name: "OUTBOX", config });
+    await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+    await order(edge, "a");
+    await site.sleep(RECONNECT);
+    const older = edge.files.afterKill();
+    await order(edge, "bcd");
+    await site.sleep(RECONNECT);
+    edge.setClockError(-3_600_000_000_000n);
+    await replaceDisk(edge, older);
+    await order(edge, "e");
+    await site.sleep(RECONNECT);
+    await hub.restart();
+    await site.sleep(RECONNECT);
+    assert.equal(await payloadsOf(hub, "ALL"), "abcde");
+  },
+);
+
+for (const retention of ["limits", "interest", "workqueue"]) {
+  siteTest(`a source resumes at once at a ${retention} origin that denies its info`, { config: HUB }, async (site) => {
+    const denying = edgeConfig().replace('" }]', '", deny_imports: ["$JS.shop.API.STREAM.>"] }]');
+    const [hub, edge] = [site.nodes[0]!, await site.startOther("shop", `${denying}\nstreaming { id: shop }`)];
+    await recreateOutbox(edge, { retention });
+    await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+    await site.sleep(RECONNECT);
+    await order(edge, "abc");
+    await site.sleep(RECONNECT);
+    await hub.restart();
+    await order(edge, "d");
+    await site.sleep(15_000);
+    assert.equal(await payloadsOf(hub, "ALL"), "abcd");
+    assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
+  });
+}

@@ -42,7 +42,7 @@ import { surveyOrigin, surveyRequest, type Verdict } from "./origin_survey.ts";
 import { Predecessors } from "./predecessors.ts";
 
 const NO_MESSAGE_FOUND = 10037;
-/** For this long after a durable consumer was created anew, every connection reports that it may skip messages. */
+/** For this long after a durable consumer was lost and created again, every connection reports that it may skip messages. */
 const DOUBT_TIME: Nanos = BigInt(3_600 * SECOND);
 
 /** The consumer that a configuration names has another ack policy than `flow_control`. */
@@ -109,7 +109,7 @@ export class OriginApi {
     const consumer = { ...made, history };
     if (position === 0) return consumer;
     if (history === undefined) return this.#checkWithoutInfo(consumer, progress);
-    if (isRecreated(history, position, time)) return { ...consumer, isOfNewStream: true };
+    if (isRecreated(history, position, time, progress.created)) return { ...consumer, isOfNewStream: true };
     const heldTime = () =>
       consumer.originLast !== undefined || history.first > position ? consumer.previousTime : this.#timeOf(position);
     if (history.first <= position && isOtherStream(history, progress.created)) {
@@ -199,15 +199,15 @@ export class OriginApi {
     // An origin without `external` is on this server.
     if (request.position === 0 || this.#origin.external === undefined) return undefined;
     const { config } = await this.#info();
+    // Nobody subscribes to this subject.
+    const unread = { ...request, inbox: inboxOf(this.#origin, this.#deps.nuid) };
     if (config === undefined) {
-      // A work queue refuses this consumer, and this server describes its stream in the reply.
-      const temporary = { ...request, name: undefined, inbox: inboxOf(this.#origin, this.#deps.nuid) };
-      const atEnd = await this.#client.create(temporary, (each) => surveyRequest("end", each));
+      // A work queue refuses this consumer.
+      const atEnd = await this.#client.create({ ...unread, name: undefined }, (each) => surveyRequest("end", each));
       if ("err_code" in atEnd) return isAbsent(atEnd) ? atEnd : undefined;
-      if (atEnd.originLast !== undefined) return undefined;
     } else if (objectIn(config).retention !== "interest") return undefined;
     const { opt_start_time: _time, ...origin } = this.#origin;
-    const made = await this.#client.create({ ...request, origin, position: 0, wasRestarted: true });
+    const made = await this.#client.create({ ...unread, origin, position: 0, wasRestarted: true });
     return "err_code" in made && isAbsent(made) ? made : undefined;
   }
 

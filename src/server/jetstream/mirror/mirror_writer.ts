@@ -174,7 +174,7 @@ export class MirrorWriter implements MessageSink {
     if (this.position > 0) return;
     this.#unverified = { position: 0, at: -Infinity };
     log.warn(
-      `Stream "${stream.config.name}": its source "${this.#origin.name}" was recreated after message ${position}, ` +
+      `Stream "${stream.config.name}": its source "${this.#origin.name}" was recreated, restored or reset after message ${position}, ` +
         "and is copied from its beginning",
     );
   }

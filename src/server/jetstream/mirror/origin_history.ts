@@ -54,10 +54,10 @@ export function missedCount(history: OriginHistory, position: Sequence, known: M
 
 /**
  * Whether the origin uses sequences up to `position` for other messages than those that were copied. `time`: when it
- * stored the last of those; 0 if that is not known.
+ * stored the last of those, and `known`: when it was created; each 0 if it is not known.
  */
-export function isRecreated(history: OriginHistory | undefined, position: Sequence, time: Micros): boolean {
-  if (history === undefined || position === 0 || time === 0) return false;
+export function isRecreated(history: OriginHistory, position: Sequence, time: Micros, known: Micros): boolean {
+  if (time === 0 || (known > 0 && microsFromNanos(history.created) === known)) return false;
   return history.first <= position && microsFromNanos(history.since) > time;
 }
 
