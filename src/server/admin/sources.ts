@@ -16,8 +16,9 @@ export function sourceCommands({ machine, resetSource }: AdminDependencies & Sou
   return {
     "source.reset": async (request) => {
       const [name, origin] = [request.text("stream"), request.text("source")];
-      const channel = machine.state.streams.get(name);
-      if (channel === undefined || resetSource === undefined || (!request.isSystem && isAccountChannel(channel.name))) {
+      const channel = machine.state.streams.get(name) ?? machine.state.channels.get(name);
+      const isHidden = channel !== undefined && !request.isSystem && isAccountChannel(channel.name);
+      if (channel?.stream === undefined || resetSource === undefined || isHidden) {
         return refused(`there is no stream ${JSON.stringify(name)}`);
       }
       const api = request.has("domain") ? `$JS.${request.text("domain")}.API` : undefined;

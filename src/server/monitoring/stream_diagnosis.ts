@@ -1,5 +1,6 @@
 /** Finds the problems of a stream: a mirror or source that lags or fails, a limit that is near, and abandoned messages. */
 import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
+import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import { MILLISECOND, SECOND } from "../../protocol/jetstream/mod.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -59,11 +60,12 @@ function copyText({ config }: Stream, { name, external }: Source): string {
 }
 
 /** The step that copies a replaced origin. A mirror's messages may exist nowhere else. */
-function restartText({ config }: Stream, { name, external }: Source): string {
+function restartText({ account, config }: Stream, { name, external }: Source): string {
   if (config.mirror !== undefined) return "keep this mirror for its messages, and create one with another name";
   const domain = /^\$JS\.([^.]+)\.API$/.exec(external?.api ?? "")?.[1];
   const option = domain === undefined ? "" : ` --domain ${JSON.stringify(domain)}`;
-  return `run "source reset" with the arguments ${JSON.stringify(config.name)} ${JSON.stringify(name)}${option}`;
+  const stream = JSON.stringify(qualifiedName(account, config.name));
+  return `run "source reset" with the arguments ${stream} ${JSON.stringify(name)}${option}`;
 }
 
 /** What may be wrong with a copy that is running. */

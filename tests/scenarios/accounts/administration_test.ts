@@ -47,6 +47,15 @@ scenario("admin commands reach another account's streams only from the system ac
   assert.deepEqual(await (await login("B")).streamNames(), []);
 });
 
+scenario("only the system account resets another account's source, by either name", async (fixture) => {
+  const { run, login } = await startWithStreams(fixture);
+  await (await login("B")).addStream("C", { sources: [{ name: "absent" }] });
+  for (const name of ["B/C", "$JS.@B.C"]) {
+    assert.match((await run("A", "source", "reset", name, "absent", "--yes")).errors, /there is no stream/);
+    assert.equal((await run("sys", "source", "reset", name, "absent", "--yes")).errors, "");
+  }
+});
+
 scenario("doctor reports another account's consumers and limits only to the system account", async (fixture) => {
   const { run, login } = await startWithStreams(fixture);
   await (await login("B")).request("S.a", "x".repeat(860));
