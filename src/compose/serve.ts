@@ -120,7 +120,7 @@ class Serving implements RunningServer {
 
   #watchCertificates({ nats, streaming }: Options): void {
     if (streaming.natsServer !== "") return;
-    const invalid = watchCertificates(nats, this.#host.system);
+    const invalid = this.#streaming.invalidCertificates = watchCertificates(nats, this.#host.system);
     const problems = () => invalid().map((text) => ({ level: "warning" as const, text }));
     this.#streaming.monitoring.startupProblems.watch("certificates", problems);
   }
@@ -171,6 +171,7 @@ class Serving implements RunningServer {
 
   async lameDuck(): Promise<void> {
     const { nats, server } = this.#streaming.lifecycle;
+    this.#streaming.isLameDuck = true;
     // A kill at the end of a grace period then costs no election.
     await Promise.all([server?.journal.handOver?.(), nats?.lameDuck?.()]);
   }

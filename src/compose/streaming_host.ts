@@ -58,10 +58,15 @@ export interface ProcessScope {
   readonly serve: (options: Options, host: Host) => Promise<RunningServer>;
 }
 
+const RESTORE_MODE = "the flag -restore_mode keeps declared streams, MQTT, WebSocket and leaf connections off";
+const LAME_DUCK = "lame duck mode is closing the clients before a stop";
+
 export class StreamingHost {
   readonly options: Options;
   readonly lifecycle: Lifecycle;
   readonly monitoring: Monitoring;
+  isLameDuck = false;
+  invalidCertificates: () => readonly string[] = () => [];
   readonly #scope: ProcessScope;
   readonly #host: Host;
   readonly #choice: Choice;
@@ -301,7 +306,7 @@ export class StreamingHost {
         failover: streaming.cluster.clustered ? await loadFailover() : undefined,
         ...(streaming.administration ? { administration: () => import("../server/admin/mod.ts") } : {}),
         leaves: () => nats.leaves,
-        isRestoreMode: this.options.process.restoreMode === true,
+        processWarnings: (isLeading) => this.#processWarnings(isLeading),
         restoreEnded: () => void this.#jetstream.applyDeclarations(),
         diagnose: (scope) => this.monitoring.diagnose(scope),
         ...await this.#jetstream.load(nats),
@@ -353,6 +358,16 @@ export class StreamingHost {
     this.lifecycle.hasFailed = true;
     this.#host.system.log.fatal(reason);
     this.#host.onFatal(reason, code);
+  }
+
+  /** A leader reports its own certificates with its start-up problems. */
+  #processWarnings(isLeading: boolean): string[] {
+    const isFollower = this.options.streaming.cluster.clustered && !isLeading;
+    return [
+      ...this.options.process.restoreMode === true ? [RESTORE_MODE] : [],
+      ...this.isLameDuck ? [LAME_DUCK] : [],
+      ...isFollower ? this.invalidCertificates().map((text) => `the certificate ${text}`) : [],
+    ];
   }
 }
 

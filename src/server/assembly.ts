@@ -159,7 +159,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
     leaves: deps.leaves,
-    isRestoreMode: deps.isRestoreMode,
+    processWarnings: deps.processWarnings,
   });
   const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, arrivals };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);

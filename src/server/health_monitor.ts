@@ -31,7 +31,7 @@ export interface HealthDependencies {
   readonly nodeId: string;
   readonly places: () => readonly Place[];
   readonly leaves?: (() => LeafLinks | undefined) | undefined;
-  readonly isRestoreMode?: boolean | undefined;
+  readonly processWarnings?: ((isLeading: boolean) => readonly string[]) | undefined;
 }
 
 /** Disk space is low when it is below both this share and `ENOUGH_BYTES`, or near the headroom. */
@@ -44,7 +44,6 @@ const MISSED_WARNING_DURATION: Millis = 3_600_000;
 /** The same for messages that a leaf connection has dropped. */
 const DROP_WARNING_DURATION: Millis = 300_000;
 const POLL_INTERVAL: Millis = 20;
-const RESTORE_MODE = "the flag -restore_mode keeps declared streams, MQTT, WebSocket and leaf connections off";
 
 interface Missed {
   readonly durable: Durable;
@@ -113,7 +112,7 @@ export class HealthMonitor {
     const links = leaves === undefined
       ? []
       : [...leaves.remotes().flatMap(remoteText), ...dropText(leaves, clock.now())];
-    const own = [...low, ...links, ...this.#deps.isRestoreMode === true ? [RESTORE_MODE] : []];
+    const own = [...low, ...links, ...this.#deps.processWarnings?.(machine.leading) ?? []];
     const warnings = [...own.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
     if (cause === "") return { failure: "", warnings };
     // Followers refuse no publishes.

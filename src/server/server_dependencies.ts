@@ -43,7 +43,8 @@ export interface ServerDependencies {
   /** Loads the code that executes admin commands; absent if they are disabled. */
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
   readonly leaves?: () => LeafLinks | undefined;
-  readonly isRestoreMode?: boolean;
+  /** The warnings about the process around this server. A follower's reach the leader. */
+  readonly processWarnings?: (isLeading: boolean) => readonly string[];
   /** Called when a restore of streams has succeeded or failed. It may have deleted declared streams. */
   readonly restoreEnded?: () => void;
   /** Examines this server for the `doctor` command. */

@@ -30,6 +30,12 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
     remedy: 'Run "restore", and then start the server without this flag.',
   },
   {
+    pattern: /^(node ".*?": )?lame duck mode /,
+    code: "node_silent",
+    remedy: "Wait until it has stopped, and start it again. Do not stop another node before that.",
+  },
+  { pattern: /^node ".*?": the certificate /, code: "configuration", remedy: "Renew it, and reload that node." },
+  {
     pattern: /^node .* cannot reach node /,
     code: "route_down",
     remedy: "Repair the route between the two; their logs have its error. Do not stop the leader before that.",

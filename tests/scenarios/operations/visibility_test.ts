@@ -260,3 +260,13 @@ siteTest("doctor reports a declared stream that does not exist yet", { nodes: 3,
   const { findings } = await admin(site.leader!, "doctor.info");
   assert.ok(findings.some(({ code }: Finding) => code === "declaration_pending"), JSON.stringify(findings));
 });
+
+siteTest("doctor reports a follower in lame duck mode", { nodes: 3 }, async (site) => {
+  const findings = async () => (await admin(site.leader!, "doctor.info")).findings;
+  await site.until(async () => (await findings()).length === 0);
+  const follower = site.followers[0]!;
+  await follower.nats();
+  void follower.server!.lameDuck();
+  const [{ code, cause }] = await findings();
+  assert.match(`${code} ${cause}`, new RegExp(`^node_silent Node "${follower.name}": lame duck mode`));
+});

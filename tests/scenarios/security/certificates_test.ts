@@ -5,7 +5,7 @@ import { RecordingLog } from "../../support/recording_log.ts";
 import { notConnected } from "../../../src/commands/operator/admin_client.ts";
 import { configurationProblems } from "../../../src/process/check.ts";
 import { StartFailed } from "../../../src/protocol/errors.ts";
-import { effectiveOptions } from "../../../src/config/mod.ts";
+import { effectiveOptions, type RunRequest } from "../../../src/config/mod.ts";
 import { parseCommandLine } from "../../../src/config/with_files.ts";
 import { embeddedNats } from "../../../src/compose/plugins/embedded_nats.ts";
 import type { System } from "../../../src/compose/registry.ts";
@@ -71,9 +71,9 @@ Deno.test("an expired client, server or CA certificate is reported at start-up",
 Deno.test("a command that is refused names its expired certificate, and otherwise asks for credentials", () => {
   const system = { clock: systemClock(), files: systemFiles(), network: systemNetwork() };
   const remedy = (certificate: string, key: string) => {
-    const { options } = parsed(`tls { ${pair(certificate, key)}, verify: true }`);
+    const { options } = parsed(`tls { ${pair(certificate, key)}, verify: true }`) as RunRequest;
     const refusal = new StartFailed("nats: Authorization Violation", 1, { cause: { code: "AUTHORIZATION" } });
-    return notConnected(refusal, options, system).message;
+    return notConnected(refusal, options, system as System).message;
   };
   assert.match(remedy("expired.pem", "odd.key"), /the certificate CN=odd has expired: renew it/);
   assert.match(remedy("server.pem", "server.key"), /give credentials/);
@@ -81,7 +81,10 @@ Deno.test("a command that is refused names its expired certificate, and otherwis
 
 Deno.test("-check refuses a certificate of version 1 for HTTPS only", async () => {
   const problems = (more: string) =>
-    configurationProblems(parsed(`tls { ${pair("version1.pem", "odd.key")} }\n${more}`), Deno.readTextFileSync);
+    configurationProblems(
+      parsed(`tls { ${pair("version1.pem", "odd.key")} }\n${more}`) as RunRequest,
+      Deno.readTextFileSync,
+    );
   assert.deepEqual(await problems(""), []);
   assert.match((await problems("https: 8222")).join(), /HTTPS needs version 3: make a new one/);
 });

@@ -1,21 +1,25 @@
 import assert from "node:assert/strict";
+import type { Claim, MqttMessage, NumberedRequest, Reply } from "../../../protocol/mqtt/mod.ts";
 import { BrokerRequests } from "./broker_requests.ts";
 import { Uplink } from "./uplink.ts";
 
 Deno.test("above the total limit, only a connection with a request in flight waits, until its reply", async () => {
   const uplink = new Uplink(undefined, { node: "a", process: "1" });
   uplink.pendingLimit = 15_000;
-  const [first, second, idle] = [1, 2, 3].map((id) => new BrokerRequests(uplink, { id, told() {}, stranded() {} }, {}));
+  const connect = (id: number) => new BrokerRequests(uplink, { id, told() {}, stranded() {} }, {} as Claim);
+  const [first, second, idle] = [connect(1), connect(2), connect(3)];
   const message = { subject: "a", properties: new Uint8Array(0), payload: new Uint8Array(10_000) };
-  first.request({ kind: "publish", message }, () => {});
+  const publish = () => ({ kind: "publish", message: message as unknown as MqttMessage }) as NumberedRequest;
+  const reply = { kind: "reply", number: 1 } as Reply;
+  first.request(publish(), () => {});
   assert.equal(first.whenReady(), undefined);
-  second.request({ kind: "publish", message }, () => {});
+  second.request(publish(), () => {});
   const resumed = second.whenReady();
   assert.ok(resumed !== undefined);
   assert.equal(idle.whenReady(), undefined);
-  second.received({ kind: "reply", connection: 2, number: 1 });
+  second.received(reply);
   await resumed;
   assert.equal(first.whenReady(), undefined);
-  first.received({ kind: "reply", connection: 1, number: 1 });
+  first.received(reply);
   assert.equal(uplink.pendingBytes, 0);
 });
