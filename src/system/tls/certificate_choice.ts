@@ -45,7 +45,7 @@ async function firstRecord(connection: Connection): Promise<Uint8Array> {
   return bytes.slice(0, length);
 }
 
-/** Returns the host name of a ClientHello (RFC 6066, section 3); empty if it has none or is malformed. */
+/** Returns the host name of a ClientHello (RFC 6066, section 3) in lower case; empty if it has none or is malformed. */
 export function requestedName(hello: Uint8Array): string {
   const byteAt = (at: number) => hello[at] ?? 0;
   const wordAt = (at: number) => byteAt(at) << 8 | byteAt(at + 1);
@@ -55,7 +55,7 @@ export function requestedName(hello: Uint8Array): string {
     if (wordAt(at) !== SERVER_NAME) continue;
     // The extension's type and length, the list's length, and the name's type and length precede the name.
     const name = new TextDecoder().decode(hello.subarray(at + 9, at + 9 + wordAt(at + 7)));
-    return /^[\w.-]+$/.test(name) ? name : "";
+    return /^[\w.-]+$/.test(name) ? name.toLowerCase() : "";
   }
   return "";
 }
