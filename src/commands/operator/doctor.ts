@@ -111,7 +111,9 @@ function noReply({ admin }: Invocation): Finding {
     level: "error",
     about: `cluster ${JSON.stringify(admin.clusterId)}`,
     cause: "NATS is reachable, but no leader replies. A cluster needs a majority of its nodes.",
-    remedy: "Start the stopped nodes; the log of a running one names them. If all are running, check -cid.",
+    remedy:
+      "Start the stopped nodes; the log of a running one names them. If all are running, check -cid, and log in " +
+      "to the streaming or the system account.",
   };
 }
 

@@ -31,8 +31,8 @@ export interface MessageSink {
   identify(created: Micros): Promise<boolean>;
   /** The origin has removed this many messages after the position before they were copied. */
   missed(count: number): void;
-  /** The copy continues at its position without knowing whether the origin was recreated. */
-  unverified(): void;
+  /** The copy has continued after `position` without knowing whether the origin was recreated. */
+  unverified(position: Sequence): void;
   /** The consumer of an earlier stream of this name was deleted on the origin. */
   replaced(consumer: string): void;
   push(message: OriginMessage): void;

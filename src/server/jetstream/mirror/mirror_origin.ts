@@ -67,8 +67,8 @@ export interface CheckedConsumer extends OriginConsumer {
   readonly isOfNewStream?: boolean;
   /** The origin was restored, so any message that the consumer delivers up to the position may be a new one. */
   readonly isRestored?: boolean;
-  /** Nothing shows whether the origin was recreated, and it may hold messages up to the position. */
-  readonly isUnverified?: boolean;
+  /** Nothing shows whether the origin was recreated, and it may hold messages up to this sequence. 0 if none. */
+  readonly unverified?: Sequence;
 }
 
 export class OriginApi {
@@ -151,19 +151,20 @@ export class OriginApi {
     const isOwn = this.#origin.consumer !== undefined;
     if (start <= position && !redelivers(consumer, position)) {
       const wasLost = !isOwn && isDurable && start > (this.#origin.opt_start_seq ?? 1);
-      return { ...consumer, isUnverified: wasLost && now > 0n && now - created < DOUBT_TIME };
+      return { ...consumer, unverified: wasLost && now > 0n && now - created < DOUBT_TIME ? start - 1 : 0 };
     }
     const verdict: Verdict = isOwn
       ? "unverified"
       : await surveyOrigin({ position, copied, isDurable }, (at) => this.#client.sight(at));
+    const unverified = verdict === "unverified" ? position : 0;
     if (start <= position) {
       const isRestored = verdict === "unverified" ? isBeforeCopied(now, copied) : verdict !== "verified";
-      return { ...consumer, isRestored, isUnverified: verdict === "unverified" };
+      return { ...consumer, isRestored, unverified };
     }
     if (verdict === "reused" || (verdict !== "new stream" && !isOwn && consumer.wasCreatedBeyond)) {
       return reused(position);
     }
-    return { ...consumer, isOfNewStream: verdict === "new stream", isUnverified: verdict === "unverified" };
+    return { ...consumer, isOfNewStream: verdict === "new stream", unverified };
   }
 
   #info(): Promise<Reply> {

@@ -153,9 +153,9 @@ export class MirrorReader {
     if (consumer.isRestored === true) return this.#followRestoredStream(`to before message ${position}`, 0);
     // On that release a consumer excludes all others from a work queue until it is deleted.
     if (consumer.mayReorder) this.#staleConsumer = consumer.name;
-    const { history } = consumer;
+    const { history, unverified = 0 } = consumer;
     this.isUnidentified = history === undefined;
-    if (consumer.isUnverified === true) this.#sink.unverified();
+    if (unverified > 0) this.#sink.unverified(unverified);
     if (history !== undefined) {
       // The removed messages need not have matched a filter.
       const isWhole = this.#origin.consumer === undefined && originFilters(this.#origin).every((each) => each === ">");

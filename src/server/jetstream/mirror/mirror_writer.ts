@@ -207,8 +207,7 @@ export class MirrorWriter implements MessageSink {
     );
   }
 
-  unverified(): void {
-    const { position } = this;
+  unverified(position: Sequence): void {
     const isKnown = this.#unverified.position === position;
     this.#unverified = { position, at: this.#deps.clock.now() };
     if (isKnown) return;
