@@ -337,3 +337,18 @@ for (const retention of ["limits", "interest", "workqueue"]) {
     assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
   });
 }
+
+siteTest(
+  "a filtered source follows a reverted origin that has no message at its position",
+  { config: HUB },
+  async (site) => {
+    const sources = [{ ...ALL.sources[0], filter_subject: "orders.new" }];
+    const { hub, edge } = await reverted(site, "interest", { ...ALL, sources });
+    await order(edge, "gh");
+    await ask(edge, "orders.other", "-");
+    edge.setClockError(0n);
+    await replaceDisk(hub, hub.files.afterKill());
+    await site.sleep(RECONNECT);
+    assert.equal(await payloadsOf(hub, "ALL"), "abcdefgh");
+  },
+);

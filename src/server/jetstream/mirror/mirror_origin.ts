@@ -58,6 +58,7 @@ export interface CopyProgress extends Pick<ConsumerRequest, "position" | "wasRes
   /** The latest origin time of the copied messages; 0 if that is not known. */
   readonly time: Micros;
   readonly atPosition: CopiedTime;
+  readonly isMirror: boolean;
   /** The creation time of the stream that the position refers to; 0 if that is not known. */
   readonly created: Micros;
 }
@@ -69,6 +70,12 @@ export interface CheckedConsumer extends OriginConsumer {
   readonly isRestored?: boolean;
   /** Nothing shows whether the origin was recreated, and it may hold messages up to this sequence. 0 if none. */
   readonly unverified?: Sequence;
+}
+
+interface Lookup {
+  /** When the origin stored the message; `undefined` if it lacks the message, or does not export it. */
+  readonly time: Nanos | undefined;
+  readonly isMissing: boolean;
 }
 
 export class OriginApi {
@@ -110,11 +117,13 @@ export class OriginApi {
     if (position === 0) return consumer;
     if (history === undefined) return this.#checkWithoutInfo(consumer, progress);
     if (isRecreated(history, position, time, progress.created)) return { ...consumer, isOfNewStream: true };
-    const heldTime = () =>
-      consumer.originLast !== undefined || history.first > position ? consumer.previousTime : this.#timeOf(position);
+    const lookUp = async (): Promise<Lookup> =>
+      consumer.originLast !== undefined || history.first > position
+        ? { time: consumer.previousTime, isMissing: consumer.previousTime === undefined }
+        : await this.#lookUp(position);
     if (history.first <= position && isOtherStream(history, progress.created)) {
       // A restore under a clock that is behind looks like a new stream.
-      return { ...consumer, isOfNewStream: !isSameMessage(await heldTime(), progress.atPosition) };
+      return { ...consumer, isOfNewStream: !isSameMessage((await lookUp()).time, progress.atPosition) };
     }
     const skips = consumer.start > position;
     if (!skips && !redelivers(consumer, position)) return consumer;
@@ -127,11 +136,15 @@ export class OriginApi {
         ? { ...consumer, isOfNewStream: true }
         : replaced(`the origin ends at sequence ${last}, but ${position} is already stored here`);
     }
-    const held = await heldTime();
+    const { time: held, isMissing } = await lookUp();
     const isOther = isOtherMessage(held, progress.atPosition, skips && consumer.isDurable);
     if (skips) return isOther || (own === undefined && consumer.wasCreatedBeyond) ? reused(position) : consumer;
-    const mayBeOther = history.first <= position && !isSameMessage(held, progress.atPosition);
-    return { ...consumer, isRestored: isOther || (mayBeOther && isBeforeCopied(consumer.now, progress.atPosition)) };
+    if (history.first > position || isSameMessage(held, progress.atPosition)) return consumer;
+    if (isOther || isBeforeCopied(consumer.now, progress.atPosition)) return { ...consumer, isRestored: true };
+    // A restored origin may have given the position to a subject that the copy does not retain.
+    if (!isMissing || (own === undefined && originFilters(this.#origin).length === 0)) return consumer;
+    // The message may also have been deleted. Then a source only repeats messages, but a mirror would stop for good.
+    return progress.isMirror ? { ...consumer, unverified: position } : { ...consumer, isRestored: true };
   }
 
   /**
@@ -171,10 +184,10 @@ export class OriginApi {
     return this.#client.request(apiSubject(this.#origin, "STREAM.INFO"), undefined, CHECK_TIMEOUT);
   }
 
-  /** Returns `undefined` if the origin lacks the message, or does not export it. */
-  async #timeOf(seq: Sequence): Promise<Nanos | undefined> {
-    const { message } = await this.#client.request(apiSubject(this.#origin, "STREAM.MSG.GET"), { seq }, CHECK_TIMEOUT);
-    return timeIn(objectIn(message).time) || undefined;
+  async #lookUp(seq: Sequence): Promise<Lookup> {
+    const reply = await this.#client.request(apiSubject(this.#origin, "STREAM.MSG.GET"), { seq }, CHECK_TIMEOUT);
+    const time = timeIn(objectIn(reply.message).time) || undefined;
+    return { time, isMissing: errorIn(reply)?.err_code === NO_MESSAGE_FOUND };
   }
 
   async #createAfter({ position, wasRestarted }: CopyProgress, inbox: string): Promise<OriginConsumer | ApiError> {

@@ -144,8 +144,8 @@ export class MirrorReader {
     this.#staleConsumer = undefined;
     if (epoch !== this.#epoch) return;
     const inbox = this.#origin.consumer?.deliver_subject ?? inboxOf(this.#origin, nuid);
-    const { originTime: time, originCreated: created, wasRestarted } = this.#sink;
-    const progress = { position, time, created, wasRestarted, atPosition: this.#timeAt(position) };
+    const { originTime: time, originCreated: created, wasRestarted, isMirror } = this.#sink;
+    const progress = { position, time, created, wasRestarted, isMirror, atPosition: this.#timeAt(position) };
     const consumer = await this.#api.createConsumer(progress, inbox);
     if (epoch !== this.#epoch) return;
     if ("err_code" in consumer) return this.reconnect(consumer);

@@ -213,7 +213,7 @@ export class MirrorWriter implements MessageSink {
     if (isKnown) return;
     const remedy = this.isMirror ? NEW_MIRROR : 'run "source reset"';
     this.#deps.log.warn(
-      `Stream "${this.#stream?.config.name}": its origin "${this.#origin.name}" withholds its stream info. If it was ` +
+      `Stream "${this.#stream?.config.name}": its origin "${this.#origin.name}" cannot be verified. If it was ` +
         `replaced, its messages up to ${position} are not copied: ${remedy}`,
     );
   }
