@@ -65,6 +65,8 @@ export const VERSION_1_FOR_HTTPS = "the certificate is of X.509 version 1, and H
 
 /** Returns why the runtime's web server would refuse a PEM certificate that the other ports can use. */
 export function refusalForHttps(certificate: string): string | undefined {
+  // An older runtime refuses such a certificate on every port.
+  if (!isCurrentRuntime) return undefined;
   const shown = attempt(() => new (nodeCrypto().X509Certificate)(certificate));
   return shown !== undefined && versionOf(shown.raw) === 1 ? VERSION_1_FOR_HTTPS : undefined;
 }
