@@ -1,5 +1,6 @@
 /** A hub mirrors and sources the streams of a site over a leaf connection. One of the two is a real nats-server. */
 import assert from "node:assert/strict";
+import { cpSync } from "node:fs";
 import { jetstream, jetstreamManager, type StreamConfig } from "@nats-io/jetstream";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../support/deadline.ts";
@@ -184,4 +185,37 @@ for (const [version, path] of Object.entries(versions)) {
     scenario(name, (fixture) => leavesJobs(fixture, path, "nothing", jobs));
     scenario(`${name} that denies its info`, (fixture) => leavesJobs(fixture, path, "$JS.site.API.STREAM.>", jobs));
   }
+}
+
+for (const [version, path] of Object.entries(versions)) {
+  scenario(`a source notices a restored stream on nats-server (${version}) that denies lookups`, async (fixture) => {
+    const leafPort = freePort();
+    const hub = await new Peer(fixture, "hub", `host: 127.0.0.1, port: ${leafPort}`).start();
+    const denied = `deny_imports: ["$JS.site.API.STREAM.MSG.>"]`;
+    const remotes = `reconnect: 1, remotes: [{ url: "nats://127.0.0.1:${leafPort}", ${denied} }]`;
+    const site = await new Peer(fixture, "site", remotes, path).start();
+    const [store, backup] = [`${fixture.folder}/site`, `${fixture.folder}/backup`];
+    const publish = async (count: number) => {
+      for (let i = 0; i < count; i++) await jetstream(site.connection).publish("o", "x");
+    };
+    await site.add({ name: "O", subjects: ["o"] });
+    await publish(1);
+    await site.kill();
+    cpSync(store, backup, { recursive: true });
+    await site.start();
+    await publish(2);
+    await hub.add({ name: "C", sources: [{ name: "O", domain: "site" }] });
+    await hub.until("C", "messages", 3);
+    await hub.kill(true);
+    await site.kill();
+    await Deno.remove(store, { recursive: true });
+    await Deno.rename(backup, store);
+    await site.start();
+    await publish(4);
+    await hub.start();
+    const { streams } = await jetstreamManager(hub.connection);
+    const hasStopped = async () =>
+      /is not the one/.test(JSON.stringify((await streams.info("C")).sources)) || undefined;
+    await eventually(hasStopped, "the source's error");
+  });
 }

@@ -73,7 +73,7 @@ export interface CheckedConsumer extends OriginConsumer {
 }
 
 interface Lookup {
-  /** When the origin stored the message; `undefined` if it lacks the message, or does not export it. */
+  /** When the origin stored the message; `undefined` if it lacks the message, or does not show it. */
   readonly time: Nanos | undefined;
   readonly isMissing: boolean;
 }
@@ -117,8 +117,9 @@ export class OriginApi {
     if (position === 0) return consumer;
     if (history === undefined) return this.#checkWithoutInfo(consumer, progress);
     if (isRecreated(history, position, time, progress.created)) return { ...consumer, isOfNewStream: true };
+    const last = consumer.originLast ?? lastInInfo(info) ?? position;
     const lookUp = async (): Promise<Lookup> =>
-      consumer.originLast !== undefined || history.first > position
+      consumer.originLast !== undefined || history.first > position || last < position
         ? { time: consumer.previousTime, isMissing: consumer.previousTime === undefined }
         : await this.#lookUp(position);
     if (history.first <= position && isOtherStream(history, progress.created)) {
@@ -127,7 +128,6 @@ export class OriginApi {
     }
     const skips = consumer.start > position;
     if (!skips && !redelivers(consumer, position)) return consumer;
-    const last = consumer.originLast ?? lastInInfo(info) ?? position;
     if (last < position) {
       // A mirror gets the same messages again.
       if (!skips && own === undefined) return { ...consumer, isRestored: history.created > 0n };
@@ -141,6 +141,7 @@ export class OriginApi {
     if (skips) return isOther || (own === undefined && consumer.wasCreatedBeyond) ? reused(position) : consumer;
     if (history.first > position || isSameMessage(held, progress.atPosition)) return consumer;
     if (isOther || isBeforeCopied(consumer.now, progress.atPosition)) return { ...consumer, isRestored: true };
+    if (held === undefined && !isMissing) return { ...consumer, unverified: position };
     // A restored origin may have given the position to a subject that the copy does not retain.
     if (!isMissing || (own === undefined && originFilters(this.#origin).length === 0)) return consumer;
     // The message may also have been deleted. Then a source only repeats messages, but a mirror would stop for good.
@@ -184,10 +185,16 @@ export class OriginApi {
     return this.#client.request(apiSubject(this.#origin, "STREAM.INFO"), undefined, CHECK_TIMEOUT);
   }
 
+  /** A consumer shows the message if the origin does not export it. */
   async #lookUp(seq: Sequence): Promise<Lookup> {
     const reply = await this.#client.request(apiSubject(this.#origin, "STREAM.MSG.GET"), { seq }, CHECK_TIMEOUT);
     const time = timeIn(objectIn(reply.message).time) || undefined;
-    return { time, isMissing: errorIn(reply)?.err_code === NO_MESSAGE_FOUND };
+    const isMissing = errorIn(reply)?.err_code === NO_MESSAGE_FOUND;
+    if (time !== undefined || isMissing || this.#origin.consumer !== undefined) return { time, isMissing };
+    const sighting = await this.#client.sight(seq);
+    return sighting?.next?.sequence === seq
+      ? { time: sighting.next.time, isMissing: false }
+      : { time: undefined, isMissing: sighting !== undefined };
   }
 
   async #createAfter({ position, wasRestarted }: CopyProgress, inbox: string): Promise<OriginConsumer | ApiError> {
