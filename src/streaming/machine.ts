@@ -12,6 +12,7 @@ import {
   idled,
   keepChannel,
   measured,
+  type Micros,
   planChannel,
   refusalBySeal,
   restoreSourcePosition,
@@ -289,10 +290,10 @@ export class Machine {
     this.state.channels.get(channel)?.stream?.ids.add(stored);
   }
 
-  /** Recovery has read a sourced message. `source` is the value of its source header. */
-  restoreSourcePosition(channel: string, source: string): void {
-    const stream = this.state.channels.get(channel)?.stream;
-    if (stream !== undefined) restoreSourcePosition(stream, source);
+  /** Recovery has read a sourced message. `source` is the value of its source header, `time` its origin time. */
+  restoreSourcePosition(name: string, source: string, time?: Micros): void {
+    const channel = this.state.channels.get(name);
+    if (channel?.stream !== undefined) restoreSourcePosition(asStream(channel), source, time);
   }
 
   /**

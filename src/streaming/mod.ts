@@ -81,6 +81,7 @@ export {
 export {
   conditionsOfCopy,
   type Copied,
+  type CopiedTime,
   copyMark,
   createdKey,
   firingMark,
@@ -88,8 +89,6 @@ export {
   goneAt,
   hasDormantTtls,
   isOfInterest,
-  isOriginTimeExact,
-  isTimeOfPosition,
   lastOriginTime,
   type Micros,
   microsFromNanos,
@@ -105,6 +104,7 @@ export {
   sizeOf,
   type StreamSummary,
   summaryOf,
+  timeAtPosition,
 } from "./streams/mod.ts";
 export {
   ChannelContents,

@@ -4,6 +4,7 @@
  */
 import { copyBytes } from "../bytes/bytes.ts";
 import { HEADERS_OVERHEAD, writeHeadersAndData } from "../messages/message_headers.ts";
+import { ORIGIN_TIME_BYTES, writeOriginTime } from "../messages/origin_time.ts";
 import { MARKS, type PackedMessages } from "./operations.ts";
 import { FIELD_OVERHEAD, type PubMsgOffsets, writeField } from "../messages/publish_request.ts";
 import type { Offset } from "../units.ts";
@@ -87,9 +88,10 @@ export class MessagePacker {
     data: Offset,
     end: Offset,
     mark: Uint8Array = NONE,
+    originTime?: number,
   ): number {
     const needed = channel.length + FIELD_OVERHEAD + HEADERS_OVERHEAD + (end - headers) + (replyEnd - replyStart) +
-      mark.length;
+      mark.length + ORIGIN_TIME_BYTES;
     if (this.#used + needed > this.#bytes.length) this.#growBytes(this.#used + needed);
     const place = this.#count * MARKS;
     if (place + MARKS > this.#bounds.length) this.#growBounds();
@@ -97,6 +99,7 @@ export class MessagePacker {
     const bounds = this.#bounds;
     bounds[place] = this.#used;
     let at = writeField(bytes, this.#used, 2, channel, 0, channel.length);
+    if (originTime !== undefined) at = writeOriginTime(bytes, at, originTime);
     at = writeHeadersAndData(bytes, at, buffer, headers, data, end);
     bounds[place + 1] = at;
     if (mark.length > 0) at = copyBytes(mark, 0, mark.length, bytes, at);

@@ -5,6 +5,7 @@
 import type { ClusterClock } from "../../ports/clock.ts";
 import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
 import { deduplicatesSources, readPublishConditions, sourceKey } from "../../protocol/jetstream/core.ts";
+import { readOriginTime } from "../../protocol/messages/origin_time.ts";
 import { MessageParts } from "../../protocol/messages/message_headers.ts";
 import { isErased } from "../../protocol/messages/erased_message.ts";
 import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
@@ -128,8 +129,11 @@ function messageVisitor(
     }
     if (replay === undefined) return true;
     // Up to the checkpoint, the metadata records have the source positions.
-    if (source !== undefined && sources !== undefined && sequence > replay.replayAfter) {
-      machine.restoreSourcePosition(name, source);
+    const place = mirror !== undefined && sequence === channel.last
+      ? `${sourceKey(mirror)} ${sequence}`
+      : sources && source;
+    if (place !== undefined && sequence > replay.replayAfter) {
+      machine.restoreSourcePosition(name, place, readOriginTime(buffer, subjectEnd, end));
     }
     const { rollup, ttl } = source !== undefined || mirror !== undefined
       ? conditionsOfCopy(stream, conditions)

@@ -143,9 +143,8 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
   const { count } = stored;
   const first = channel.last + 1 + (stagedPublish?.stored.skipped ?? 0);
   channel.last = first + count - 1;
-  if (channel.stream?.config.mirror !== undefined) {
-    const isSetBack = operation.time < channel.lastTimestamp;
-    noteMirrorSetback(context, asStream(channel), { first, last: channel.last, isSetBack });
+  if (channel.stream?.config.mirror !== undefined && count > 0) {
+    noteMirrorSetback(context, asStream(channel), operation.time, channel.lastTimestamp);
   }
   channel.lastTimestamp = timestampsOf(channel, channel.stream, operation.time, stored).last;
   if (channel.stream !== undefined && channel.stream.index === undefined) retain(context, channel, first, stored);

@@ -77,48 +77,53 @@ function untimedKey(origin: string): string {
   return `${origin}/untimed`;
 }
 
-/** Whether no copied message is newer than {@link lastOriginTime}. Otherwise that time is only a lower bound. */
-export function isOriginTimeExact({ origins }: Stream, origin: string): boolean {
-  return origins.get(untimedKey(origin)) !== origins.get(origin);
-}
-
 /**
- * Returns the key in `Stream.origins` of the last sequence that may be older than an earlier message of the origin. It
- * changes only while the origin's clock is set back. Needs `Feature.originSetbacks`.
+ * Returns the key in `Stream.origins` of how much older than {@link lastOriginTime} the message at the position is. The
+ * value changes only while the origin's clock is set back. Needs `Feature.originSetbacks`.
  */
 export function setbackKey(origin: string): string {
-  return `${origin}/setback`;
+  return `${origin}/behind`;
 }
 
-/** Notes that a mirror stores the sequences `first` to `last`. `isSetBack`: it raises their timestamps to its newest. */
-export function noteMirrorSetback(
-  context: Context,
-  channel: StreamChannel,
-  { first, last, isSetBack }: { readonly first: Sequence; readonly last: Sequence; readonly isSetBack: boolean },
-): void {
+/** Notes that a mirror has stored messages of this origin time. Their timestamps were raised to its newest one. */
+export function noteMirrorSetback(context: Context, channel: StreamChannel, time: Nanos, newest: Nanos): void {
   const { stream } = channel;
   const { mirror } = stream.config;
-  if (mirror === undefined || last < first || !supports(stream, Feature.originSetbacks)) return;
+  if (mirror === undefined || !supports(stream, Feature.originSetbacks)) return;
   const key = setbackKey(sourceKey(mirror));
-  if (!isSetBack && stream.origins.has(key)) return;
-  stream.origins.set(key, isSetBack ? last : first - 1);
+  const setback = time < newest ? microsFromNanos(newest - time) : 0;
+  if (stream.origins.get(key) === setback) return;
+  stream.origins.set(key, setback);
   recordOrigins(context, channel, [key]);
 }
 
-/** Whether {@link lastOriginTime} is the time of the message at the position, if {@link isOriginTimeExact} holds. */
-export function isTimeOfPosition({ stream, last }: Channel, origin: string): boolean {
-  if (stream === undefined) return false;
-  const position = stream.origins.get(origin) ?? 0;
+/** What a copy knows of the time at which the origin stored the message at its position. */
+export interface CopiedTime {
+  /** 0 if it is not known. */
+  readonly time: Micros;
+  /** `latest`: the latest time of all copied messages, which is later if the origin's clock was set back. */
+  readonly kind: "exact" | "latest" | "lower bound";
+}
+
+export function timeAtPosition(channel: Channel, origin: string): CopiedTime {
+  const { stream, last } = channel;
+  const latest = lastOriginTime(channel, origin);
+  const position = stream?.origins.get(origin);
+  if (stream === undefined || stream.origins.get(untimedKey(origin)) === position) {
+    return { time: latest, kind: "lower bound" };
+  }
+  const setback = stream.origins.get(setbackKey(origin));
   // A mirror can end in a placeholder or a gap.
-  if (stream.config.mirror !== undefined && (position !== last || !stream.contents.has(last))) return false;
-  return (stream.origins.get(setbackKey(origin)) ?? Infinity) < position;
+  const isSure = stream.config.mirror === undefined || (position === last && stream.contents.has(last));
+  if (setback === undefined || (setback === 0 && !isSure)) return { time: latest, kind: "latest" };
+  return { time: latest - setback, kind: isSure ? "exact" : "lower bound" };
 }
 
 /** Sets a position that was found in a message, which does not have its time at the origin. */
 export function setUntimedPosition(origins: Map<string, number>, origin: string, sequence: Sequence): void {
   if (origins.get(origin) === sequence) return;
   if (origins.has(timeKey(origin))) origins.set(untimedKey(origin), sequence);
-  if (origins.has(setbackKey(origin))) origins.set(setbackKey(origin), sequence);
+  origins.delete(setbackKey(origin));
   origins.set(origin, sequence);
 }
 
@@ -176,9 +181,17 @@ export function restoredUpTo(metadata: ReadonlyMap<string, string>): Sequence {
   return Number(metadata.get(`${PREFIX}backup`) ?? 0);
 }
 
-/** Advances a position from a stored source header: a crash may have come before the metadata was written. */
-export function restoreSourcePosition({ origins }: Stream, source: string): void {
+/**
+ * Advances a position from a stored source header: a crash may have come before the metadata was written. `time` is the
+ * origin time that the message holds.
+ */
+export function restoreSourcePosition(channel: StreamChannel, source: string, time?: Micros): void {
+  const { origins, config } = channel.stream;
   const [origin = "", text] = source.split(" ");
   const sequence = Number(text);
-  if (sequence > (origins.get(origin) ?? 0)) setUntimedPosition(origins, origin, sequence);
+  if (!(sequence >= (origins.get(origin) ?? 1))) return;
+  if (time === undefined) return setUntimedPosition(origins, origin, sequence);
+  const latest = Math.max(time, lastOriginTime(channel, origin));
+  origins.set(origin, sequence).set(setbackKey(origin), latest - time);
+  if (config.mirror === undefined) origins.set(timeKey(origin), latest);
 }

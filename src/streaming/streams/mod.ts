@@ -26,11 +26,10 @@ export { isOfInterest, retainArrival } from "./arrivals.ts";
 export { deleteMessage, forgetDeleted, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
 export {
   type Copied,
+  type CopiedTime,
   copyMark,
   createdKey,
   identifyOrigin,
-  isOriginTimeExact,
-  isTimeOfPosition,
   lastOriginTime,
   type Micros,
   microsFromNanos,
@@ -39,6 +38,7 @@ export {
   restoreOrigins,
   restoreSourcePosition,
   setUntimedPosition,
+  timeAtPosition,
 } from "./mirror_positions.ts";
 export { firstRefusalOfBatch } from "./batch_check.ts";
 export { mayEndInTornBatch } from "./batch_recovery.ts";

@@ -110,22 +110,19 @@ export class Staging {
       ? this.#mirror(message, copied)
       : this.#source(message, copied);
     if (why !== undefined && "err_code" in why) return why;
-    if (!isMirror && time !== undefined) this.#noteSetback(copied, time);
     this.#setPosition(origin, sequence);
-    // The origin's clock may have been set back.
-    if (!isMirror && time !== undefined) {
-      this.#setPosition(timeKey(origin), Math.max(time, origins.get(timeKey(origin)) ?? 0));
-    }
+    if (!isMirror && time !== undefined) this.#noteTime(origin, time);
     return why;
   }
 
-  #noteSetback({ origin, sequence }: Copied, time: number): void {
-    if (!supports(this.stream, Feature.originSetbacks)) return;
+  /** The origin's clock may have been set back. */
+  #noteTime(origin: string, time: number): void {
     const { origins } = this.stream;
+    const latest = Math.max(time, origins.get(timeKey(origin)) ?? 0);
+    this.#setPosition(timeKey(origin), latest);
+    if (!supports(this.stream, Feature.originSetbacks)) return;
     const key = setbackKey(origin);
-    if (time < (origins.get(timeKey(origin)) ?? 0)) this.#setPosition(key, sequence);
-    // Nothing is known about earlier messages, or what is known is of a former origin.
-    else if ((origins.get(key) ?? Infinity) >= sequence) this.#setPosition(key, sequence - 1);
+    if (origins.get(key) !== latest - time) this.#setPosition(key, latest - time);
   }
 
   #source(message: StagedMessage, copied: Copied): Unstored["why"] | undefined {

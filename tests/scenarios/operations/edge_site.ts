@@ -60,3 +60,25 @@ export async function replaceDisk(node: SiteNode, files = new MemoryFiles(), out
   node.start();
   await node.site.until(() => node.leads && node.server !== undefined);
 }
+
+export const RECONNECT = 40_000;
+
+/** The hub has collected a, b and c. */
+export async function collecting(site: MqttSite) {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  await order(edge, "abc");
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+  await site.until(async () => await payloadsOf(edge, "OUTBOX") === "");
+  return { hub, edge };
+}
+
+export async function recreateOutbox(edge: SiteNode, settings: object): Promise<void> {
+  await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
+  await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"], ...settings });
+}
+
+/** Starts an edge host that lets the hub create consumers, but not look at the stream. */
+export function startDenyingEdge(site: MqttSite): Promise<SiteNode> {
+  const denying = edgeConfig().replace('" }]', '", deny_imports: ["$JS.shop.API.STREAM.>"] }]');
+  return site.startOther("shop", `${denying}\nstreaming { id: shop }`);
+}

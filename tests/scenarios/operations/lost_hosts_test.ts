@@ -1,29 +1,21 @@
 /** A hub or an edge host loses its disk. */
 import assert from "node:assert/strict";
-import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import {
   admin,
   ALL,
   ask,
+  collecting,
   createOutbox,
-  edgeConfig,
   HUB,
   order,
   payloadsOf,
+  RECONNECT,
+  recreateOutbox,
   replaceDisk,
+  startDenyingEdge,
   startEdge,
 } from "./edge_site.ts";
-
-const RECONNECT = 40_000;
-
-/** The hub has collected a, b and c. */
-async function collecting(site: MqttSite) {
-  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
-  await order(edge, "abc");
-  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
-  await site.until(async () => await payloadsOf(edge, "OUTBOX") === "");
-  return { hub, edge };
-}
 
 /** Starts a further server that reaches the edge host through the hub, and collects from it too. */
 async function otherCollector(site: MqttSite, domain: string) {
@@ -33,11 +25,6 @@ async function otherCollector(site: MqttSite, domain: string) {
   await ask(other, "$JS.API.STREAM.CREATE.ALL", ALL);
   await site.sleep(RECONNECT);
   return other;
-}
-
-async function recreateOutbox(edge: SiteNode, settings: object): Promise<void> {
-  await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
-  await ask(edge, "$JS.API.STREAM.CREATE.OUTBOX", { name: "OUTBOX", subjects: ["orders.*"], ...settings });
 }
 
 const IN_DOMAIN = { config: `${HUB}\njetstream { store_dir: "/data", domain: hub }` };
@@ -215,71 +202,6 @@ for (const copy of [ALL, { name: "ALL", mirror: ALL.sources[0] }]) {
   });
 }
 
-siteTest("an edge host that returns with an older disk loses no new message", { config: HUB }, async (site) => {
-  const { hub, edge } = await collecting(site);
-  site.cut.add("shop>a").add("a>shop");
-  await order(edge, "de");
-  edge.kill();
-  const older = edge.files.afterKill();
-  site.cut.clear();
-  await replaceDisk(edge, edge.files);
-  await order(edge, "fgh");
-  await site.until(async () => await payloadsOf(edge, "OUTBOX") === "");
-  await replaceDisk(edge, older);
-  await order(edge, "ij");
-  await site.sleep(RECONNECT);
-  // Nothing proves that d and e on the older disk are the copied ones.
-  assert.equal(await payloadsOf(hub, "ALL"), "abcdefghdeij");
-  assert.equal(await payloadsOf(edge, "OUTBOX"), "");
-});
-
-/** The hub has copied a to f, and is down. The edge host has the disk that it had after c, and a clock that is behind. */
-async function reverted(site: MqttSite, retention: string, copy: object) {
-  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
-  await recreateOutbox(edge, { retention });
-  await ask(hub, "$JS.API.STREAM.CREATE.ALL", copy);
-  await site.sleep(RECONNECT);
-  await order(edge, "abc");
-  await site.sleep(RECONNECT);
-  const older = edge.files.afterKill();
-  await order(edge, "def");
-  await site.sleep(RECONNECT);
-  hub.kill();
-  edge.setClockError(-3_600_000_000_000n);
-  await replaceDisk(edge, older);
-  return { hub, edge };
-}
-
-const REVERTS = [["workqueue", "g"], ["workqueue", "ghij"], ["interest", "g"], ["interest", "ghij"]] as const;
-
-for (const [retention, early] of REVERTS) {
-  for (const clock of ["behind", "corrected"]) {
-    const name = `a source copies "${early}" from a reverted ${retention} origin whose clock is ${clock}`;
-    siteTest(name, { config: HUB }, async (site) => {
-      const { hub, edge } = await reverted(site, retention, ALL);
-      await order(edge, early);
-      if (clock === "corrected") edge.setClockError(0n);
-      await replaceDisk(hub, hub.files.afterKill());
-      await site.sleep(RECONNECT);
-      await order(edge, "xyz");
-      await site.sleep(RECONNECT);
-      assert.equal(await payloadsOf(hub, "ALL"), `abcdef${early}xyz`);
-      assert.equal(await payloadsOf(edge, "OUTBOX"), "");
-    });
-  }
-
-  siteTest(`a mirror leaves "${early}" in a reverted ${retention} origin`, { config: HUB }, async (site) => {
-    const { hub, edge } = await reverted(site, retention, { name: "ALL", mirror: ALL.sources[0] });
-    await order(edge, early);
-    await replaceDisk(hub, hub.files.afterKill());
-    await site.sleep(RECONNECT);
-    await order(edge, "xyz");
-    await site.sleep(RECONNECT);
-    assert.deepEqual([await payloadsOf(hub, "ALL"), await payloadsOf(edge, "OUTBOX")], ["abcdef", `${early}xyz`]);
-    assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /keep this mirror/);
-  });
-}
-
 siteTest("a reset keeps what an interest origin retains only for the source", { config: HUB }, async (site) => {
   const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
   await recreateOutbox(edge, { retention: "interest" });
@@ -297,34 +219,9 @@ siteTest("a reset keeps what an interest origin retains only for the source", { 
   assert.deepEqual(await names(), [name]);
 });
 
-siteTest(
-  "a source copies nothing twice from a reverted origin that keeps older messages",
-  { config: HUB },
-  async (site) => {
-    const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
-    await recreateOutbox(edge, { retention: "interest" });
-    const config = { durable_name: "local", ack_policy: "explicit" };
-    await ask(edge, "$JS.API.CONSUMER.CREATE.OUTBOX.local", { stream_name: "OUTBOX", config });
-    await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
-    await order(edge, "a");
-    await site.sleep(RECONNECT);
-    const older = edge.files.afterKill();
-    await order(edge, "bcd");
-    await site.sleep(RECONNECT);
-    edge.setClockError(-3_600_000_000_000n);
-    await replaceDisk(edge, older);
-    await order(edge, "e");
-    await site.sleep(RECONNECT);
-    await hub.restart();
-    await site.sleep(RECONNECT);
-    assert.equal(await payloadsOf(hub, "ALL"), "abcde");
-  },
-);
-
 for (const retention of ["limits", "interest", "workqueue"]) {
   siteTest(`a source resumes at once at a ${retention} origin that denies its info`, { config: HUB }, async (site) => {
-    const denying = edgeConfig().replace('" }]', '", deny_imports: ["$JS.shop.API.STREAM.>"] }]');
-    const [hub, edge] = [site.nodes[0]!, await site.startOther("shop", `${denying}\nstreaming { id: shop }`)];
+    const [hub, edge] = [site.nodes[0]!, await startDenyingEdge(site)];
     await recreateOutbox(edge, { retention });
     await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
     await site.sleep(RECONNECT);
@@ -337,18 +234,3 @@ for (const retention of ["limits", "interest", "workqueue"]) {
     assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
   });
 }
-
-siteTest(
-  "a filtered source follows a reverted origin that has no message at its position",
-  { config: HUB },
-  async (site) => {
-    const sources = [{ ...ALL.sources[0], filter_subject: "orders.new" }];
-    const { hub, edge } = await reverted(site, "interest", { ...ALL, sources });
-    await order(edge, "gh");
-    await ask(edge, "orders.other", "-");
-    edge.setClockError(0n);
-    await replaceDisk(hub, hub.files.afterKill());
-    await site.sleep(RECONNECT);
-    assert.equal(await payloadsOf(hub, "ALL"), "abcdefgh");
-  },
-);

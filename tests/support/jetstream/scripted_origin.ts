@@ -28,11 +28,12 @@ export class ScriptedOrigin {
   readonly acks: Sequence[] = [];
   /** The time that a lookup reports for a message. */
   storedAt: string | undefined;
+  readonly #creationTimes: number[] = [];
   readonly #bus: MemoryBus;
   #number = 0;
   #requests = 0;
 
-  constructor(net: MemoryNet, readonly kind: OriginKind) {
+  constructor(readonly net: MemoryNet, readonly kind: OriginKind) {
     this.#bus = net.connect("origin");
     for (const subject of ["CONSUMER.CREATE.O", "CONSUMER.CREATE.O.*.>"]) {
       this.#serve(subject, (text) => this.#create(JSON.parse(text).config));
@@ -55,9 +56,12 @@ export class ScriptedOrigin {
     this.#serve("STREAM.INFO.O", () => ({ state: { first_seq: this.held[0], last_seq: this.held.at(-1) } }));
   }
 
-  /** The start sequences of the consumers that were created. */
+  /** The start sequences of the consumers, except those that were followed by another at once and so never read. */
   get starts(): Sequence[] {
-    return this.created.map(({ opt_start_seq: start = 1 }) => start);
+    const times = this.#creationTimes;
+    return this.created.filter((_, i) => i === 0 || times[i] !== times[i + 1]).map(({ opt_start_seq: start = 1 }) =>
+      start
+    );
   }
 
   deliver(sequences: readonly Sequence[], { subject = "o.x", headers = "", data = "data" } = {}): void {
@@ -98,6 +102,7 @@ export class ScriptedOrigin {
     // The consumers of a survey are not scripted.
     if (config.headers_only) return { error: { code: 400, err_code: 10026 } };
     this.created.push(config);
+    this.#creationTimes.push(this.net.clock.now());
     this.#number = 0;
     const { name = "ephemeral", opt_start_seq: start = 1 } = config;
     return {

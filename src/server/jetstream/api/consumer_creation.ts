@@ -168,12 +168,7 @@ async function createOrReset(
   const present = channel.consumers.get(name);
   if (present !== undefined && present.config.sourcing !== true) return ApiErrors.consumerNameExists;
   const first = requested.kind === "sequence" ? requested.sequence : channel.last + 1;
-  const plan = planSourcing(
-    wanted,
-    first,
-    present,
-    channel.stream.config.mirror === undefined ? channel.last : undefined,
-  );
+  const plan = planSourcing(wanted, first, present);
   const start: Start = { kind: "sequence", sequence: plan.start };
   const group = present?.group ?? { name: consumerGroup(name, true) };
   const setting = settingOf(deps, channel, { name, config: plan.config, group }, start);

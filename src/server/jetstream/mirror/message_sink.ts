@@ -1,6 +1,6 @@
 /** What the reader of a mirror or source needs from the stream that stores its messages. */
 import type { Sequence } from "../../../protocol/units.ts";
-import type { Micros } from "../../../streaming/mod.ts";
+import type { CopiedTime, Micros } from "../../../streaming/mod.ts";
 import type { DeliveryInfo } from "./mirror_protocol.ts";
 
 export interface OriginMessage extends DeliveryInfo {
@@ -14,17 +14,16 @@ export interface OriginMessage extends DeliveryInfo {
 export interface MessageSink {
   /** The last origin sequence that is durably stored; 0 if there is none. */
   readonly position: Sequence;
-  /** When the origin stored that message; 0 if that is not known. */
+  /** The latest origin time of the copied messages; 0 if that is not known. */
   readonly originTime: Micros;
-  /** After a crash, messages up to the position can be newer than `originTime`. */
-  readonly isOriginTimeExact: boolean;
-  /** If the origin's clock was set back, `originTime` can be that of an earlier message. */
-  readonly isTimeOfPosition: boolean;
+  readonly timeAtPosition: CopiedTime;
   /** The creation time of the stream that the position refers to; 0 if that is not known. */
   readonly originCreated: Micros;
   readonly isMirror: boolean;
   /** Whether {@link restart} has set the position to 0. */
   readonly wasRestarted: boolean;
+  /** Returns the time of a message that a mirror still holds. Otherwise it returns 0. */
+  storedTime(sequence: Sequence): Promise<Micros>;
   /** Tries to set the position of a source to 0, durably. No message may be waiting. */
   restart(): Promise<void>;
   /** Records the origin's creation time durably. Returns false if that has failed. */

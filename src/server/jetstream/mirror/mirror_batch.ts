@@ -43,8 +43,17 @@ export class BatchBuilder {
   readonly #streamTransform: SubjectRewriting | undefined;
   readonly #packer = new MessagePacker();
 
-  /** `isExact`: every node has `Feature.originTimes` and `Feature.byteTransforms`. */
-  constructor(channel: string, origin: StreamSource, readonly config: StreamConfig, readonly isExact: boolean) {
+  /**
+   * `isExact`: every node has `Feature.originTimes` and `Feature.byteTransforms`. `storesTimes`: each message holds its
+   * origin time, for the recovery of a standalone server.
+   */
+  constructor(
+    channel: string,
+    origin: StreamSource,
+    readonly config: StreamConfig,
+    readonly isExact: boolean,
+    readonly storesTimes: boolean,
+  ) {
     this.#channel = channel;
     this.#key = sourceKey(origin);
     this.#counterStream = config.allow_msg_counter === true ? counterStreamName(origin) : undefined;
@@ -115,7 +124,17 @@ export class BatchBuilder {
 
   #add(subject: Uint8Array, { payload, data }: Content, place: Omit<Copied, "origin">): void {
     const mark = copyMark({ ...place, origin: this.#key });
-    this.#packer.addPlain(subject, payload, 0, 0, 0, data, payload.length, mark);
+    this.#packer.addPlain(
+      subject,
+      payload,
+      0,
+      0,
+      0,
+      data,
+      payload.length,
+      mark,
+      this.storesTimes ? place.time : undefined,
+    );
   }
 
   #close(operations: Publish[], time: Nanos): void {

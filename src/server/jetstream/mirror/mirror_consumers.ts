@@ -51,9 +51,6 @@ export function isDurableSourcing({ sourcing, ack_policy }: ConsumerConfig): boo
   return sourcing === true && ack_policy === "flow_control";
 }
 
-/** In the metadata of a durable sourcing consumer: the stream's last sequence, if the consumer was created beyond it. */
-export const CREATED_BEYOND = "_nats.sourcing.created_beyond";
-
 export interface SourcingPlan {
   readonly config: NamedConfig;
   /** The sequence at which the consumer starts, or to which it is reset. */
@@ -63,24 +60,18 @@ export interface SourcingPlan {
 /**
  * Decides how a durable sourcing consumer is created or reset. `requestedStart` is the first sequence that the request
  * selects. A reconnect ignores it and resumes after the last ack, because only acks prove what the other stream stored.
- * `last` is the stream's last sequence, unless it is a mirror, which may still be catching up.
  */
 export function planSourcing(
   wanted: NamedConfig,
   requestedStart: Sequence,
   present: Consumer | undefined,
-  last: Sequence | undefined,
 ): SourcingPlan {
   const { opt_start_time: _time, opt_start_seq: _sequence, pause_until: _pause, ...rest } = wanted;
   // A work queue must keep the messages before this sequence: the consumer never copies them.
   const first = present === undefined ? requestedStart : present.config.opt_start_seq ?? 1;
   const pause = present?.config.pause_until;
-  // The messages that the consumer skips can be gone when the other stream connects again.
-  const beyond = last !== undefined && first > last + 1 ? String(last) : undefined;
-  const end = present === undefined ? beyond : present.config.metadata?.[CREATED_BEYOND];
   const config: NamedConfig = {
     ...rest,
-    ...(end === undefined ? {} : { metadata: { ...rest.metadata, [CREATED_BEYOND]: end } }),
     ...(first > 1 ? { deliver_policy: "by_start_sequence", opt_start_seq: first } : { deliver_policy: "all" }),
     ...(pause === undefined ? {} : { pause_until: pause }),
   };

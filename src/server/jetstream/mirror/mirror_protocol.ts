@@ -1,7 +1,6 @@
 /** The requests that a mirror or source sends to its origin stream, and the replies and deliveries that it parses. */
 import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
-import { CREATED_BEYOND } from "./mirror_consumers.ts";
 import { historyOf, type OriginHistory } from "./origin_history.ts";
 
 export const HEARTBEAT: Millis = 5_000;
@@ -14,7 +13,6 @@ export const NEW_MIRROR = "keep this mirror for its messages, and create another
 const INVALID_JSON = 10025;
 const CONSUMER_NAME_IN_USE = 10013;
 const CONSUMER_EXISTS = 10148;
-const STREAM_NOT_FOUND = 10059;
 
 export interface ConsumerRequest {
   readonly origin: StreamSource;
@@ -51,11 +49,6 @@ export interface OriginConsumer {
   readonly originLast: Sequence | undefined;
   /** When the origin stored the message before the requested start; absent unless the reply has it. */
   readonly previousTime: Nanos | undefined;
-  /** The origin had not reached the sequence before `start` when it created the consumer. */
-  readonly wasCreatedBeyond: boolean;
-  /** The origin's times of the consumer's creation and of the reply; 0 if the reply lacks them. */
-  readonly created: Nanos;
-  readonly now: Nanos;
 }
 
 /** The numbers in the reply subject of a delivery. */
@@ -154,9 +147,6 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
     history: historyIn(objectIn(reply.stream_history)),
     originLast: last === undefined ? undefined : countIn(last),
     previousTime: timeIn(previousTime) || undefined,
-    wasCreatedBeyond: CREATED_BEYOND in objectIn(config.metadata),
-    created: timeIn(reply.created),
-    now: timeIn(reply.ts),
   };
 }
 
@@ -194,11 +184,6 @@ export function timeIn(value: unknown): Nanos {
 /** A failure without an API error of the origin has the error code 0. */
 export function failure(description: string): ApiError {
   return { code: 503, err_code: 0, description };
-}
-
-/** The origin is unreachable or lacks the stream. */
-export function isAbsent({ err_code }: ApiError): boolean {
-  return err_code === 0 || err_code === STREAM_NOT_FOUND;
 }
 
 /** nats-server 2.12 rejects a request with a field that it does not know. */

@@ -24,15 +24,17 @@ import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import {
   asStream,
   type Channel,
+  type CopiedTime,
   createdKey,
-  isOriginTimeExact,
-  isTimeOfPosition,
   lastOriginTime,
   type Machine,
   type Micros,
+  microsFromNanos,
   type Stream,
+  timeAtPosition,
 } from "../../../streaming/mod.ts";
 import type { StreamWrite, StreamWrites } from "../../publish/mod.ts";
+import { type MessageStores, readStored } from "../read/stored_copy.ts";
 import type { MessageSink, OriginMessage } from "./message_sink.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
@@ -54,7 +56,7 @@ const MISSED_LIFETIME: Millis = 3_600_000;
 const MIRROR_FAILED = 10029;
 const SOURCE_FAILED = 10045;
 
-export interface WriterDependencies {
+export interface WriterDependencies extends MessageStores {
   readonly writes: StreamWrites;
   readonly machine: Machine;
   readonly journal: Journal;
@@ -137,13 +139,15 @@ export class MirrorWriter implements MessageSink {
     return channel === undefined ? 0 : lastOriginTime(channel, sourceKey(this.#origin));
   }
 
-  get isOriginTimeExact(): boolean {
-    return this.#stream !== undefined && isOriginTimeExact(this.#stream, sourceKey(this.#origin));
+  get timeAtPosition(): CopiedTime {
+    const channel = this.#deps.machine.state.channels.get(this.#channel);
+    return channel === undefined ? { time: 0, kind: "lower bound" } : timeAtPosition(channel, sourceKey(this.#origin));
   }
 
-  get isTimeOfPosition(): boolean {
+  async storedTime(sequence: Sequence): Promise<Micros> {
     const channel = this.#deps.machine.state.channels.get(this.#channel);
-    return channel !== undefined && isTimeOfPosition(channel, sourceKey(this.#origin));
+    if (channel === undefined || !this.isMirror) return 0;
+    return microsFromNanos((await readStored(this.#deps, channel, sequence))?.time ?? 0n);
   }
 
   get originCreated(): Micros {
@@ -242,10 +246,10 @@ export class MirrorWriter implements MessageSink {
 
   /** The lag and the error that stream info reports. The lag includes messages that are received but not stored. */
   status(): { readonly lag: number; readonly active: number; readonly error?: ApiError } {
-    const { heardAt, pending } = this.#reader;
+    const { heardAt, pending, error: problem, objection } = this.#reader.status;
     const active = heardAt === undefined ? -1 : Math.round((this.#deps.clock.now() - heardAt) * MILLISECOND);
     const status = { lag: pending + this.#queue.length, active };
-    const error = this.#reader.error ?? this.#refusal;
+    const error = problem ?? objection ?? this.#refusal;
     if (error === undefined) return status;
     const { isMirror } = this;
     if (error === NOT_FLOW_CONTROLLED) return { ...status, error: withoutFlowControl(isMirror) };
@@ -289,7 +293,7 @@ export class MirrorWriter implements MessageSink {
     const { config } = stream;
     const isExact = allSupport(this.#deps.journal, Feature.originTimes);
     if (this.#builder?.config !== config || this.#builder.isExact !== isExact) {
-      this.#builder = new BatchBuilder(this.#channel, this.#origin, config, isExact);
+      this.#builder = new BatchBuilder(this.#channel, this.#origin, config, isExact, !this.#deps.machine.isClustered);
     }
     // Replicas accept any predecessor for an origin's first message, so a refusal of it would not stop the second one.
     const count = this.position === 0 || this.#refusal !== undefined ? 1 : MESSAGES_PER_COMMIT;
@@ -331,7 +335,7 @@ export class MirrorWriter implements MessageSink {
 
   /** Reads the origin again later: by then the limit may be raised, or the message deleted there. */
   #rejectOversized(sequence: Sequence): void {
-    this.#reader.pending += this.#queue.length;
+    this.#reader.status.pending += this.#queue.length;
     this.#queue = [];
     this.#waiters = [];
     const { description, ...codes } = ApiErrors.messageTooLarge;

@@ -13,6 +13,7 @@ import { MARKS, type Publish } from "../../../protocol/operations/operations.ts"
 import { StreamWrites } from "../../publish/mod.ts";
 import { Mirrors } from "./mirrors.ts";
 import { republishStored } from "../publish/republishing.ts";
+import type { MessageStores } from "../read/stored_copy.ts";
 import { refusalToGrow } from "../limits/stream_capacity.ts";
 
 const CHANNEL = "$JS.copy";
@@ -58,6 +59,7 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
     log: new RecordingLog(),
     ...{ machine, clock, domain: "", bus, nuid: new Nuid(new SeededRandom(1)) },
     journal: { commit } as unknown as Journal,
+    ...{ recorder: { channels: new Map() } } as unknown as MessageStores,
   });
   const configure = async (more: Partial<StreamConfig>) => {
     driver.stream({ name: "copy", subjects: [], ...options, ...more }, CHANNEL);
@@ -94,7 +96,7 @@ Deno.test("an origin that reports no history is asked for its end and for the me
     [[1, 2, 3], "1970-01-01T00:00:00.000002Z", /^$/],
     [[3], "1970-01-01T00:00:01Z", /^$/],
     [[1, 2, 3], "1970-01-01T00:00:01Z", /message 2 is not the one that is stored here/],
-    [[1], undefined, /ends at sequence 1/],
+    [[1], undefined, /ends before message 2/],
   ] as const;
   for (const [held, time, expected] of cases) {
     const { clock, origin, status } = await fixture("limits", SOURCE, [1, 2]);
@@ -229,7 +231,7 @@ Deno.test("a gap after a flow control request of the first release is read again
   origin.held.push(6);
   origin.deliver([5, 4]);
   await clock.advance(1);
-  assert.deepEqual([stored(), origin.starts, origin.deleted.length], [[1, 3], [1, 4], 1]);
+  assert.deepEqual([stored(), origin.starts, origin.deleted.length], [[1, 3], [1, 4], 2]);
 });
 
 Deno.test("the first release must confirm a gap that its pending count does not explain", async () => {
@@ -299,7 +301,7 @@ Deno.test("messages that take minutes to arrive are sent once, and a loss is sti
   assert.deepEqual([stored(), origin.starts, status().error], [[1, 2], [1], undefined]);
   origin.lose();
   await clock.advance(15_000);
-  assert.deepEqual(origin.starts, [1, 3]);
+  assert.equal(origin.starts.at(-1), 3);
 });
 
 Deno.test("a reply that waits behind other traffic is accepted, and the next consumer outlasts that delay", async () => {

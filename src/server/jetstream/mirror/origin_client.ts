@@ -73,16 +73,13 @@ export class OriginClient {
     return parsed(subject, await this.#deps.bus.request(subject, payloadOf(body), TIMEOUT));
   }
 
-  async create(
-    wanted: WantedConsumer,
-    bodyOf: (request: ConsumerRequest) => object = createRequest,
-  ): Promise<OriginConsumer | ApiError> {
+  async create(wanted: WantedConsumer): Promise<OriginConsumer | ApiError> {
     // The subject with the filter needs a name.
     const name = wanted.name ?? this.#deps.nuid.next();
     const forms = createSubjects(this.#origin, name);
     for (let left = forms.length;; this.#form = (this.#form + 1) % forms.length) {
       const subject = forms[this.#form] ?? "";
-      const body = bodyOf({ ...wanted, ...(this.#form > 0 && { name }), roundTrip: this.#roundTrip });
+      const body = createRequest({ ...wanted, ...(this.#form > 0 && { name }), roundTrip: this.#roundTrip });
       const sentAt = this.#deps.clock.now();
       const received = await this.#exchange(subject, body, TIMEOUT);
       this.#roundTrip = received.kind === "reply" ? this.#deps.clock.now() - sentAt : 0;

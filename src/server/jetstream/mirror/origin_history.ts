@@ -7,7 +7,7 @@
  * position that an earlier release has stored.
  */
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
-import { type Micros, microsFromNanos } from "../../../streaming/mod.ts";
+import { type CopiedTime, type Micros, microsFromNanos } from "../../../streaming/mod.ts";
 
 export interface OriginHistory {
   /** The stream had not been created before this time, and holds no older message. 0 if there is no such time. */
@@ -61,41 +61,35 @@ export function isRecreated(history: OriginHistory, position: Sequence, time: Mi
   return history.first <= position && microsFromNanos(history.since) > time;
 }
 
-/**
- * Whether an origin that ends before the copy's position holds no message, so that a copy from its beginning repeats
- * none. An empty mirror may still receive the former messages.
- */
-export function holdsOnlyNewMessages(history: OriginHistory | undefined, last: Sequence): boolean {
-  return history !== undefined && history.since > 0n && (last === 0 || history.first > last);
-}
-
-/** What a copy knows of the time at which the origin stored the message at its position. */
-export interface CopiedTime {
-  /** 0 if it is not known. */
-  readonly time: Micros;
-  /** `latest`: the latest time of all copied messages, which is later if the origin's clock was set back. */
-  readonly kind: "exact" | "latest" | "lower bound";
-}
-
 /** A restore can separate equal timestamps by a few nanoseconds each. */
 const TIME_TOLERANCE: Micros = 1_000;
 
-/** Whether the origin holds the copied message at the position. */
-export function isSameMessage(held: Nanos | undefined, { time }: CopiedTime): boolean {
-  return held !== undefined && Math.abs(microsFromNanos(held) - time) <= TIME_TOLERANCE;
+/** Whether a message of the origin has the time of the one that was copied under its sequence. */
+export function isSameMessage(held: Nanos | undefined, { time }: Pick<CopiedTime, "time">): boolean {
+  return held !== undefined && time > 0 && Math.abs(microsFromNanos(held) - time) <= TIME_TOLERANCE;
 }
 
 /**
  * Whether the message that the origin holds at the position is not the one that was copied. This recognizes a new stream
- * whatever its clock says. `hasLostConsumer`: the origin lacked the copy's durable consumer, which a clock does not explain.
+ * whatever its clock says.
  */
-export function isOtherMessage(held: Nanos | undefined, { time, kind }: CopiedTime, hasLostConsumer: boolean): boolean {
+export function isOtherMessage(held: Nanos | undefined, { time, kind }: CopiedTime): boolean {
   if (held === undefined || time === 0 || kind === "lower bound") return false;
   const later = microsFromNanos(held) - time;
-  return later > TIME_TOLERANCE || (-later > TIME_TOLERANCE && (kind === "exact" || hasLostConsumer));
+  return later > TIME_TOLERANCE || (-later > TIME_TOLERANCE && kind === "exact");
 }
 
-/** Whether the origin's clock has not reached the copied time, so that a new message would look like a copied one. */
-export function isBeforeCopied(now: Nanos, { time }: CopiedTime): boolean {
-  return now > 0n && microsFromNanos(now) < time;
+interface CopiedTimes {
+  /** The latest of all copied messages. */
+  readonly time: Micros;
+  readonly atPosition: CopiedTime;
+}
+
+/** Returns the earliest time that is later than that of every copied message; `undefined` if that is not known. */
+export function firstNewerTime({ time, atPosition }: CopiedTimes): Nanos | undefined {
+  return time === 0 || atPosition.kind === "lower bound" ? undefined : BigInt(time + TIME_TOLERANCE) * 1_000n;
+}
+
+export function isNewer(time: Nanos, copied: CopiedTimes): boolean {
+  return time >= (firstNewerTime(copied) ?? Infinity);
 }

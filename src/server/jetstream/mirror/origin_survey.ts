@@ -6,9 +6,10 @@
  */
 import { MILLISECOND } from "../../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
-import { microsFromNanos } from "../../../streaming/mod.ts";
+import { type CopiedTime, microsFromNanos } from "../../../streaming/mod.ts";
 import { type ConsumerRequest, createRequest, type DeliveryInfo } from "./mirror_protocol.ts";
-import { type CopiedTime, isOtherMessage, isSameMessage } from "./origin_history.ts";
+import type { Verdict } from "./origin_check.ts";
+import { isOtherMessage, isSameMessage } from "./origin_history.ts";
 
 const LIFETIME: Millis = 2_000;
 
@@ -30,9 +31,6 @@ export interface Survey {
   /** When the origin stored the message at the position; `undefined` if it has none there that matches. */
   readonly held: Nanos | undefined;
 }
-
-/** `reused`: the origin has other messages under the copied sequences, but may have some of the copied ones too. */
-export type Verdict = "verified" | "new stream" | "reused" | "unverified";
 
 export type TemporaryRequest = Omit<ConsumerRequest, "sourcing" | "position" | "wasRestarted">;
 
@@ -56,19 +54,17 @@ function temporaryRequest(request: TemporaryRequest, settings: object): object {
 }
 
 /**
- * `sight` resolves with `undefined` if the origin refuses the consumer or does not deliver. `isDurable`: the origin retains
- * messages by interest.
+ * `sight` resolves with `undefined` if the origin refuses the consumer or does not deliver.
  *
  * No consumer here starts beyond the end, because nats-server can then purge an interest stream.
  */
 export async function surveyOrigin(
-  { position, copied, isDurable }: { position: Sequence; copied: CopiedTime; isDurable: boolean },
+  position: Sequence,
+  copied: CopiedTime,
   sight: (start: SurveyStart) => Promise<Sighting | undefined>,
 ): Promise<Verdict> {
   const last = (await sight("end"))?.before;
   if (last === undefined) return "unverified";
-  // Such a stream drops the messages that the consumer skips, so they cannot wait for an operator.
-  if (last < position && isDurable) return "new stream";
   const none: Sighting = { before: last };
   const [all, rest] = await Promise.all([sight(1), last < position ? none : sight(position)]);
   if (all === undefined || rest === undefined) return "unverified";
@@ -81,5 +77,5 @@ export function verdictOf({ last, first, held }: Survey, position: Sequence, cop
   if (last >= position && (!hasEarlier || isSameMessage(held, copied))) return "verified";
   const isTimed = copied.time > 0 && copied.kind !== "lower bound";
   if (hasEarlier && isTimed && microsFromNanos(first.time) > copied.time) return "new stream";
-  return last < position || isOtherMessage(held, copied, false) ? "reused" : "unverified";
+  return last < position || isOtherMessage(held, copied) ? "reused" : "unverified";
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import type { CopiedTime } from "./origin_history.ts";
-import { type Survey, surveyOrigin, type SurveyStart, type Verdict, verdictOf } from "./origin_survey.ts";
+import type { CopiedTime } from "../../../streaming/mod.ts";
+import type { Verdict } from "./origin_check.ts";
+import { type Survey, surveyOrigin, type SurveyStart, verdictOf } from "./origin_survey.ts";
 
 const POSITION = 5;
 const SECOND = 1_000_000_000n;
@@ -29,16 +30,15 @@ for (const [name, survey, copied, verdict] of CASES) {
   Deno.test(`an origin with ${name} is ${verdict}`, () => assert.equal(verdictOf(survey, POSITION, copied), verdict));
 }
 
-Deno.test("no consumer starts beyond the origin's end, and only one beside a durable consumer that does", async () => {
-  const startsAt = async (last: number, isDurable: boolean) => {
+Deno.test("no consumer starts beyond the origin's end", async () => {
+  const startsAt = async (last: number) => {
     const starts: SurveyStart[] = [];
-    await surveyOrigin({ position: POSITION, copied: EXACT!, isDurable }, (start) => {
+    await surveyOrigin(POSITION, EXACT!, (start) => {
       starts.push(start);
       return Promise.resolve({ before: last });
     });
     return starts;
   };
-  assert.deepEqual(await startsAt(5, true), ["end", 1, 5]);
-  assert.deepEqual(await startsAt(4, false), ["end", 1]);
-  assert.deepEqual(await startsAt(4, true), ["end"]);
+  assert.deepEqual(await startsAt(5), ["end", 1, 5]);
+  assert.deepEqual(await startsAt(4), ["end", 1]);
 });

@@ -1,0 +1,25 @@
+/**
+ * The time at which the origin stored a mirrored or sourced message: an extra MsgProto field, directly after the subject,
+ * which other readers skip. A standalone server records a copy's position after its messages, and a crash in between must
+ * not lose this time.
+ */
+import { VarintReader, writeVarint } from "../bytes/varint.ts";
+import type { Offset } from "../units.ts";
+
+/** Field 101, a varint in microseconds. */
+const TAG = 101 << 3;
+/** The maximum size of the field. */
+export const ORIGIN_TIME_BYTES = 2 + 8;
+
+const reader = new VarintReader();
+
+/** Returns the offset after the field. */
+export function writeOriginTime(into: Uint8Array, at: Offset, micros: number): Offset {
+  return writeVarint(into, writeVarint(into, at, TAG), micros);
+}
+
+/** Returns `undefined` if the stored message, which ends at `end`, has no such field. */
+export function readOriginTime(bytes: Uint8Array, subjectEnd: Offset, end: Offset): number | undefined {
+  reader.reset(bytes, subjectEnd, end);
+  return !reader.done && reader.readNumber() === TAG ? reader.readNumber() : undefined;
+}
