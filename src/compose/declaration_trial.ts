@@ -26,7 +26,7 @@ export async function refusedDeclarations(options: Options, system: System): Pro
   }
 }
 
-/** The limits of an operator's accounts are in JWTs, which a resolver may have to fetch. They are left out. */
+/** The limits of an operator's accounts count only with the memory resolver, because any other may have newer JWTs. */
 function trialOptions({ nats, streaming }: Options): Options {
   const trial = defaultOptions();
   const { jetstream, jetstreamDomain, jetstreamLimits, jetstreamServerLimits, maxPayload, declaredStreams = [] } = nats;
@@ -39,6 +39,10 @@ function trialOptions({ nats, streaming }: Options): Options {
     const { username, password, nkeySeedFile } = streaming;
     Object.assign(trial.nats, { accounts, users, nkeys, noAuthUser, systemAccount });
     Object.assign(trial.streaming, { username, password, nkeySeedFile });
+  }
+  if (nats.operators.resolver?.type === "memory") {
+    Object.assign(trial.nats, { operators: nats.operators, systemAccount: nats.systemAccount });
+    trial.streaming.credentials = streaming.credentials;
   }
   return effectiveOptions(trial, () => undefined);
 }

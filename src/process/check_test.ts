@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { makeCredentials } from "../../tests/support/nats/nats_credentials.ts";
 import { STORES } from "../compose/mod.ts";
 import { defaultOptions, type NatsTlsOptions } from "../config/mod.ts";
 import { parseCommandLine } from "../config/with_files.ts";
@@ -8,8 +9,7 @@ import { settingsForCurrentRuntime } from "./runtime_needs.ts";
 /** Returns what `-check` reports for a file and further flags. */
 async function check(text: string, ...flags: string[]): Promise<string> {
   const read = (path: string) => {
-    if (path !== "x.conf") throw new Deno.errors.NotFound(path);
-    return text;
+    return path === "x.conf" ? text : Deno.readTextFileSync(path);
   };
   const parsed = parseCommandLine(["-check", "-c", "x.conf", ...flags], { read, env: () => undefined, stores: STORES });
   if (parsed.kind === "exit") {
@@ -82,6 +82,19 @@ Deno.test("-check reports the declarations that a new server would refuse", asyn
   assert.match(await check(accounts + declaring("A {}, B {}")), /^.*stream "B".*maximum number of streams.*$/);
   const cluster = 'streaming { cluster { node_id: a, peers: ["b", "c"] } }\n';
   assert.equal(await check(cluster + declaring("A { num_replicas: 3, consumers { x { num_replicas: 3 } } }")), "");
+});
+
+Deno.test("-check applies the limits of a preloaded account JWT to the declarations", async () => {
+  const { config, credentials } = makeCredentials({ disk_storage: -1, streams: 1 });
+  const path = Deno.makeTempFileSync();
+  try {
+    Deno.writeTextFileSync(path, credentials);
+    const operator = `${config}\nstreaming { credentials: ${JSON.stringify(path)} }\n`;
+    assert.equal(await check(operator + declaring("A {}")), "");
+    assert.match(await check(operator + declaring("A {}, B {}")), /^.*stream "B".*maximum number of streams.*$/);
+  } finally {
+    Deno.removeSync(path);
+  }
 });
 
 Deno.test("-check reports MQTT topic filters that are given as subjects", async () => {

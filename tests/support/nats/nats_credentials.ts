@@ -15,11 +15,11 @@ export function makeUserKey(): { seed: string; publicKey: string } {
   return { seed: decoder.decode(pair.getSeed()), publicKey: pair.getPublicKey() };
 }
 
-/** Returns a server configuration in operator mode, and the credentials file of a user that it accepts. */
-export function makeCredentials(): { config: string; credentials: string } {
+/** Returns a server configuration in operator mode, and the credentials file of a user that it accepts. `more`: the account's limits. */
+export function makeCredentials(more: object = {}): { config: string; credentials: string } {
   const [operator, account, user] = [createOperator(), createAccount(), createUser()];
   const operatorJwt = token(operator, operator, "operator", {});
-  const limits = NO_LIMITS;
+  const limits = { ...NO_LIMITS, ...more };
   const accountJwt = token(operator, account, "account", { limits });
   const userJwt = token(account, user, "user", { pub: {}, sub: {}, subs: -1, data: -1, payload: -1 });
   return {
