@@ -2,6 +2,9 @@
 import assert from "node:assert/strict";
 import { certificatePath } from "../../support/certificates.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
+import { scenario } from "../../support/scenario.ts";
+import { eventually } from "../../support/deadline.ts";
+import { Nodes } from "../accounts/support.ts";
 import { notConnected } from "../../../src/commands/operator/admin_client.ts";
 import { configurationProblems } from "../../../src/process/check.ts";
 import { StartFailed } from "../../../src/protocol/errors.ts";
@@ -87,4 +90,15 @@ Deno.test("-check refuses a certificate of version 1 for HTTPS only", async () =
     );
   assert.deepEqual(await problems(""), []);
   assert.match((await problems("https: 8222")).join(), /HTTPS needs version 3: make a new one/);
+});
+
+scenario("doctor names each node whose certificate has expired, also a follower", async (fixture) => {
+  const nodes = new Nodes(fixture);
+  await nodes.start(() => `websocket { listen: "127.0.0.1:-1", tls { ${pair("expired.pem", "odd.key")} } }`);
+  const { server } = await nodes.leader();
+  await eventually(async () => {
+    const { findings } = JSON.parse((await server.page("/streaming/statusz", new URLSearchParams()))!.body);
+    const expired = findings.filter(({ cause }: { cause: string }) => /^Node "n\d": .* has expired/.test(cause));
+    return expired.length === 2 || undefined;
+  }, "a finding for each follower");
 });
